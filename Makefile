@@ -4,7 +4,11 @@ BIN := node_modules/.bin
 BUN := $(BIN)/bun
 DENO := $(BIN)/deno
 VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default --reporter=./test/tally.ts
+# Brokers that tests start as processes would all want the default port of the HTTP API.
+TEST_ENVIRONMENT := EMQTTD_HTTP__ENABLED=false
 READY := node_modules/.package-lock.json
+# Deno would ask its maker's server for a newer version.
+export DENO_NO_UPDATE_CHECK := 1
 
 # Without this option (or a plugin in tsconfig.json) effect-tsgo checks no file at all and says that all is well.
 EFFECT_RULES := {"name":"@effect/language-service"}
@@ -16,7 +20,7 @@ SUITE ?=
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-deno test-crash test-cluster test-overload build test-binary release packages check $(CHECKS) bench bench-workers bench-costs bench-cluster bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-deno test-crash test-cluster test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-bridge bench-overload profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -36,14 +40,15 @@ run: $(READY) ## start the broker on Bun; ARGS="--port 1884" is passed on
 run-deno: $(READY) ## start the broker on Deno
 	@exec $(DENO) run -A src/main.ts $(ARGS)
 
-test: $(READY) ## all tests on Bun; ARGS=test/router narrows them down
-	@$(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) $(ARGS)
+# The whole run starts hundreds of processes. The executable starts in half the time of the source.
+test: $(if $(ARGS),$(READY),build) ## all tests on Bun, with dist/emqttd where they start processes; ARGS=test/router narrows them down
+	@$(TEST_ENVIRONMENT) $(if $(ARGS),,EMQTTD_BINARY=dist/emqttd) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) $(ARGS)
 
 test-deno: $(READY) ## the same tests on Deno
-	@$(DENO) run -A npm:vitest $(VITEST_OPTIONS) $(ARGS)
+	@$(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS) $(ARGS)
 
-test-crash: $(READY) ## 30 rounds of kill -9 under load; CRASH_SEED=7 runs one again
-	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS=test/crash
+test-crash: $(READY) ## 30 rounds of kill -9 under load, also beside a bridge; CRASH_SEED=7 runs one again
+	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/bridge/outages.test.ts"
 
 test-cluster: $(READY) ## clusters of real processes under load, killed, restarted, split; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
@@ -74,7 +79,7 @@ check: $(READY) ## types, lint, Effect diagnostics, format, architecture, confor
 	test $$failed -eq 0
 
 check-types: $(READY)
-	@$(BIN)/tsc -p tsconfig.json
+	@$(BIN)/tsc -p tsconfig.json --incremental --tsBuildInfoFile node_modules/.cache/types.tsbuildinfo
 
 check-lint: $(READY)
 	@$(BIN)/oxlint --deny-warnings src test scripts
@@ -94,15 +99,32 @@ check-conformance: $(READY)
 bench: $(READY) ## measure Mosquitto and this broker, write docs/benchmarks.md (RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout)
 	@$(BUN) scripts/bench/bench.ts $(ARGS)
 
+bench-check: $(READY) ## the speed of dist/emqttd against another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
+	@test -n "$$BASE" || { echo 'bench-check: say what to compare with: make bench-check BASE=/path/to/released/emqttd' >&2; exit 2; }
+	@test -n "$$NEW" || $(MAKE) --no-print-directory build
+	@$(BUN) scripts/bench/benchCheck.ts
+
 bench-workers: $(READY) ## two workers against one process, pairs in turn (RUNS=3 SECS=4 WARMUP=10)
 	@RUNS=$${RUNS:-3} SECS=$${SECS:-4} WARMUP=$${WARMUP:-10} BROKERS=emqttd ONLY=qos0,workers-qos0,qos1,workers-qos1,tls-qos0,workers-tls-qos0,churn,workers-churn,tls-churn,workers-tls-churn \
 	  $(BUN) scripts/bench/bench.ts $(ARGS)
 
+bench-startup: build ## how fast dist/emqttd starts and its memory, into docs/benchmarks.md (RUNS=15)
+	@$(BUN) scripts/bench/startup.ts
+
 bench-costs: $(READY) ## what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
 	@$(BUN) scripts/bench/costs.ts
 
+bench-rules: $(READY) ## what message rules cost (RUNS=5 SECS=3 POSTGRES=postgres://user@host/database)
+	@$(BUN) scripts/bench/messageRules.ts
+
+bench-plugins: $(READY) ## what plugins cost in a thread and in process (RUNS=5 SECS=3)
+	@$(BUN) scripts/bench/plugins.ts
+
 bench-cluster: $(READY) ## take-over between nodes and the joining of a large one (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
+
+bench-bridge: $(READY) ## bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
+	@$(BUN) scripts/bench/bridge.ts
 
 bench-overload: $(READY) ## the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts

@@ -1,9 +1,11 @@
-# The broker in a container, from a release's executable: `make build`, then `docker build -f packaging/Dockerfile -t emqttd .`
-# Several platforms: put the executables of `make release` under dist/targets/linux-x64 and -arm64 and pass BINARY.
+# Builds a container image with the compiled executable:
+#   make build && docker build -f packaging/Dockerfile -t emqttd .
+# For another platform, run `make release` and pass its executable:
+#   --build-arg BINARY=dist/targets/linux-arm64/emqttd
 FROM debian:bookworm-slim
 
 ARG BINARY=dist/emqttd
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 
 LABEL org.opencontainers.image.title="emqttd" \
       org.opencontainers.image.description="MQTT broker, versions 3.1, 3.1.1 and 5" \
@@ -20,9 +22,9 @@ COPY LICENSE dist/papers/THIRD-PARTY-LICENSES /usr/share/doc/emqttd/
 
 USER emqttd
 WORKDIR /var/lib/emqttd
-ENV EMQTTD_NODE__DATA_DIR=/var/lib/emqttd EMQTTD_LOG__FORMAT=logfmt
+ENV EMQTTD_NODE__DATA_DIR=/var/lib/emqttd EMQTTD_LOG__FORMAT=logfmt EMQTTD_HTTP__ADDRESS=0.0.0.0
 VOLUME /var/lib/emqttd
-EXPOSE 1883 8883 8083 8084
+EXPOSE 1883 8883 8083 8084 18083
 
 HEALTHCHECK --interval=10s --timeout=5s --start-period=5s CMD ["/usr/bin/emqttd", "ctl", "status"]
 STOPSIGNAL SIGTERM

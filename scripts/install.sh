@@ -1,21 +1,30 @@
 #!/bin/sh
-# Installs emqttd, or a newer one over it: finds out the platform, downloads, verifies the checksum, installs. POSIX sh.
+# Installs or updates emqttd: finds the release for this platform, downloads it, verifies it and installs it.
 #
-#   sh install.sh [--version X.Y.Z] [--prefix DIR] [--from URL-OR-DIRECTORY]
+#   sh install.sh [--version X.Y.Z] [--prefix DIR] [--from URL-OR-DIRECTORY] [--skip-provenance]
 #   sh install.sh --uninstall [--prefix DIR]
 #
-# The prefix is /usr/local for root and ~/.local for everybody else. --from (or EMQTTD_FROM) is where SHA256SUMS and the archives
-# are: a mirror, a file:// URL or a folder; without it, the project's releases. Settings and data are never touched.
+# --prefix           Install below this folder. Default: /usr/local for root, ~/.local for other users.
+# --from             Download from this mirror, file:// URL or folder, which has SHA256SUMS and the archives.
+#                    Default: $EMQTTD_FROM, or the project's releases.
+# --skip-provenance  Do not check that the project's release workflow made the file. The check needs gh, the
+#                    command line tool of GitHub.
+# --uninstall        Remove emqttd.
+#
+# The script never changes settings or data. It always verifies the checksum, which detects a damaged download.
+
+# This script is POSIX sh, because not every system has bash.
 set -eu
 
-releases=https://github.com/emqttd/emqttd/releases
+repository=emqttd/emqttd
+releases=https://github.com/$repository/releases
 
 fail() {
   echo "install.sh: $*" >&2
   exit 1
 }
 
-usage() { sed -n '2,8s/^# \{0,1\}//p' "$0"; }
+usage() { sed -n '2,14s/^# \{0,1\}//p' "$0"; }
 
 platform() {
   system=$(uname -s) machine=$(uname -m)
@@ -29,25 +38,54 @@ platform() {
     Linux-x64 | Linux-arm64 | Linux-x64-musl) echo "linux-$machine$libc" ;;
     Darwin-x64 | Darwin-arm64) echo "macos-$machine" ;;
     FreeBSD-x64) echo freebsd-x64 ;;
-    *) fail "there is no release for $system on $machine$libc; run it from source (docs/install.md)" ;;
+    *) fail "there is no release for $system on $machine$libc. Run emqttd from source: see docs/install.md" ;;
   esac
+}
+
+try_download() ( # name, file. Returns an error if the file does not exist, instead of ending the script.
+  download "$1" "$2" 2>/dev/null
+)
+
+# The checksums prove nothing about the origin: an attacker who can change the archive can change them too. GitHub signs the attestation.
+verify_provenance() { # archive
+  if [ -n "$skip_provenance" ]; then
+    echo "note: the provenance was not verified (--skip-provenance)"
+    return
+  fi
+  if ! command -v gh >/dev/null || ! gh attestation --help >/dev/null 2>&1; then
+    echo "note: the provenance was not verified: install gh 2.49 or newer for that (https://cli.github.com)"
+    return
+  fi
+  bundle=$folder/attestation.jsonl
+  if try_download attestation.jsonl "$bundle"; then
+    set -- "$1" --bundle "$bundle"
+  elif [ -n "$is_elsewhere" ]; then
+    echo "note: the provenance was not verified: $from has no attestation.jsonl"
+    return
+  fi
+  if ! said=$(gh attestation verify "$@" --repo "$repository" --signer-workflow "$repository/.github/workflows/release.yml" 2>&1); then
+    echo "$said" >&2
+    fail "${1##*/}: gh could not verify that the project made this file (see above). Nothing was installed." \
+      "To install it without this check, use --skip-provenance"
+  fi
+  echo "verified: made by the release workflow of $repository"
 }
 
 download() { # name, file
   case $from in
-    file://*) cp "${from#file://}/$1" "$2" 2>/dev/null || fail "$from/$1: cannot be read" ;;
+    file://*) cp "${from#file://}/$1" "$2" 2>/dev/null || fail "cannot read $from/$1" ;;
     *://*)
       if command -v curl >/dev/null; then
-        curl -fsSL --retry 3 -o "$2" "$from/$1" || fail "$from/$1: not downloaded"
+        curl -fsSL --retry 3 -o "$2" "$from/$1" || fail "cannot download $from/$1"
       elif command -v wget >/dev/null; then
-        wget -q -O "$2" "$from/$1" || fail "$from/$1: not downloaded"
+        wget -q -O "$2" "$from/$1" || fail "cannot download $from/$1"
       elif command -v fetch >/dev/null; then
-        fetch -q -o "$2" "$from/$1" || fail "$from/$1: not downloaded"
+        fetch -q -o "$2" "$from/$1" || fail "cannot download $from/$1"
       else
-        fail "needs curl, wget or fetch"
+        fail "cannot download: install curl, wget or fetch"
       fi
       ;;
-    *) cp "$from/$1" "$2" 2>/dev/null || fail "$from/$1: cannot be read" ;;
+    *) cp "$from/$1" "$2" 2>/dev/null || fail "cannot read $from/$1" ;;
   esac
 }
 
@@ -61,11 +99,11 @@ sha256() {
   elif command -v openssl >/dev/null; then
     openssl dgst -sha256 -r "$1" | cut -d' ' -f1
   else
-    fail "needs sha256sum, shasum, sha256 or openssl to verify what was downloaded"
+    fail "cannot verify the download: install sha256sum, shasum, sha256 or openssl"
   fi
 }
 
-# Paper in the archive, and where it goes below the prefix; a line a file.
+# The files of the archive besides the executable, each with its place below the prefix.
 papers='LICENSE share/doc/emqttd/LICENSE
 THIRD-PARTY-LICENSES share/doc/emqttd/THIRD-PARTY-LICENSES
 emqttd.toml share/doc/emqttd/emqttd.toml
@@ -80,6 +118,7 @@ version=
 prefix=
 from=${EMQTTD_FROM:-}
 uninstall=
+skip_provenance=
 while [ $# -gt 0 ]; do
   case $1 in
     --version | --prefix | --from)
@@ -92,8 +131,9 @@ while [ $# -gt 0 ]; do
       shift 2
       ;;
     --uninstall) uninstall=yes && shift ;;
+    --skip-provenance) skip_provenance=yes && shift ;;
     -h | --help) usage && exit 0 ;;
-    *) fail "unknown argument: $1 (--help tells what there is)" ;;
+    *) fail "unknown argument: $1. Try --help" ;;
   esac
 done
 
@@ -105,10 +145,11 @@ if [ -n "$uninstall" ]; then
   rm -f "$prefix/bin/emqttd"
   echo "$papers" | while read -r _ place; do rm -f "$prefix/$place"; done
   rmdir "$prefix/share/doc/emqttd" 2>/dev/null || true
-  echo "removed emqttd from $prefix; settings and data are where they were"
+  echo "removed emqttd from $prefix. Settings and data are still there"
   exit 0
 fi
 
+is_elsewhere=$from
 if [ -z "$from" ]; then
   if [ -n "$version" ]; then from=$releases/download/v$version; else from=$releases/latest/download; fi
 fi
@@ -125,15 +166,19 @@ line=$(grep -E "^[0-9a-f]{64}  emqttd-${version:-[0-9][0-9A-Za-z.-]*}-$platform\
 archive=${line#*  }
 download "$archive" "$folder/$archive"
 got=$(sha256 "$folder/$archive")
-[ "$got" = "${line%%  *}" ] || fail "$archive: the checksum is wrong (expected ${line%%  *}, got $got); nothing was installed"
+[ "$got" = "${line%%  *}" ] || fail "$archive: the checksum is wrong (expected ${line%%  *}, got $got). Nothing was installed. Try again"
+verify_provenance "$folder/$archive"
 
-tar -xzf "$folder/$archive" -C "$folder" || fail "$archive: cannot be unpacked"
+tar -xzf "$folder/$archive" -C "$folder" || fail "cannot unpack $archive"
 unpacked=$folder/${archive%.tar.gz}
-said=$("$unpacked/emqttd" --version 2>&1) || fail "it does not run here, nothing was installed: $said"
+said=$("$unpacked/emqttd" --version 2>&1) || fail "emqttd does not run on this system. Nothing was installed: $said"
+# Checksum and provenance would also accept an old release under a new name.
+named=${archive#emqttd-} named=${named%"-$platform.tar.gz"}
+[ "$said" = "emqttd $named" ] || fail "$archive contains $said. Nothing was installed"
 
-mkdir -p "$prefix/bin" || fail "$prefix/bin: cannot be made"
-# Into place in one step: a broker that runs keeps its own file.
-cp "$unpacked/emqttd" "$prefix/bin/.emqttd.new" 2>/dev/null || fail "$prefix/bin: cannot be written"
+mkdir -p "$prefix/bin" || fail "cannot create $prefix/bin"
+# mv replaces the executable in one step, so a running broker keeps its old file.
+cp "$unpacked/emqttd" "$prefix/bin/.emqttd.new" 2>/dev/null || fail "cannot write to $prefix/bin"
 chmod 755 "$prefix/bin/.emqttd.new"
 mv -f "$prefix/bin/.emqttd.new" "$prefix/bin/emqttd"
 echo "$papers" | while read -r paper place; do

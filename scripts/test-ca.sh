@@ -1,9 +1,14 @@
 #!/bin/sh
-# test-ca.sh FOLDER: makes a certificate authority for trials, and what it signs: server.crt for localhost (127.0.0.1 and ::1 too),
-# other.crt for other.example, client.crt (CN=client-1), revoked.crt and the list crl.pem that revokes it; and stranger.crt, a client that
-# no authority knows. Each with its key. Needs openssl. Not for anything that matters: the keys lie there unencrypted, for 30 days.
+# test-ca.sh FOLDER [NAME]: creates a certificate authority for tests, and certificates with their keys. Needs openssl.
+#   server.crt    for localhost, 127.0.0.1 and ::1
+#   other.crt     for other.example
+#   client.crt    a client with CN=client-1
+#   revoked.crt   a client that is revoked in crl.pem
+#   stranger.crt  a client that signed its own certificate
+# Use them only for tests: the keys are not encrypted. All certificates expire after 30 days.
 set -eu
-[ $# -eq 1 ] || { echo "usage: $0 FOLDER" >&2; exit 2; }
+[ $# -eq 1 ] || [ $# -eq 2 ] || { echo "usage: $0 FOLDER [NAME]" >&2; exit 2; }
+name=${2:-Test CA}
 command -v openssl >/dev/null || { echo "$0: openssl is missing" >&2; exit 1; }
 mkdir -p "$1"
 cd "$1"
@@ -22,7 +27,7 @@ signed() { # name, subject, extensions
   rm "$1.csr" "$1.ext"
 }
 
-self_signed ca "/O=emqttd test/CN=Test CA"
+self_signed ca "/O=emqttd test/CN=$name"
 self_signed stranger "/CN=stranger"
 signed server "/O=emqttd test/CN=localhost" "subjectAltName=DNS:localhost,IP:127.0.0.1,IP:::1"
 signed other "/O=emqttd test/CN=other.example" "subjectAltName=DNS:other.example,DNS:*.other.example"
@@ -40,7 +45,8 @@ crlnumber = ./crlnumber
 default_md = sha256
 default_crl_days = 30
 CONF
+openssl ca -batch -config crl.cnf -keyfile ca.key -cert ca.crt -gencrl -out crl-empty.pem 2>/dev/null
 openssl ca -batch -config crl.cnf -keyfile ca.key -cert ca.crt -revoke revoked.crt 2>/dev/null
 openssl ca -batch -config crl.cnf -keyfile ca.key -cert ca.crt -gencrl -out crl.pem 2>/dev/null
 rm -f index.txt* crlnumber* crl.cnf ca.srl
-echo "$(pwd): ca, server, other, client, revoked, stranger (.crt and .key), crl.pem"
+echo "$(pwd): ca, server, other, client, revoked, stranger (.crt and .key), crl.pem, crl-empty.pem"

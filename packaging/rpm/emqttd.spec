@@ -1,9 +1,10 @@
-# Filled in by scripts/release/packages.ts.
+# scripts/release/packages.ts replaces the words between @ signs.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
 
 Name: emqttd
+Epoch: @EPOCH@
 Version: @VERSION@
 Release: 1
 Summary: @SUMMARY@
@@ -26,6 +27,20 @@ exit 0
 
 %post
 install -d -o emqttd -g emqttd -m 0750 /var/lib/emqttd
+# With the setgid bit, new files in this directory, such as password files, belong to the service's group, so the
+# service can read them.
+chown root:emqttd /etc/emqttd && chmod g+s,go-w /etc/emqttd
+# Versions 1 and 2 of emqttd were another broker, written in Erlang. Its package leaves files behind that this one does
+# not use.
+unread=
+for file in /etc/emqttd/emqttd.config /etc/emqttd/emq.conf /etc/emqttd/acl.conf /etc/emqttd/plugins /var/lib/emqttd/mnesia \
+  /usr/sbin/emqttd /usr/sbin/emqttd_ctl /usr/lib64/emqttd; do
+  if [ -e "$file" ] && ! [ "$file" -ef /usr/bin/emqttd ]; then unread="$unread $file"; fi
+done
+if [ -n "$unread" ]; then
+  echo "emqttd: this version does not use these files of the earlier broker:$unread"
+  echo "emqttd: the settings are now in /etc/emqttd/emqttd.toml, the access rules in /etc/emqttd/acl.config. Convert the old settings with 'emqttd import', then run: systemctl restart emqttd"
+fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || :
   if [ "$1" -eq 1 ]; then systemctl preset emqttd.service || :; fi

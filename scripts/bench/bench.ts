@@ -1,30 +1,32 @@
-// The benchmark: starts each broker alone on loopback, drives all with the same scenarios in turn, writes docs/benchmarks.md.
-// Environment: RUNS=3 SECS=3 WARMUP=1.5, QUICK=1 (one short run), ONLY=qos0,fanout, BROKERS=mosquitto,emqttd, MOSQUITTO=path, FLASHMQ=path,
-// EMQTTD="command", STORE_URL=postgres://… for `durable` and `offline`. A partial or quick run prints its table and leaves docs/benchmarks.md alone.
-import { spawnSync } from "node:child_process"
+// `make bench`: measures emqttd and other brokers with the scenarios of scenarios.ts, and writes its section of
+// docs/benchmarks.md. Environment: RUNS=3 SECS=3 WARMUP=1.5, QUICK=1 (one short run), ONLY=qos0,fanout,
+// BROKERS=mosquitto,emqttd, MOSQUITTO=path, FLASHMQ=path, EMQTTD="command", and STORE_URL=postgres://… for `durable`
+// and `offline`.
+// Invariant: only a complete run changes docs/benchmarks.md.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { type Broker, chosenBrokers, projectRoot, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
-import { type Frame, markdownOf, plainTable, type Row } from "./report.ts"
+import { type Frame, pageSection, type Row, terminalReport } from "./report.ts"
 import { type Scenario, scenarioNamed, scenarios } from "./scenarios.ts"
 import { runClusterProbe } from "./clusterProbe.ts"
 import { runRecoveryProbe } from "./recoveryProbe.ts"
 import { runSubscribeProbe } from "./subscribeProbe.ts"
+import { writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => {
   const given = process.env[name]
   if (given === undefined || given === "") return otherwise
   const value = Number(given)
-  if (!(value > 0)) throw new Error(`${name}=${given}: a number above 0 is needed`)
+  if (!(value > 0)) throw new Error(`${name}=${given}: expected a number above 0`)
   return value
 }
 
 const quick = (process.env["QUICK"] ?? "") !== ""
 const runs = numberFrom("RUNS", quick ? 1 : 3)
 const seconds = numberFrom("SECS", quick ? 1 : 3)
-const warmup = numberFrom("WARMUP", 1.5) // a just-in-time compiler needs it; the others get it too
+const warmup = numberFrom("WARMUP", 1.5) // for just-in-time compilers; all brokers get the same time
 
 const argumentsOf = (scenario: Scenario): ReadonlyArray<string> => [
   ...(typeof scenario.load === "string" ? [] : scenario.load),
@@ -36,10 +38,10 @@ const measure = async (scenario: Scenario, broker: Broker): Promise<Result> => {
   try {
     if (scenario.load === "recovery") return await runRecoveryProbe()
     if (scenario.nodes === 2) return await runClusterProbe(argumentsOf(scenario))
-    const { door = "tcp", keeping = "default", users = "none", workers } = scenario
+    const { transport = "tcp", keeping = "default", users = "none", workers } = scenario
     const running = workers === undefined
-      ? await broker.start(door, keeping, seconds, users)
-      : await startEmqttd({ door, workers })
+      ? await broker.start(transport, keeping, seconds, users)
+      : await startEmqttd({ transport, workers })
     let loop: Result = {}
     try {
       if (scenario.load[0] === "churn") {
@@ -58,9 +60,6 @@ const measure = async (scenario: Scenario, broker: Broker): Promise<Result> => {
   }
 }
 
-const commandOutput = (command: string, args: ReadonlyArray<string>): string =>
-  (spawnSync(command, [...args], { encoding: "utf8", cwd: projectRoot }).stdout ?? "").trim()
-
 const environmentGiven = (): string =>
   ["RUNS", "SECS", "WARMUP", "QUICK", "ONLY", "BROKERS", "EMQTTD", "STORE_URL"]
     .flatMap((name) => process.env[name] === undefined ? [] : [`${name}=${JSON.stringify(process.env[name])} `]).join(
@@ -71,8 +70,6 @@ const facts = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["facts"] =
   const distribution = fs.existsSync("/etc/os-release")
     ? /^PRETTY_NAME="?([^"\n]+)/m.exec(fs.readFileSync("/etc/os-release", "utf8"))?.[1]
     : undefined
-  const commit = commandOutput("git", ["rev-parse", "--short", "HEAD"])
-  const isDirty = commandOutput("git", ["status", "--porcelain", "--", "src", "package-lock.json"]) !== ""
   return [
     ["date", startedAt.toISOString().slice(0, 16).replace("T", " ") + " UTC"],
     [
@@ -81,19 +78,14 @@ const facts = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["facts"] =
         Math.round(os.totalmem() / 2 ** 30)
       } GiB, Linux ${os.release()}${distribution === undefined ? "" : `, ${distribution}`}`
     ],
-    [
-      "versions",
-      `${chosen.map((broker) => broker.title).join(", ")}${
-        commit === "" ? "" : ` (commit ${commit}${isDirty ? ", with uncommitted changes" : ""})`
-      }, Bun ${process.versions["bun"] ?? "-"}`
-    ],
+    ["versions", `${chosen.map((broker) => broker.title).join(", ")}, Bun ${process.versions["bun"] ?? "-"}`],
     ["command", `\`${environmentGiven()}make bench\``],
     [
       "method",
-      `${runs} run${
+      `medians of ${runs} run${
         runs === 1 ? "" : "s"
-      } of ${seconds} s after ${warmup} s of warm-up, brokers in turn, a fresh process each time; 64-byte payloads, ` +
-      "MQTT 3.1.1, nothing written to disk by either but in `durable` and `offline`: emqttd syncs what it acknowledges, Mosquitto writes its whole state every second; no TLS"
+      } of ${seconds} s after ${warmup} s of warm-up, brokers in turn, a fresh process each time; ` +
+      "64-byte payloads, MQTT 3.1.1"
     ]
   ]
 }
@@ -110,7 +102,7 @@ const main = async (): Promise<number> => {
   buildLoadGenerator()
   const startedAt = new Date()
   const load = os.loadavg()[0] ?? 0
-  if (load > 0.5) console.log(`this machine is busy (load ${load.toFixed(1)}): the figures will be too low`)
+  if (load > 0.5) console.log(`warning: this machine is busy (load ${load.toFixed(1)}), so the figures will be too low`)
 
   const folder = path.join(projectRoot, "dist/bench")
   fs.mkdirSync(folder, { recursive: true })
@@ -119,7 +111,7 @@ const main = async (): Promise<number> => {
   for (let run = 1; run <= runs; run++) {
     for (const scenario of selected) {
       for (const broker of run % 2 ? chosen : chosen.toReversed()) {
-        if (broker.lacks.includes(scenario.door ?? "tcp")) continue
+        if (broker.lacks.includes(scenario.transport ?? "tcp")) continue
         const isOurs = scenario.load === "recovery" || scenario.nodes === 2 || scenario.workers !== undefined
         if (isOurs && broker.id !== "emqttd") continue
         const result = await measure(scenario, broker)
@@ -131,13 +123,12 @@ const main = async (): Promise<number> => {
     }
   }
 
-  const notes = fs.readFileSync(path.join(import.meta.dirname, "notes.md"), "utf8")
-  const markdown = markdownOf({ brokers: chosen, scenarios: selected, rows, facts: facts(startedAt, chosen), notes })
-  const isWhole = !quick && only.length === 0 && process.env["BROKERS"] === undefined
-  const target = isWhole ? path.join(projectRoot, "docs/benchmarks.md") : path.join(folder, "benchmarks.md")
-  fs.writeFileSync(target, markdown)
-  console.log(`\n${plainTable(markdown)}\n`)
-  console.log(`written: ${path.relative(projectRoot, target)}; raw results: ${path.relative(projectRoot, rawFile)}`)
+  const frame: Frame = { brokers: chosen, scenarios: selected, rows, facts: facts(startedAt, chosen) }
+  console.log(`\n${terminalReport(frame)}\n`)
+  const isWhole = !quick && only.length === 0 &&
+    ["BROKERS", "EMQTTD", "FLASHMQ", "STORE_URL"].every((name) => process.env[name] === undefined)
+  if (isWhole) writeSection("benchmarks.md", "bench", pageSection(frame))
+  console.log(`${isWhole ? "wrote docs/benchmarks.md. " : ""}Raw results: ${path.relative(projectRoot, rawFile)}`)
   return rows.some((row) => typeof row.result["error"] === "string") ? 1 : 0
 }
 

@@ -1,29 +1,30 @@
-// Starts and stops the brokers under test: each alone, on loopback, on a free port, with a configuration written for the run.
-// A broker is a fresh process for each measurement, so that memory figures are its own; stop() waits until it has gone.
+// Starts and stops the brokers of the benchmarks, each on a free port of loopback with its own configuration.
+// Invariant: each measurement has a new process, so earlier measurements do not affect its memory figures. `stop` waits
+// until the process has ended.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { pbkdf2Sync, randomBytes } from "node:crypto"
 import * as fs from "node:fs"
 import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
-import { benchUser, type Door, type Keeping, type Users } from "./scenarios.ts"
+import { benchUser, type Keeping, type Transport, type Users } from "./scenarios.ts"
 
 export const projectRoot = path.resolve(import.meta.dirname, "../..")
 
 export interface RunningBroker {
   readonly pid: number
   readonly port: number
-  /** What it had to say when it ended, if anything: loopDelay.ts. */
+  /** Stops the broker. Returns the figures of loopDelay.ts, if it was loaded. */
   readonly stop: () => Promise<Readonly<Record<string, number>>>
 }
 
 export interface Broker {
   readonly id: "mosquitto" | "emqttd" | "flashmq"
   readonly title: string
-  /** `seconds`: how long it is measured. */
-  readonly start: (door: Door, keeping: Keeping, seconds: number, users: Users) => Promise<RunningBroker>
-  /** What it cannot be measured over. */
-  readonly lacks: ReadonlyArray<Door>
+  /** `seconds` is the length of the measurement. */
+  readonly start: (transport: Transport, keeping: Keeping, seconds: number, users: Users) => Promise<RunningBroker>
+  /** Transports that this broker cannot be measured with. */
+  readonly lacks: ReadonlyArray<Transport>
 }
 
 export const freePort = (): Promise<number> =>
@@ -52,15 +53,18 @@ const lastLines = (text: string): string => text.trim().split("\n").slice(-12).j
 
 const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
 
-/** Fails when nobody answers on this port in time. */
+/** Waits until a program listens on this port. Fails after `millis`. */
 export const listens = async (port: number, millis: number): Promise<void> => {
   for (const deadline = Date.now() + millis; !(await answers(port));) {
-    if (Date.now() > deadline) throw new Error(`nobody listens on port ${port}`)
+    if (Date.now() > deadline) throw new Error(`no program listens on port ${port}`)
     await pause(20)
   }
 }
 
-/** Runs a broker's command until its port answers; fails with what it printed when it ends before or takes 15 seconds. */
+/**
+ * Starts a broker and waits until its port answers. If the broker ends before, or needs more than 15 seconds, the error
+ * has its last output.
+ */
 export const startProcess = async (
   command: ReadonlyArray<string>,
   port: number,
@@ -114,7 +118,7 @@ const written = (folder: string, name: string, lines: ReadonlyArray<string>): st
   return file
 }
 
-/** As mosquitto_passwd writes it, which both brokers read. */
+/** Writes a password file in the format of mosquitto_passwd, which both brokers read. */
 const passwordFile = (folder: string, users: Users): string => {
   const iterations = users === "cheap" ? 101 : 100_000
   const salt = randomBytes(12)
@@ -125,7 +129,10 @@ const passwordFile = (folder: string, users: Users): string => {
   return file
 }
 
-/** A certificate for the brokers to show: scripts/test-ca.sh, readable for one that gives root away. */
+/**
+ * Makes a certificate for the brokers with scripts/test-ca.sh. Mosquitto drops root privileges, so every user can read
+ * the files.
+ */
 const testCertificate = (folder: string): { readonly certificate: string; readonly key: string } => {
   const made = spawnSync("sh", [path.join(projectRoot, "scripts/test-ca.sh"), folder], { encoding: "utf8" })
   if (made.status !== 0) throw new Error(`scripts/test-ca.sh: ${made.stderr}`)
@@ -148,38 +155,41 @@ const mosquitto = (): Broker => {
     return {
       id: "mosquitto",
       title: `Mosquitto ${version}`,
-      lacks: ["ws"], // Debian builds it without libwebsockets
-      start: async (door, keeping, _, users) => {
+      lacks: ["ws"], // Debian builds Mosquitto without WebSocket support
+      start: async (transport, keeping, _, users) => {
         const port = await freePort()
         const folder = scratchFolder()
-        const tls = door === "tls" ? testCertificate(folder) : undefined
+        const tls = transport === "tls" ? testCertificate(folder) : undefined
         const file = written(folder, "mosquitto.conf", [
           `listener ${port} 127.0.0.1`,
           ...(tls === undefined ? [] : [`certfile ${tls.certificate}`, `keyfile ${tls.key}`]),
           ...(users === "none" ? ["allow_anonymous true"] : [`password_file ${passwordFile(folder, users)}`]),
-          // All of its state is written at once; 1 s is the shortest interval that it has.
+          // Mosquitto always writes all of its state at once, at most every second.
           ...(keeping === "kept"
             ? ["user root", "persistence true", `persistence_location ${folder}/`, "autosave_interval 1"]
             : ["persistence false"]),
           "log_dest none",
-          // its default of 1,000 drops messages where the load generator keeps more of them on their way
+          // With the default of 1,000, Mosquitto would drop messages of the load generator.
           "max_queued_messages 1000000"
         ])
-        fs.chmodSync(folder, 0o755) // it gives root away before it reads nothing more
+        fs.chmodSync(folder, 0o755) // Mosquitto still reads this folder after it has dropped root privileges
         return startProcess([program, "-c", file], port, folder)
       }
     }
   }
   throw new Error(
-    `${candidates.join(", ")}: not found; apt-get install mosquitto, or MOSQUITTO=path, or BROKERS=emqttd`
+    `cannot find ${candidates.join(", ")}. Install mosquitto, set MOSQUITTO to its path, or set BROKERS=emqttd.`
   )
 }
 
-/** Runs src/main.ts on this Bun; EMQTTD="node_modules/.bin/deno run -A src/main.ts" measures something else. */
+/**
+ * Runs src/main.ts on this Bun. Set EMQTTD to measure another command, as in EMQTTD="node_modules/.bin/deno run -A
+ * src/main.ts".
+ */
 export const emqttdCommand = (runtimeOptions: ReadonlyArray<string> = []): ReadonlyArray<string> =>
   process.env["EMQTTD"]?.split(" ") ?? [process.execPath, ...runtimeOptions, path.join(projectRoot, "src/main.ts")]
 
-/** STORE_URL=postgres://… measures the broker on PostgreSQL. */
+/** Set STORE_URL=postgres://… to measure the broker with PostgreSQL. */
 const storeLines = (keeping: Keeping): ReadonlyArray<string> => {
   const url = process.env["STORE_URL"]
   if (keeping === "nothing") return ["[store]", 'durability = "memory"']
@@ -190,20 +200,23 @@ const storeLines = (keeping: Keeping): ReadonlyArray<string> => {
 
 export const startEmqttd = async (options: {
   readonly runtime?: ReadonlyArray<string>
-  readonly door?: Door
+  readonly transport?: Transport
   readonly keeping?: Keeping
   readonly seconds?: number
   readonly users?: Users
   readonly workers?: number
-  /** Its data directory, which stays when it ends; by default one of its own. */
+  /** A data directory that stays after the run. Without it, the broker gets a temporary one. */
   readonly data?: string
-  /** Lines at the end of its settings. */
+  /** Additional lines at the end of the settings file. */
   readonly more?: ReadonlyArray<string>
+  /** The executable with its first arguments. The default is emqttdCommand(). */
+  readonly command?: ReadonlyArray<string>
 } = {}): Promise<RunningBroker> => {
-  const { door = "tcp", keeping = "default", runtime = [], seconds = 3, users = "none", workers = 1 } = options
+  const { transport = "tcp", keeping = "default", runtime = [], seconds = 3, users = "none", workers = 1 } = options
+  const command = options.command ?? emqttdCommand(runtime)
   const port = await freePort()
   const folder = scratchFolder()
-  const tls = door === "tls" ? testCertificate(folder) : undefined
+  const tls = transport === "tls" ? testCertificate(folder) : undefined
   const file = written(folder, "emqttd.toml", [
     "[node]",
     `data_dir = ${JSON.stringify(options.data ?? path.join(folder, "data"))}`,
@@ -211,8 +224,8 @@ export const startEmqttd = async (options: {
     ...storeLines(keeping),
     "[log]",
     'level = "warning"',
-    ...(door === "tcp" ? [] : ["[listeners.tcp]", "enabled = false"]),
-    `[listeners.${door}]`,
+    ...(transport === "tcp" ? [] : ["[listeners.tcp]", "enabled = false"]),
+    `[listeners.${transport}]`,
     ...(tls === undefined ? [] : [`certificate = "${tls.certificate}"`, `key = "${tls.key}"`]),
     'address = "127.0.0.1"',
     `port = ${port}`,
@@ -227,19 +240,19 @@ export const startEmqttd = async (options: {
     "capacity = 1000000",
     ...options.more ?? []
   ])
-  const running = await startProcess([...emqttdCommand(runtime), "--config", file], port, folder, seconds)
-  if (workers > 1) await linked([...emqttdCommand(), "ctl", "cluster", "status", "--json", "--config", file], workers)
+  const running = await startProcess([...command, "--config", file], port, folder, seconds)
+  if (workers > 1) await linked([...command, "ctl", "cluster", "status", "--json", "--config", file], workers)
   return running
 }
 
-/** All of them listen, and have links to each other. */
+/** Waits until all workers listen and have links to each other. */
 const linked = async (command: ReadonlyArray<string>, workers: number): Promise<void> => {
   const [program = "", ...args] = command
   for (const deadline = Date.now() + 15_000;;) {
     const { stdout } = spawnSync(program, args, { cwd: projectRoot, encoding: "utf8" })
     const { members = [] } = JSON.parse(stdout || "{}") as { members?: ReadonlyArray<{ link: string }> }
     if (members.length === workers && members.every(({ link }) => link !== "down")) return
-    if (Date.now() > deadline) throw new Error("the workers did not find each other")
+    if (Date.now() > deadline) throw new Error("the workers did not connect to each other within 15 seconds")
     await pause(50)
   }
 }
@@ -250,13 +263,13 @@ const emqttd = (): Broker => {
     id: "emqttd",
     title: `emqttd ${version}`,
     lacks: [],
-    start: (door, keeping, seconds, users) =>
+    start: (transport, keeping, seconds, users) =>
       startEmqttd({
-        door,
+        transport,
         keeping,
         seconds,
         users,
-        // It costs a little, so only where its figures are asked for.
+        // loopDelay.ts slows the broker down a little, so it is only loaded for scenarios that show its figures.
         runtime: keeping === "default" ? [] : ["--preload", path.join(import.meta.dirname, "loopDelay.ts")]
       })
   }
@@ -267,7 +280,7 @@ const flashmq = (program: string): Broker => {
   return {
     id: "flashmq",
     title: `FlashMQ ${version}`,
-    lacks: ["tls", "ws"], // its TLS is not configured here
+    lacks: ["tls", "ws"], // this script does not configure FlashMQ for these
     start: async () => {
       const port = await freePort()
       const folder = scratchFolder()
@@ -287,7 +300,7 @@ const flashmq = (program: string): Broker => {
   }
 }
 
-/** BROKERS=mosquitto,emqttd (the default); FLASHMQ=path adds FlashMQ. */
+/** Returns the brokers in BROKERS, by default mosquitto,emqttd. Set FLASHMQ to the path of FlashMQ to add it. */
 export const chosenBrokers = (): ReadonlyArray<Broker> => {
   const flashmqProgram = process.env["FLASHMQ"]
   const wanted = (process.env["BROKERS"] ?? `mosquitto,emqttd${flashmqProgram ? ",flashmq" : ""}`).split(",")
@@ -300,7 +313,7 @@ export const chosenBrokers = (): ReadonlyArray<Broker> => {
       case "flashmq":
         return flashmq(flashmqProgram ?? "flashmq")
       default:
-        throw new Error(`BROKERS: no broker "${name}"; there are mosquitto, emqttd, flashmq`)
+        throw new Error(`BROKERS: unknown broker "${name}". Choose from mosquitto, emqttd and flashmq.`)
     }
   })
 }

@@ -1,5 +1,5 @@
-// Publishers on one node and subscribers on another: two brokers that are one cluster over a socket on loopback, against one alone. What counts
-// is what a CPU second of all brokers together does.
+// Measures a cluster of two nodes on this machine, with publishers on one node and subscribers on the other. bench.ts
+// uses it for scenarios with `nodes: 2`. It counts messages per CPU second of both nodes together.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -30,7 +30,7 @@ const configuration = (folder: string, name: string, port: number): string => {
   return file
 }
 
-/** `args` of the load generator's pubsub. */
+/** `args` are the arguments of the load generator's mode `pubsub`. */
 export const runClusterProbe = async (args: ReadonlyArray<string>): Promise<Result> => {
   const folder = scratchFolder()
   const ports = [await freePort(), await freePort()] as const
@@ -40,7 +40,7 @@ export const runClusterProbe = async (args: ReadonlyArray<string>): Promise<Resu
       quoted([...emqttdCommand(), "--config", configuration(folder, name, ports[index] ?? 0)])
     } 2> ${folder}/${name}.log`
   )
-  // One process above both, so that the load generator counts what both cost.
+  // A shell is the parent of both nodes, so the load generator counts the CPU time of both.
   const both = `${a} & a=$!; ${b} & b=$!; trap "kill $a $b" TERM; wait; wait`
   const shell = spawn("sh", ["-c", both], { cwd: projectRoot, stdio: "ignore" })
   const pid = shell.pid ?? 0
@@ -48,7 +48,7 @@ export const runClusterProbe = async (args: ReadonlyArray<string>): Promise<Resu
     for (const port of ports) await listens(port, 15_000)
     const linked = Date.now() + 15_000
     while (!fs.readFileSync(path.join(folder, "a.log"), "utf8").includes("link up")) {
-      if (Date.now() > linked) throw new Error("the two nodes did not find each other")
+      if (Date.now() > linked) throw new Error("the two nodes did not connect to each other within 15 seconds")
       await new Promise((resolve) => setTimeout(resolve, 50))
     }
     const stop = () => Promise.resolve({})

@@ -1,5 +1,6 @@
-// How long a cluster takes on loopback: the answer to a CONNECT whose session is on another node, and a node that joins when there are 100,000 retained
-// messages and 100,000 routes. Prints a table; docs/cluster.md has the figures of a quiet machine..
+// Measures two times in a cluster on loopback: until CONNACK if the session is on another node, and until a new node
+// has 100,000 retained messages and 100,000 routes. It prints a table. docs/cluster.md has the figures of an idle
+// machine.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as net from "node:net"
@@ -170,7 +171,7 @@ const join = async (ports: ReadonlyArray<number>): Promise<string> => {
   await logged("joins", /link up/)
   const linked = performance.now()
   const reader = (await Client.connect(joined, "reader", 0)).client
-  // All retained messages are there once the last of a sample is.
+  // This waits until a sample of 100 retained messages is complete.
   let seen = 0
   while (seen < 100) {
     reader.packets.length = 0

@@ -1,24 +1,22 @@
-// What a feature costs on the packet path, as a ratio: the same broker with and without it in its settings, in turn, driven by the same load.
-// Other work on the machine only ever makes a run slower, so the best run of each is compared; the ratios of the pairs say how much there was.
-// Environment: RUNS=9 SECS=1 WARMUP=1.5.
-// Writes its table into docs/benchmarks.md and scripts/bench/notes.md; ONLY=rules prints it alone.
-import { spawnSync } from "node:child_process"
+// Measures how much a feature slows down the packet path: it runs the same load with and without the feature in the
+// settings, in turn. Other work on the machine can only make a run slower, so the result compares the best run of each.
+// The ratios of the pairs show how much the machine was disturbed. `make bench-costs` runs it and writes its section of
+// docs/benchmarks.md. Environment: RUNS=9 SECS=1 WARMUP=1.5. With ONLY=rules it measures one feature and only prints
+// the table.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { projectRoot, startEmqttd } from "./brokers.ts"
+import { startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
 import { median } from "./report.ts"
-
-const begin = "<!-- costs: written by make bench-costs -->"
-const end = "<!-- end of costs -->"
+import { writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => Number(process.env[name] || otherwise)
 const runs = numberFrom("RUNS", 9)
 const seconds = numberFrom("SECS", 1)
 const warmup = numberFrom("WARMUP", 1.5)
 
-/** 1,000 rules, of which the last allows: about users, clients, addresses and topics that none of these clients has. */
+/** 1,000 rules. The clients of the benchmark match only the last one, which allows everything. */
 const thousandRules = (): string => {
   const rules = Array.from({ length: 999 }, (_, index) => {
     const topic = `["site/${index}/+/set", "plant/%u/${index}/#"]`
@@ -47,7 +45,6 @@ interface Variant {
   readonly title: string
   readonly without: ReadonlyArray<string>
   readonly with: ReadonlyArray<string>
-  readonly bar: string
 }
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-costs-"))
@@ -57,17 +54,15 @@ fs.writeFileSync(rulesFile, thousandRules())
 const variants: ReadonlyArray<Variant> = [
   {
     id: "rules",
-    title: "1,000 access rules against none",
+    title: "1,000 access rules",
     without: ["[authorization]", "sources = []"],
-    with: ["[authorization]", `sources = [{ type = "acl_config", path = ${JSON.stringify(rulesFile)} }]`],
-    bar: "≥ 0.95"
+    with: ["[authorization]", `sources = [{ type = "acl_config", path = ${JSON.stringify(rulesFile)} }]`]
   },
   {
     id: "rates",
-    title: "rates of messages and bytes that nobody reaches against none",
+    title: "rate limits that no client reaches",
     without: [],
-    with: ["[limits]", "message_rate = 10000000", 'byte_rate = "1GiB"'],
-    bar: ""
+    with: ["[limits]", "message_rate = 10000000", 'byte_rate = "1GiB"']
   }
 ]
 
@@ -91,7 +86,7 @@ const main = async (): Promise<void> => {
     for (const [name, load] of loads) {
       const pairs: Array<{ readonly without: number; readonly with: number }> = []
       for (let run = 0; run < runs; run++) {
-        // Who is first changes, so that a machine that gets slower or faster favours neither.
+        // The order changes with each run, so a machine that becomes slower or faster affects both in the same way.
         const first = run % 2 === 0 ? await once(variant.without, load) : undefined
         const second = await once(variant.with, load)
         pairs.push({ without: first ?? await once(variant.without, load), with: second })
@@ -102,34 +97,23 @@ const main = async (): Promise<void> => {
       const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
       lines.push(
         `| ${variant.title} | ${name} | ${grouped(without)} | ${grouped(best)} | ${(best / without).toFixed(3)} | ` +
-          `${(median(ratios) ?? NaN).toFixed(2)} (${spread}) | ${variant.bar} |`
+          `${(median(ratios) ?? NaN).toFixed(2)} (${spread}) |`
       )
       console.log(lines.at(-1))
     }
   }
   if (only !== "") return
-  const commit = spawnSync("git", ["rev-parse", "--short", "HEAD"], { encoding: "utf8", cwd: projectRoot }).stdout
-    .trim()
   const section = [
-    begin,
-    `**What a feature costs on the packet path.** Messages per broker-CPU-second with it and without it, ${runs} pairs of runs of ${seconds} s in turn: ` +
-    `the best of each and their ratio, as other work on the machine only makes a run slower; beside it the median of the pairs' ratios, with the least and the most. ${
-      new Date().toISOString().slice(0, 10)
-    }, commit ${commit}, ` +
-    `${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${(os.loadavg()[1] ?? 0).toFixed(1)}.`,
+    `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
+      (os.loadavg()[1] ?? 0).toFixed(1)
+    }; \`RUNS=${runs} SECS=${seconds} make bench-costs\`. Messages per CPU second in the best of ${runs} runs, and the median ratio of ` +
+    "the pairs of runs with its range.",
     "",
-    "| | load | without | with | ratio | pairs | bar |",
-    "| --- | --- | ---: | ---: | ---: | ---: | ---: |",
-    ...lines,
-    end
+    "| | load | without | with | ratio | pairs |",
+    "| --- | --- | ---: | ---: | ---: | ---: |",
+    ...lines
   ].join("\n")
-  for (const file of ["scripts/bench/notes.md", "docs/benchmarks.md"]) {
-    const text = fs.readFileSync(path.join(projectRoot, file), "utf8")
-    const from = text.indexOf(begin)
-    const to = text.indexOf(end)
-    if (from < 0 || to < 0) throw new Error(`${file} has no place for it: ${begin}`)
-    fs.writeFileSync(path.join(projectRoot, file), text.slice(0, from) + section + text.slice(to + end.length))
-  }
+  writeSection("benchmarks.md", "bench-costs", section)
 }
 
 try {

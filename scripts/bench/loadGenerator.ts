@@ -1,4 +1,5 @@
-// Builds the load generator (loadgen/, C) into node_modules/.cache when its sources are newer, and runs it against one broker.
+// Runs the load generator, the C program in loadgen/, against one broker. All benchmarks use it.
+// It first compiles the program into node_modules/.cache if the sources have changed.
 import { spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -21,7 +22,7 @@ export const buildLoadGenerator = (): void => {
   })
   if (built.status !== 0) {
     throw new Error(
-      `the load generator could not be built (a C compiler is needed: apt-get install gcc libc6-dev)\n${built.stderr}`
+      `cannot build the load generator. It needs a C compiler, as in apt-get install gcc libc6-dev\n${built.stderr}`
     )
   }
 }

@@ -1,16 +1,17 @@
-// Loaded into a broker before it starts (`--preload`, with LOOP_DELAY_FILE in the environment): how late its event loop is, asked every
-// millisecond, and how much of that it was at work itself: on a machine with other work its thread waits for a processor too, which Linux counts.
-// When the broker ends, the file gets what the last LOOP_DELAY_SECONDS were like, ms; the ends of connections are not among them.
+// Measures every millisecond how late the event loop of a broker is. brokers.ts loads it into the broker with
+// `--preload`. It also measures the delay by the broker's own work. This excludes the time in which the thread waited
+// for a processor, which Linux reports. At the end, it writes the figures of the last LOOP_DELAY_SECONDS to
+// LOOP_DELAY_FILE, in milliseconds. They exclude the disconnects at the end of the measurement.
 import * as fs from "node:fs"
 import { performance } from "node:perf_hooks"
 
 const file = process.env["LOOP_DELAY_FILE"]
 const seconds = Number(process.env["LOOP_DELAY_SECONDS"] ?? 3)
-/** Clients are going while the measurement ends. */
+/** The last milliseconds do not count, because the clients disconnect then. */
 const left = 300
 
-/** How long this thread has waited for a processor, ms. */
-const waitedBy = (): () => number => {
+/** Returns a function that reads how long this thread has waited for a processor, in milliseconds. */
+export const waitedBy = (): () => number => {
   if (!fs.existsSync("/proc/self/schedstat")) return () => 0
   const opened = fs.openSync("/proc/self/schedstat", "r")
   const bytes = Buffer.alloc(64)

@@ -1,6 +1,6 @@
-// Takes a CPU profile of the broker under one scenario of the benchmark: profile.ts <scenario> [seconds].
-// Prints where the time went (self time by function and by file, the load phase only) and says where the profile lies:
-// a .cpuprofile opens in Chrome's DevTools, in VS Code and in speedscope.
+// Records a CPU profile of the broker during one scenario of the benchmark: make profile ARGS="SCENARIO [SECONDS]". It
+// prints the CPU time by function and by file, without the start of the broker. The .cpuprofile file in dist/profile
+// opens in Chrome's DevTools, VS Code and speedscope.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { projectRoot, startEmqttd } from "./brokers.ts"
@@ -24,7 +24,7 @@ const placeOf = (url: string): string => {
   return file.startsWith("/") && !inside.startsWith("..") ? inside.replace(/^node_modules\//, "") : file || "[native]"
 }
 
-/** Self time and total time in µs by name, of the samples after the first `skipMicros`. */
+/** Adds up self time and total time by name, in µs. It skips the samples of the first `skipMicros`. */
 const spent = (profile: Profile, skipMicros: number) => {
   const byId = new Map(profile.nodes.map((node) => [node.id, node]))
   const parent = new Map(
@@ -62,11 +62,13 @@ const percent = (part: number, all: number): string => `${(100 * part / all).toF
 const main = async (): Promise<void> => {
   const [id, given] = process.argv.slice(2)
   if (id === undefined) {
-    throw new Error(`usage: make profile ARGS="SCENARIO [SECONDS]", of ${scenarios.map((one) => one.id).join(", ")}`)
+    throw new Error(
+      `usage: make profile ARGS="SCENARIO [SECONDS]". The scenarios are ${scenarios.map((one) => one.id).join(", ")}.`
+    )
   }
   const scenario = scenarioNamed(id)
   const seconds = Number(given ?? 5)
-  if (!(seconds > 0)) throw new Error(`${given}: a number of seconds is needed`)
+  if (!(seconds > 0)) throw new Error(`expected a number of seconds, got ${given}`)
   buildLoadGenerator()
   const folder = path.join(projectRoot, "dist/profile")
   fs.mkdirSync(folder, { recursive: true })
@@ -76,12 +78,14 @@ const main = async (): Promise<void> => {
   const startedAt = performance.now()
   const broker = await startEmqttd({
     runtime: ["--cpu-prof", `--cpu-prof-dir=${folder}`, `--cpu-prof-name=${name}`],
-    door: scenario.door ?? "tcp",
+    transport: scenario.transport ?? "tcp",
     keeping: scenario.keeping ?? "default"
   })
   const ready = performance.now() - startedAt
   try {
-    if (scenario.load === "recovery") throw new Error("recovery: a start has no profile here")
+    if (scenario.load === "recovery") {
+      throw new Error("the scenario recovery measures only the start, which this program does not profile")
+    }
     const result = scenario.load === "subscribe"
       ? await runSubscribeProbe(broker.port)
       : await runLoadGenerator([...scenario.load, ...(scenario.timed ? ["--secs", String(seconds)] : [])], broker)
@@ -91,7 +95,9 @@ const main = async (): Promise<void> => {
   } finally {
     await broker.stop()
   }
-  if (!fs.existsSync(file)) throw new Error("the broker wrote no profile: it has to end by itself on SIGTERM")
+  if (!fs.existsSync(file)) {
+    throw new Error("the broker wrote no profile, because it did not end by itself after SIGTERM")
+  }
   const { all, functions, files } = spent(JSON.parse(fs.readFileSync(file, "utf8")) as Profile, ready * 1000)
   console.log("\n   self    total  function")
   for (const [title, { self, total }] of [...functions].toSorted((a, b) => b[1].self - a[1].self).slice(0, 40)) {

@@ -1,5 +1,5 @@
-// Measures a start on a store that 100,000 sessions and 1,000,000 queued messages are in: written with the store's own engine, then read by a
-// fresh process. What counts is the time until it answers on its port, and the most memory that it had by then.
+// Measures the start of a broker whose store has 100,000 sessions and 1,000,000 queued messages. bench.ts uses it for
+// the scenario `recovery`. It measures the time until the port answers, and the highest memory use until then.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -12,7 +12,7 @@ const sessions = 100_000
 const queuedEach = 10
 const atOnce = 2_000
 
-/** "t/1" with 64 bytes, QoS 1, as a client of 3.1.1 sends it. */
+/** A PUBLISH of MQTT 3.1.1 to "t/1" with 64 bytes and QoS 1. */
 const packet = Buffer.concat([Buffer.from([0x32, 3 + 2 + 2 + 64, 0, 3]), Buffer.from("t/1"), Buffer.alloc(66, 120)])
 
 const sessionsFrom = (first: number): Changes => {

@@ -1,8 +1,10 @@
-// Turns the collected results into the table of docs/benchmarks.md. Pure: text in, text out.
+// Formats the results of `make bench` as a table for docs/benchmarks.md and a longer one for the terminal. Plain code
+// without I/O.
+// Invariant: a run that failed or lost a message counts for neither table.
 import type { Result } from "./loadGenerator.ts"
 import { type Bar, faultKeys, type Figure, type Scenario } from "./scenarios.ts"
 
-/** One measurement. `broker` is a broker's id. */
+/** One measurement. `broker` is the broker's id. */
 export interface Row {
   readonly scenario: string
   readonly broker: string
@@ -15,8 +17,6 @@ export interface Frame {
   readonly scenarios: ReadonlyArray<Scenario>
   readonly rows: ReadonlyArray<Row>
   readonly facts: ReadonlyArray<readonly [name: string, value: string]>
-  /** Markdown: what the figures do not say by themselves; scripts/bench/notes.md. */
-  readonly notes: string
 }
 
 export const median = (values: ReadonlyArray<number>): number | undefined => {
@@ -26,6 +26,17 @@ export const median = (values: ReadonlyArray<number>): number | undefined => {
   return sorted.length % 2 ? upper : (sorted[(sorted.length >> 1) - 1]! + upper) / 2
 }
 
+/** Returns the faults of a run: figures that should be 0, such as lost messages, and the error if the run failed. */
+const faultsOf = (result: Result): ReadonlyArray<string> => [
+  ...faultKeys.flatMap((key) =>
+    Number(result[key] ?? 0) > 0 ? [`${key} ${Number(result[key]).toLocaleString("en")}`] : []
+  ),
+  ...(typeof result["error"] === "string" ? [result["error"].split("\n")[0] ?? ""] : [])
+]
+
+const soundRows = (frame: Frame, scenario: Scenario): ReadonlyArray<Row> =>
+  frame.rows.filter((row) => row.scenario === scenario.id && faultsOf(row.result).length === 0)
+
 export const figureOf = (
   frame: Frame,
   scenario: Scenario,
@@ -33,7 +44,7 @@ export const figureOf = (
   figure: Figure
 ): number | undefined =>
   median(
-    frame.rows.filter((row) => row.scenario === scenario.id && row.broker === broker)
+    soundRows(frame, scenario).filter((row) => row.broker === broker)
       .map((row) => Number(row.result[figure.key] ?? NaN))
   )
 
@@ -48,10 +59,10 @@ const shown = (value: number | undefined, figure: Figure): string =>
 const ratioOf = (ours: number | undefined, theirs: number | undefined): number | undefined =>
   ours === undefined || theirs === undefined || theirs === 0 ? undefined : ours / theirs
 
-/** Of pairs of runs in turn: the median of their ratios. */
+/** Compares each run with the run of the scenario `beside` in the same round. Returns the median of the ratios. */
 const besideRatio = (frame: Frame, scenario: Scenario, { key }: Figure): number | undefined =>
   median(
-    frame.rows.filter((row) => row.scenario === scenario.id).map(({ result, run }) => {
+    soundRows(frame, scenario).map(({ result, run }) => {
       const beside = frame.rows.find((row) =>
         row.scenario === scenario.beside && row.run === run && row.broker === "emqttd"
       )
@@ -80,13 +91,13 @@ const barText = (bar: Bar | undefined, figure: Figure): string => {
   }
 }
 
-/** Whether the bar is met; undefined where there is no bar, or a figure is missing. */
+/** Returns true if the figure meets the bar, and undefined if there is no bar or a figure is missing. */
 export const isMet = (
   bar: Bar | undefined,
   figure: Figure,
   ours: number | undefined,
   theirs: number | undefined,
-  /** Our own figure in the scenario that the bar names. */
+  /** The figure of emqttd in the scenario that the bar names. */
   own?: number
 ): boolean | undefined => {
   if (bar === undefined || ours === undefined) return undefined
@@ -103,87 +114,80 @@ export const isMet = (
   return figure.better === "higher" ? ratio >= 1 : ratio <= 1
 }
 
-const verdict = (met: boolean | undefined): string => met === undefined ? "" : met ? "yes" : "**no**"
+const verdict = (met: boolean | undefined): string => met === undefined ? "" : met ? "yes" : "NO"
 
-/** Messages lost, connections refused …: what must be 0, per broker, in all runs of a scenario. */
-const faultsOf = (frame: Frame): ReadonlyArray<string> =>
-  frame.scenarios.flatMap((scenario) =>
-    frame.brokers.flatMap((broker) => {
-      const rows = frame.rows.filter((row) => row.scenario === scenario.id && row.broker === broker.id)
-      const counted = faultKeys.flatMap((key) => {
-        const sum = rows.reduce((total, row) => total + Number(row.result[key] ?? 0), 0)
-        return sum > 0 ? [`${key} ${grouped(sum)}`] : []
-      })
-      const failures = rows.filter((row) => typeof row.result["error"] === "string")
-      const failed = failures.map((row) => `run ${row.run}: ${String(row.result["error"]).split("\n")[0]}`)
-      const all = [...counted, ...failed]
-      return all.length > 0 ? [`- ${scenario.id}, ${broker.title}: ${all.join(", ")}`] : []
-    })
-  )
-
-const tableOf = (header: ReadonlyArray<string>, lines: ReadonlyArray<ReadonlyArray<string>>): string =>
-  [header, header.map((_, index) => index === 0 ? "---" : "---:"), ...lines]
+const tableOf = (lines: ReadonlyArray<ReadonlyArray<string>>, named: number): string =>
+  [lines[0] ?? [], (lines[0] ?? []).map((_, index) => index < named ? "---" : "---:"), ...lines.slice(1)]
     .map((cells) => `| ${cells.join(" | ")} |`).join("\n")
 
-export const markdownOf = (frame: Frame): string => {
-  const reference = frame.brokers.find((broker) => broker.id === "mosquitto")
-  const lines = frame.scenarios.flatMap((scenario) =>
+interface Line {
+  readonly scenario: Scenario
+  readonly figure: Figure
+  readonly cells: ReadonlyArray<string>
+  readonly ours: number | undefined
+  readonly theirs: number | undefined
+}
+
+const linesOf = (frame: Frame): ReadonlyArray<Line> =>
+  frame.scenarios.flatMap((scenario) =>
     scenario.figures.map((figure) => {
       const value = (broker: string) => figureOf(frame, scenario, broker, figure)
       const ours = value("emqttd")
-      const theirs = reference === undefined ? undefined : value(reference.id)
+      const theirs = value("mosquitto")
       const ratio = scenario.beside === undefined ? ratioOf(ours, theirs) : besideRatio(frame, scenario, figure)
-      const ownScenario = frame.scenarios.find(({ id }) => figure.bar?.kind === "own" && figure.bar.scenario === id)
-      const own = ownScenario === undefined ? undefined : figureOf(frame, ownScenario, "emqttd", figure)
-      return [
-        `\`${scenario.id}\` ${figure.title}`,
+      const to = scenario.beside === undefined ? "" : ` \`${scenario.beside}\``
+      const cells = [
         ...frame.brokers.map((broker) => shown(value(broker.id), figure)),
-        ratio === undefined
-          ? "–"
-          : `${ratio.toFixed(2)} ×${scenario.beside === undefined ? "" : ` \`${scenario.beside}\``}`,
-        barText(figure.bar, figure),
-        verdict(isMet(figure.bar, figure, ours, theirs, own)),
+        ratio === undefined ? "" : `${ratio.toFixed(2)} ×${to}`,
         figure.flashmq === undefined ? "" : shown(figure.flashmq, figure)
       ]
+      return { scenario, figure, cells, ours, theirs }
     })
   )
-  const header = ["", ...frame.brokers.map((broker) => broker.title), "ratio", "bar", "met", "the mark"]
-  const faults = faultsOf(frame)
-  return [
-    "# Benchmarks",
-    "",
-    'Written by `make bench`; do not edit. Medians. "ratio" is emqttd against Mosquitto in this run, or against itself in the',
-    'scenario named there; "the mark" is FlashMQ 1.26.2, the fastest broker we know, as measured once with the same load',
-    "generator on a machine like this one, not in this run.",
-    "",
+
+const columns = (frame: Frame): ReadonlyArray<string> => [
+  ...frame.brokers.map(({ title }) => title),
+  "ratio",
+  "FlashMQ 1.26.2"
+]
+
+/** Makes the section of docs/benchmarks.md: the conditions of the measurement, and the main figures. */
+export const pageSection = (frame: Frame): string =>
+  [
     ...frame.facts.map(([name, value]) => `- ${name}: ${value}`),
     "",
-    tableOf(header, lines),
-    "",
-    frame.notes,
-    "The scenarios, as arguments of the load generator (`scripts/bench/loadgen`, its README explains each figure):",
-    "",
-    ...frame.scenarios.map((scenario) =>
-      `- \`${scenario.id}\`: ${scenario.title}${
-        typeof scenario.load === "string" ? "" : `: \`${scenario.load.join(" ")}\``
-      }`
-    ),
-    "",
-    ...(faults.length > 0
-      ? ["What must be 0 and was not (sum of all runs):", "", ...faults]
-      : ["No run lost, doubled or reordered a message, and none had a connection refused or dropped."]),
-    ""
+    tableOf([
+      ["load", "figure", ...columns(frame)],
+      ...linesOf(frame).filter(({ figure, ours }) => figure.isDetail === undefined && ours !== undefined)
+        .map(({ cells, figure, scenario }) => [`\`${scenario.id}\`: ${scenario.title}`, figure.title, ...cells])
+    ], 2)
   ].join("\n")
-}
 
-/** The same table for a terminal: columns aligned, no emphasis. */
-export const plainTable = (markdown: string): string => {
-  const rows = markdown.split("\n").filter((line) => line.startsWith("| ") && !line.startsWith("| ---"))
-    .map((line) => line.replace(/[*`]/g, "").split("|").slice(1, -1).map((cell) => cell.trim()))
+/** Makes the report for the terminal: all figures with their bars, and the runs that do not count. */
+export const terminalReport = (frame: Frame): string => {
+  const own = (bar: Bar | undefined, figure: Figure): number | undefined => {
+    const named = frame.scenarios.find(({ id }) => bar?.kind === "own" && bar.scenario === id)
+    return named === undefined ? undefined : figureOf(frame, named, "emqttd", figure)
+  }
+  const rows = [
+    ["", ...columns(frame), "bar", "met"],
+    ...linesOf(frame).map(({ cells, figure, ours, scenario, theirs }) => [
+      `${scenario.id} ${figure.title}`,
+      ...cells,
+      barText(figure.bar, figure),
+      verdict(isMet(figure.bar, figure, ours, theirs, own(figure.bar, figure)))
+    ])
+  ].map((cells) => cells.map((cell) => cell.replaceAll("`", "")))
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
-  return rows.map((row) =>
-    row.map((cell, column) => column === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[column] ?? 0)).join(
-      "  "
-    )
-  ).join("\n")
+  const aligned = rows.map((row) =>
+    row.map((cell, column) => column === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[column] ?? 0))
+      .join("  ").trimEnd()
+  )
+  const faulty = frame.rows.flatMap((row) => {
+    const faults = faultsOf(row.result)
+    return faults.length === 0
+      ? []
+      : [`not counted: ${row.scenario}, ${row.broker}, run ${row.run}: ${faults.join(", ")}`]
+  })
+  return [...aligned, ...faulty].join("\n")
 }

@@ -1,5 +1,6 @@
-// Memory and traffic of routes between nodes, for docs/cluster.md: bytes that a peer's filter costs in the table, by kind, and bytes of its row on
-// the wire. Each figure is taken in a process of its own: bun scripts/bench/routeMemory.ts
+// Measures what a topic filter of another node costs: bytes in the routing table and bytes on the wire, for each kind
+// of filter. docs/cluster.md has the figures. Run it with: bun scripts/bench/routeMemory.ts. Each figure comes from a
+// new process, so that earlier ones do not affect its memory.
 import { spawnSync } from "node:child_process"
 import { OwnRoutes } from "../../src/cluster/routes/OwnRoutes.ts"
 import { RemoteTable } from "../../src/cluster/routes/RemoteTable.ts"
@@ -46,7 +47,7 @@ const [, , what, kind, count] = process.argv
 if (what !== undefined && kind !== undefined) console.log(measure(what, kind, Number(count)))
 else {
   console.log(
-    "| of | filters | count | bytes in memory | bytes on the wire | ns to set | ns to match first |\n|---|---|---|---|---|---|---|"
+    "| table | filters | count | bytes in memory | bytes on the wire | ns to set | ns to match first |\n|---|---|---|---|---|---|---|"
   )
   for (const rows of [100_000, 1_000_000]) {
     for (const  of of["peer", "own"]) {

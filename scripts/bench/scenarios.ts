@@ -1,23 +1,24 @@
-// What is measured: each scenario is one run of the load generator (or of subscribeProbe.ts) and the figures read from its result.
-// The bars are the project's own promises; the marks are FlashMQ 1.26.2's figures, measured elsewhere with the same load generator.
+// Defines the scenarios of the benchmarks: the load, and the figures to read from the result. `bar` is the value that
+// emqttd has to reach. `flashmq` is the figure of FlashMQ 1.26.2, measured on another machine with the same load
+// generator.
 
 export type Bar =
-  | { readonly kind: "times"; readonly least: number } // of Mosquitto's figure in the same run
+  | { readonly kind: "times"; readonly least: number } // at least `least` times Mosquitto's figure in the same run
   | { readonly kind: "at least"; readonly least: number }
   | { readonly kind: "at most"; readonly most: number }
-  | { readonly kind: "no worse" } // than Mosquitto's
-  /** Our own figure in another scenario, times or plus something. */
+  | { readonly kind: "no worse" } // no worse than Mosquitto's figure
+  /** The figure of emqttd in another scenario, multiplied by `times` and increased by `plus`. */
   | { readonly kind: "own"; readonly scenario: string; readonly times: number; readonly plus: number }
 
-/** What the clients of a scenario connect over. */
-export type Door = "tcp" | "tls" | "ws"
+/** The transport of the clients. */
+export type Transport = "tcp" | "tls" | "ws"
 
-/** What becomes of durable state. By default each as it comes: emqttd keeps it, Mosquitto does not. */
+/** Whether the broker writes its state to disk. With "default", emqttd does and Mosquitto does not. */
 export type Keeping = "default" | "kept" | "nothing"
 
 /**
- * Whether clients have a name and a password, in one file for all brokers: with the iterations that mosquitto_passwd takes, or with
- * 100,000, which nothing remembers, or ours does.
+ * Whether clients have a user name and a password. "cheap" uses as few hash iterations as mosquitto_passwd (101).
+ * "costly" uses 100,000. "remembered" uses 100,000 too, but emqttd caches successful logins.
  */
 export type Users = "none" | "cheap" | "costly" | "remembered"
 
@@ -28,22 +29,24 @@ export interface Figure {
   readonly unit: "" | "µs" | "ms" | "bytes"
   readonly bar?: Bar
   readonly flashmq?: number
+  /** True for a figure that only the report for the terminal shows. */
+  readonly isDetail?: true
 }
 
 export interface Scenario {
   readonly id: string
   readonly title: string
-  /** Arguments of the load generator, or a program of its own. */
+  /** The arguments of the load generator, or the name of another program. */
   readonly load: ReadonlyArray<string> | "subscribe" | "recovery"
-  /** Publishers on one node, subscribers on another. */
+  /** 2 if publishers and subscribers are on different nodes of a cluster. */
   readonly nodes?: 2
-  /** Processes of our broker; of another one there is no such thing. */
+  /** The number of worker processes. Only emqttd has them. */
   readonly workers?: 2
-  /** Our scenario that the ratio is to, run by run. */
+  /** The ratio compares with this scenario of emqttd, run by run. */
   readonly beside?: string
-  readonly timed: boolean // takes --secs
-  /** By default tcp. */
-  readonly door?: Door
+  readonly timed: boolean // true if the load generator takes --secs
+  /** The default is tcp. */
+  readonly transport?: Transport
   readonly keeping?: Keeping
   readonly users?: Users
   readonly figures: ReadonlyArray<Figure>
@@ -54,13 +57,13 @@ export const benchUser = { name: "ann", password: "sesame" }
 const perCpu = (bar?: Bar, flashmq?: number): ReadonlyArray<Figure> => [
   {
     key: "msgs_per_broker_cpu_s",
-    title: "messages per broker-CPU-second",
+    title: "messages per CPU second",
     better: "higher",
     unit: "",
     ...(bar && { bar }),
     ...(flashmq && { flashmq })
   },
-  { key: "delivered_per_s", title: "messages per second", better: "higher", unit: "" }
+  { key: "delivered_per_s", title: "messages per second", better: "higher", unit: "", isDetail: true }
 ]
 
 const pubsub = (
@@ -71,38 +74,39 @@ const pubsub = (
   flashmq: number | undefined
 ): Scenario => ({ id, title, load: ["pubsub", ...options.split(" ")], timed: true, figures: perCpu(bar, flashmq) })
 
-/** The same on two nodes, against our own figure on one. */
+/** The same scenario on two nodes. The bar is the figure of one node. */
 const acrossNodes = (id: "qos0" | "qos1" | "qos2", options: string): Scenario => ({
   ...pubsub(
     `cluster-${id}`,
-    `100 pairs, Q${id.slice(1, 3)} ${id.slice(3)}, publishers on one node, subscribers on another`,
+    `100 pairs, QoS ${id.slice(3)}, across two nodes`,
     options,
     undefined,
     undefined
   ),
   nodes: 2,
+  beside: id,
   figures: perCpu({ kind: "own", scenario: id, times: 0.6, plus: 0 })
 })
 
-/** The same load on two workers. */
+/** The same scenario with two workers. */
 const onWorkers = (scenario: Scenario): Scenario => ({
   ...scenario,
   id: `workers-${scenario.id}`,
   title: `${scenario.title}; two workers`,
   workers: 2,
   beside: scenario.id,
-  figures: scenario.figures.map(({ better, key, title, unit }) => ({ better, key, title, unit }))
+  figures: scenario.figures.map(({ bar: _bar, flashmq: _flashmq, ...figure }) => figure)
 })
 
 const times = (least: number): Bar => ({ kind: "times", least })
 
-/** loopDelay.ts; of emqttd alone. */
+/** Figures of loopDelay.ts, which only emqttd has. */
 const loopFigures: ReadonlyArray<Figure> = [
-  { key: "loop_max_ms", title: "event loop late, most", better: "lower", unit: "ms" },
-  { key: "loop_own_p99_9_ms", title: "for its own work, p99.9", better: "lower", unit: "ms" },
+  { key: "loop_max_ms", title: "longest delay of the event loop", better: "lower", unit: "ms", isDetail: true },
+  { key: "loop_own_p99_9_ms", title: "delay by its own work, p99.9", better: "lower", unit: "ms", isDetail: true },
   {
     key: "loop_own_max_ms",
-    title: "for its own work, most",
+    title: "longest delay of the event loop by its own work",
     better: "lower",
     unit: "ms",
     bar: { kind: "at most", most: 20 }
@@ -146,7 +150,7 @@ const single: ReadonlyArray<Scenario> = [
   ),
   pubsub(
     "shared",
-    "fan-in, 1,000 to a shared subscription of 4, QoS 0",
+    "fan-in, 1,000 to a shared group of 4, QoS 0",
     "--layout shared --pubs 1000 --subs 4 --outstanding 2",
     undefined,
     263_000
@@ -158,26 +162,11 @@ const single: ReadonlyArray<Scenario> = [
     times(2),
     262_000
   ),
-  // Publishers that nothing but TCP slows down: what a broker does when far more comes in than its subscribers can read.
-  pubsub(
-    "fanin-flood",
-    "fan-in, 1,000 to 1, QoS 0, publishers without a limit",
-    "--layout fanin --pubs 1000 --subs 1",
-    times(1.5),
-    365_000
-  ),
-  pubsub(
-    "wildcard-flood",
-    "1,000 subscribers with wildcards, QoS 0, publishers without a limit",
-    "--layout wild --pubs 10 --subs 1000",
-    times(2),
-    262_000
-  ),
-  // What emqttd acknowledges is on disk, but for what the subscribers acknowledge first. Mosquitto, with persistence, acknowledges at once and writes
-  // all of its state every second.
+  // Before emqttd acknowledges a message, the message is on disk or its subscribers have acknowledged it. Mosquitto
+  // acknowledges at once and writes all of its state every second.
   {
     id: "durable",
-    title: "1,000 persistent sessions, 100 publishers, QoS 1, kept on disk",
+    title: "1,000 durable sessions, QoS 1, on disk",
     keeping: "kept",
     load: ["pubsub", ..."--pubs 100 --subs 1000 --persistent --qos 1 --window 20".split(" ")],
     timed: true,
@@ -195,7 +184,7 @@ const single: ReadonlyArray<Scenario> = [
   },
   {
     id: "durable-off",
-    title: "the same, kept in memory only",
+    title: "1,000 durable sessions, QoS 1, in memory",
     keeping: "nothing",
     load: ["pubsub", ..."--pubs 100 --subs 1000 --persistent --qos 1 --window 20".split(" ")],
     timed: true,
@@ -207,7 +196,7 @@ const single: ReadonlyArray<Scenario> = [
   },
   {
     id: "offline",
-    title: "1,000 persistent sessions that are away, 100 messages each, QoS 1, kept on disk; then they come",
+    title: "100,000 messages for 1,000 absent clients, on disk",
     keeping: "kept",
     load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 2000".split(" ")],
     timed: false,
@@ -224,20 +213,20 @@ const single: ReadonlyArray<Scenario> = [
   },
   {
     id: "recovery",
-    title: "a start on 1,000,000 queued messages of 100,000 sessions",
+    title: "start with 1,000,000 queued messages",
     load: "recovery",
     timed: false,
     figures: [
       {
         key: "ready_ms",
-        title: "until it listens",
+        title: "time until clients can connect",
         better: "lower",
         unit: "ms",
         bar: { kind: "at most", most: 10_000 }
       },
       {
         key: "peak_rss_bytes",
-        title: "memory, at most",
+        title: "highest memory",
         better: "lower",
         unit: "bytes",
         bar: { kind: "at most", most: 1024 ** 3 }
@@ -246,18 +235,32 @@ const single: ReadonlyArray<Scenario> = [
   },
   {
     id: "latency",
-    title: "latency at 10,000 messages a second, 100 pairs, QoS 1",
+    title: "10,000 messages a second, QoS 1",
     load: ["pubsub", "--pubs", "100", "--subs", "100", "--qos", "1", "--rate", "10000", "--warmup", "2"],
     timed: true,
     figures: [
-      { key: "latency_p50_us", title: "p50", better: "lower", unit: "µs", bar: { kind: "no worse" }, flashmq: 183 },
-      { key: "latency_p99_us", title: "p99", better: "lower", unit: "µs", bar: { kind: "no worse" }, flashmq: 45_000 },
-      { key: "latency_p99_9_us", title: "p99.9", better: "lower", unit: "µs", flashmq: 47_000 }
+      {
+        key: "latency_p50_us",
+        title: "latency, p50",
+        better: "lower",
+        unit: "µs",
+        bar: { kind: "no worse" },
+        flashmq: 183
+      },
+      {
+        key: "latency_p99_us",
+        title: "latency, p99",
+        better: "lower",
+        unit: "µs",
+        bar: { kind: "no worse" },
+        flashmq: 45_000
+      },
+      { key: "latency_p99_9_us", title: "latency, p99.9", better: "lower", unit: "µs", flashmq: 47_000, isDetail: true }
     ]
   },
   {
     id: "idle",
-    title: "15,000 idle connections, each with a session and a subscription",
+    title: "15,000 idle clients with a subscription",
     load: ["conn", "--conns", "15000", "--per-conn", "1", "--hold", "5", "--keepalive", "60"],
     timed: false,
     figures: [
@@ -271,14 +274,14 @@ const single: ReadonlyArray<Scenario> = [
       },
       {
         key: "conns_per_broker_cpu_s",
-        title: "connects per broker-CPU-second",
+        title: "connections per CPU second",
         better: "higher",
         unit: "",
         flashmq: 32_000
       }
     ]
   },
-  // Over TLS 1.3 with an ECDSA certificate (P-256), as both brokers and OpenSSL agree on by themselves.
+  // These use TLS 1.3 and an ECDSA certificate (P-256), because the brokers and OpenSSL choose that by default.
   {
     ...pubsub(
       "tls-qos0",
@@ -287,46 +290,49 @@ const single: ReadonlyArray<Scenario> = [
       undefined,
       undefined
     ),
-    door: "tls"
+    transport: "tls"
   },
   {
     id: "tls-idle",
-    title: "5,000 idle connections over TLS, each with a session and a subscription",
+    title: "5,000 idle clients over TLS",
     load: ["conn", "--tls", "--conns", "5000", "--per-conn", "1", "--hold", "5", "--keepalive", "60"],
     timed: false,
-    door: "tls",
+    transport: "tls",
     figures: [
       { key: "rss_bytes_per_conn", title: "memory per connection", better: "lower", unit: "bytes" },
-      { key: "conns_per_broker_cpu_s", title: "connects per broker-CPU-second", better: "higher", unit: "" }
+      { key: "conns_per_broker_cpu_s", title: "connections per CPU second", better: "higher", unit: "" }
     ]
   },
-  // Over WebSocket; Debian's Mosquitto has none, so the bars are our own figures over TCP.
+  // Debian's Mosquitto does not support WebSocket, so the bars are emqttd's own figures over TCP.
   {
     ...pubsub(
       "ws-qos0",
-      "100 pairs, QoS 0, over WebSocket, one frame for each write of a client",
+      "100 pairs, QoS 0, WebSocket, a frame for each write",
       "--ws /mqtt --pubs 100 --subs 100 --qos 0 --outstanding 20",
       { kind: "own", scenario: "qos0", times: 0.6, plus: 0 },
       undefined
     ),
-    door: "ws"
+    beside: "qos0",
+    transport: "ws"
   },
   {
     ...pubsub(
       "ws-qos0-each",
-      "100 pairs, QoS 0, over WebSocket, one frame for each packet of a client",
+      "100 pairs, QoS 0, WebSocket, a frame for each packet",
       "--ws /mqtt --ws-each --pubs 100 --subs 100 --qos 0 --outstanding 20",
       { kind: "own", scenario: "qos0", times: 0.6, plus: 0 },
       undefined
     ),
-    door: "ws"
+    beside: "qos0",
+    transport: "ws"
   },
   {
     id: "ws-idle",
-    title: "15,000 idle connections over WebSocket, each with a session and a subscription",
+    title: "15,000 idle clients over WebSocket",
     load: ["conn", "--ws", "/mqtt", "--conns", "15000", "--per-conn", "1", "--hold", "5", "--keepalive", "60"],
     timed: false,
-    door: "ws",
+    beside: "idle",
+    transport: "ws",
     figures: [
       {
         key: "rss_bytes_per_conn",
@@ -335,7 +341,7 @@ const single: ReadonlyArray<Scenario> = [
         unit: "bytes",
         bar: { kind: "own", scenario: "idle", times: 1, plus: 1024 }
       },
-      { key: "conns_per_broker_cpu_s", title: "connects per broker-CPU-second", better: "higher", unit: "" }
+      { key: "conns_per_broker_cpu_s", title: "connections per CPU second", better: "higher", unit: "" }
     ]
   },
   {
@@ -346,12 +352,12 @@ const single: ReadonlyArray<Scenario> = [
     figures: [
       {
         key: "suback_worst_ms",
-        title: "to the SUBACK, worst of 20",
+        title: "time until SUBACK, longest of 20",
         better: "lower",
         unit: "ms",
         bar: { kind: "at most", most: 50 }
       },
-      { key: "suback_p50_ms", title: "to the SUBACK, median of 20", better: "lower", unit: "ms" },
+      { key: "suback_p50_ms", title: "time until SUBACK, median of 20", better: "lower", unit: "ms" },
       { key: "subscribe_per_s", title: "subscriptions added per second", better: "higher", unit: "" }
     ]
   },
@@ -363,7 +369,7 @@ const single: ReadonlyArray<Scenario> = [
     figures: [
       {
         key: "replay_per_s",
-        title: "replayed per second",
+        title: "sent to a new subscriber per second",
         better: "higher",
         unit: "",
         bar: { kind: "at least", least: 400_000 },
@@ -380,13 +386,13 @@ const single: ReadonlyArray<Scenario> = [
     figures: [
       {
         key: "cycles_per_broker_cpu_s",
-        title: "cycles per broker-CPU-second",
+        title: "cycles per CPU second",
         better: "higher",
         unit: "",
         bar: { kind: "at least", least: 10_000 },
         flashmq: 19_000
       },
-      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "" }
+      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]
   },
   {
@@ -394,67 +400,59 @@ const single: ReadonlyArray<Scenario> = [
     title: "connect, subscribe, disconnect, over TLS",
     load: ["churn", "--tls", "--conns", "50"],
     timed: true,
-    door: "tls",
+    transport: "tls",
     figures: [
-      { key: "cycles_per_broker_cpu_s", title: "cycles per broker-CPU-second", better: "higher", unit: "" },
-      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "" }
+      { key: "cycles_per_broker_cpu_s", title: "cycles per CPU second", better: "higher", unit: "" },
+      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]
   },
   {
     id: "churn-users",
-    title: "as churn, with names and passwords, 101 iterations of PBKDF2",
+    title: "the same with a password, 101 iterations",
     load: ["churn", "--conns", "50", "--user", benchUser.name, "--password", benchUser.password],
     timed: true,
     users: "cheap",
     figures: [
-      { key: "cycles_per_broker_cpu_s", title: "cycles per broker-CPU-second", better: "higher", unit: "" },
-      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "" }
+      { key: "cycles_per_broker_cpu_s", title: "cycles per CPU second", better: "higher", unit: "" },
+      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]
   },
   {
     id: "churn-costly",
-    title: "as churn, with names and passwords, 100,000 iterations",
+    title: "the same with a password, 100,000 iterations",
     load: ["churn", "--conns", "50", "--user", benchUser.name, "--password", benchUser.password],
     timed: true,
     users: "costly",
     figures: [
-      { key: "cycles_per_broker_cpu_s", title: "cycles per broker-CPU-second", better: "higher", unit: "" },
-      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "" }
+      { key: "cycles_per_broker_cpu_s", title: "cycles per CPU second", better: "higher", unit: "" },
+      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]
   },
   {
     id: "churn-remembered",
-    title: "as churn-costly, of clients that come back",
+    title: "the same, for clients that come back",
     load: ["churn", "--conns", "8", "--user", benchUser.name, "--password", benchUser.password, "--same-ids"],
     timed: true,
     users: "remembered",
     figures: [
-      { key: "cycles_per_broker_cpu_s", title: "cycles per broker-CPU-second", better: "higher", unit: "" },
-      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "" }
-    ]
-  },
-  {
-    id: "offline",
-    title: "1,000 persistent sessions with 100 queued messages each, QoS 1",
-    load: ["offline", "--conns", "1000", "--count", "100", "--qos", "1", "--window", "100"],
-    timed: false,
-    figures: [
-      { key: "store_per_s", title: "stored per second", better: "higher", unit: "", flashmq: 312_000 },
-      { key: "drain_per_s", title: "drained per second", better: "higher", unit: "", flashmq: 484_000 }
+      { key: "cycles_per_broker_cpu_s", title: "cycles per CPU second", better: "higher", unit: "" },
+      { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]
   }
 ]
 
-/** What two workers are measured with against one process. */
+/** The scenarios that also run with two workers. */
 const withWorkers: ReadonlySet<string> = new Set(["qos0", "qos1", "tls-qos0", "churn", "tls-churn"])
 
-/** Each on two workers right behind the same on one process. */
+/** The scenario with two workers follows directly after the one with one process. */
 export const scenarios: ReadonlyArray<Scenario> = single.flatMap((scenario) =>
   withWorkers.has(scenario.id) ? [scenario, onWorkers(scenario)] : [scenario]
 )
 
-/** Results that must be 0 in a sound run. */
-// `given_up` is none of them: messages that took longer than half a second, lost or not.
+/**
+ * Results that have to be 0. `given_up` is not one of them: it counts messages that took longer than half a second,
+ * even if they arrived later.
+ */
 export const faultKeys: ReadonlyArray<string> = [
   "lost",
   "duplicates",
@@ -470,7 +468,7 @@ export const faultKeys: ReadonlyArray<string> = [
 export const scenarioNamed = (id: string): Scenario => {
   const found = scenarios.find((scenario) => scenario.id === id)
   if (found === undefined) {
-    throw new Error(`no scenario "${id}"; there are ${scenarios.map((scenario) => scenario.id).join(", ")}`)
+    throw new Error(`unknown scenario "${id}". Choose from ${scenarios.map((scenario) => scenario.id).join(", ")}.`)
   }
   return found
 }

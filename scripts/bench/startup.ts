@@ -1,21 +1,21 @@
-// `make bench-startup`: from the start of dist/emqttd to its listening, and its memory then, in an empty folder with an empty environment.
-// Writes the section between the marks in scripts/bench/notes.md and docs/benchmarks.md; RUNS=15. Linux: memory is read from /proc.
+// `make bench-startup`: measures the time until dist/emqttd listens, and its memory after that, in an empty folder with
+// an empty environment. It writes its section of docs/benchmarks.md. RUNS (default 15) sets the number of starts. It
+// needs Linux, because it reads memory from /proc.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { median } from "./report.ts"
+import { writeSection } from "./writtenSection.ts"
 
 const root = path.resolve(import.meta.dirname, "../..")
 const runs = Number(process.env["RUNS"] ?? 15)
-const begin = "<!-- start-up: written by make bench-startup -->"
-const end = "<!-- end of start-up -->"
-/** How long it idles before its memory is read. */
+/** The time between the start and the measurement of memory. */
 const idleMillis = 1000
 
 interface Run {
   readonly readyMillis: number
-  /** CPU time of all its threads until then, to a hundredth of a second: a busy machine changes it little. */
+  /** CPU time of all threads until then, in steps of 10 ms. A busy machine hardly affects it. */
   readonly cpuMillis: number
   readonly residentMB: number
   readonly anonymousMB: number
@@ -55,9 +55,8 @@ const once = async (binary: string): Promise<Run> => {
 }
 
 const binary = path.join(root, "dist/emqttd")
-await once(binary) // the file's pages into memory
+await once(binary) // loads the file into the page cache
 const load = os.loadavg()[0] ?? 0
-const priority = os.getPriority()
 const all: Array<Run> = []
 for (let run = 0; run < runs; run++) all.push(await once(binary))
 
@@ -67,31 +66,18 @@ const figure = (pick: (run: Run) => number): string => {
   return `${shown(median(values))} (${shown(Math.min(...values))} to ${shown(Math.max(...values))})`
 }
 const section = [
-  begin,
-  `**One file.** \`dist/emqttd\` (${
+  `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
+    load.toFixed(1)
+  }; \`RUNS=${runs} make bench-startup\`. Median and range of ${runs} starts of \`dist/emqttd\` (${
     (fs.statSync(binary).size / 1e6).toFixed(0)
-  } MB) in an empty folder with an empty environment,` +
-  ` median (least to most) of ${runs} starts, ${new Date().toISOString().slice(0, 10)}, ${
-    os.cpus()[0]?.model ?? "?"
-  }, ${os.cpus().length} cores,` +
-  ` load average ${load.toFixed(1)} before them${priority === 0 ? "" : `, at priority ${priority}`}:`,
+  } MB).`,
   "",
-  "| | | bar |",
-  "| --- | ---: | ---: |",
-  `| from its start to "is ready", which is after listening | ${
-    figure(({ readyMillis }) => readyMillis)
-  } ms | ≤ 150 ms |`,
-  `| CPU time until then | ${figure(({ cpuMillis }) => cpuMillis)} ms | |`,
-  `| resident memory ${idleMillis / 1000} s later | ${figure(({ residentMB }) => residentMB)} MB | ≤ 100 MB |`,
-  `| of that not backed by the file | ${figure(({ anonymousMB }) => anonymousMB)} MB | |`,
-  end
+  "| | |",
+  "| --- | ---: |",
+  `| from the start until clients can connect | ${figure(({ readyMillis }) => readyMillis)} ms |`,
+  `| CPU time until then | ${figure(({ cpuMillis }) => cpuMillis)} ms |`,
+  `| resident memory ${idleMillis / 1000} s later | ${figure(({ residentMB }) => residentMB)} MB |`,
+  `| the part of it that is anonymous memory | ${figure(({ anonymousMB }) => anonymousMB)} MB |`
 ].join("\n")
 console.log(section)
-
-for (const file of ["scripts/bench/notes.md", "docs/benchmarks.md"]) {
-  const text = fs.readFileSync(path.join(root, file), "utf8")
-  const from = text.indexOf(begin)
-  const to = text.indexOf(end)
-  if (from < 0 || to < 0) throw new Error(`${file} has no place for it: ${begin}`)
-  fs.writeFileSync(path.join(root, file), text.slice(0, from) + section + text.slice(to + end.length))
-}
+writeSection("benchmarks.md", "bench-startup", section)

@@ -1,7 +1,11 @@
-// Measures an engine of the store alone, through the interface that the broker uses:
-//   bun scripts/bench/storeProbe.ts [--engine sqlite|postgres|memory] [--durability fsync|process] [--url postgres://…] [steady] [recovery]
-// steady: groups of deliveries to 1,000 sessions, each group ending the one before it. recovery: a million deliveries that 100,000
-// sessions are owed, written, opened anew, listed, and drained for 1,000 sessions.
+// Measures a store engine without a broker, through the interface that the broker uses:
+//
+//   bun scripts/bench/storeProbe.ts [--engine sqlite|postgres|memory] [--durability fsync|process] [--url postgres://…]
+//     [steady] [recovery]
+//
+// steady    writes groups of deliveries to 1,000 sessions. Each group also ends the deliveries of the group before.
+// recovery  writes a million deliveries for 100,000 sessions, opens the store again, lists the sessions, and delivers
+//           100 messages to each of 1,000 sessions.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -40,7 +44,7 @@ const packet = new Uint8Array(64 + 12).fill(120)
 const thousands = (perMillisecond: number): string => `${perMillisecond.toFixed(0)} k/s`
 const megabytes = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(0)} MiB`
 
-/** The longest time for which nothing else could run, ms. */
+/** Measures the longest time, in milliseconds, during which the event loop was blocked. */
 class LoopWatch {
   worst = 0
   private before = performance.now()
@@ -164,7 +168,7 @@ const recovery = Effect.gen(function* () {
     }
     const { bytes } = yield* engine.stats
     console.log(
-      `listed: ${sessions} sessions owed ${owed} in ${(performance.now() - started).toFixed(0)} ms, ` +
+      `listed: ${sessions} sessions with ${owed} deliveries in ${(performance.now() - started).toFixed(0)} ms, ` +
         `worst stall ${watch.stop().toFixed(0)} ms, ${megabytes(process.memoryUsage().rss)} in memory, ${
           megabytes(bytes)
         } on disk`
@@ -173,7 +177,7 @@ const recovery = Effect.gen(function* () {
   }))
 })
 
-/** 1,000 sessions that are owed 100 each: read in pages and ended in groups. */
+/** Reads the 100 deliveries of each of 1,000 sessions in pages, and ends them in groups. */
 const drain = Effect.fnUntraced(function* (engine: Engine) {
   const from = 10_000_001
   const numbers = Array.from({ length: 1_000 }, (_, index) => from + index)

@@ -1,5 +1,6 @@
-// Measures how long one SUBSCRIBE of 500 filters takes beside 100,000 subscriptions: from its first byte to the whole SUBACK.
-// Speaks MQTT 3.1.1 with packets written here, over plain sockets, so that it costs next to nothing itself.
+// Measures how long a SUBSCRIBE with 500 filters takes in a broker with 100,000 subscriptions, from the first byte to
+// the complete SUBACK. bench.ts uses it for the scenario `subscribe`. It encodes the few packets itself, because an
+// MQTT library would use CPU time that the broker needs.
 import * as net from "node:net"
 import type { Result } from "./loadGenerator.ts"
 
@@ -57,7 +58,7 @@ class Client {
     this.socket.on("close", () => this.waiting?.reject(new Error("the broker closed the connection")))
   }
 
-  /** Sends a packet and waits for the answer of that type: its body. */
+  /** Sends a packet, and returns the body of the next packet with this type. */
   ask(bytes: Buffer, type: number): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       this.waiting = { type, resolve, reject }

@@ -1,6 +1,6 @@
-// bun scripts/conformance/build.ts [--check]: writes docs/conformance.md from the statements beside this file and the clause tags
-// in src/**/*.ts and test/**/*.test.ts. Exit 1 with the list when a statement has no place or no test, or a tag names no
-// statement; with --check nothing is written, and a document that differs is a fault too.
+// Writes docs/conformance.md from the JSON files with statements in this folder and the clause tags in src/**/*.ts and
+// test/**/*.test.ts. It fails and lists the gaps if a statement has no line in src or no test, or if a tag names an
+// unknown statement. With --check it writes nothing, and also fails if the document is out of date.
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -26,10 +26,10 @@ for (const file of filesUnder("test", ".test.ts")) conformance.addProofs(scanTes
 const gaps = conformance.gaps()
 const text = render(conformance)
 if (process.argv.includes("--check")) {
-  // A line that moved is no news: the numbers are put right whenever the table is built anew.
+  // The check ignores line numbers. The next build corrects them.
   const withoutLines = (table: string) => table.replaceAll(/(:|#L)\d+/g, "")
   if (withoutLines(read("docs/conformance.md")) !== withoutLines(text)) {
-    gaps.push("docs/conformance.md is out of date: run bun scripts/conformance/build.ts")
+    gaps.push("docs/conformance.md is out of date. Run bun scripts/conformance/build.ts")
   }
 } else {
   writeFileSync(document, text)

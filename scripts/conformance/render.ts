@@ -1,5 +1,6 @@
-// Writes docs/conformance.md: a summary, then one table a version, grouped by the chapters of the standard.
-// Called by build.ts with filled rows. Invariant: every row has four cells, and none is empty.
+// Makes the text of docs/conformance.md: a summary, and a table for each version of MQTT in the order of the standard's
+// chapters. Used by build.ts.
+// Invariant: every row has four cells, and none is empty.
 
 import type { Conformance, Place, Proof, Row } from "./scan.ts"
 
@@ -15,7 +16,7 @@ export const versions: ReadonlyArray<Version> = [
   {
     name: "MQTT 3.1",
     prefix: "MQTT31-",
-    source: "IBM and Eurotech, 2010; it numbers no statements, so these are what sets it apart from 3.1.1"
+    source: "IBM and Eurotech, 2010. It does not number its statements, so the table lists the differences from 3.1.1"
   }
 ]
 
@@ -52,7 +53,7 @@ const escaped = (text: string): string =>
 const link = (text: string, place: Place): string => `[${escaped(text)}](../${place.file}#L${place.line})`
 const shortFile = (file: string): string => file.replace(/^(?:src|test)\//, "")
 
-/** One test is enough to show a title; the others follow as line links. */
+/** Shows the first `most` links, and the number of the others. */
 const cell = (links: ReadonlyArray<string>, most: number): string =>
   links.length === 0
     ? "**missing**"
@@ -112,19 +113,21 @@ export const render = (conformance: Conformance): string => {
   return [
     "# Conformance",
     "",
-    "Every normative statement of the MQTT standards: what it says in short, the line of code that enforces it, and the test that",
-    "proves it with exact bytes against a running broker. A statement that does not apply says why. The wording is ours; the",
-    "standard's counts. Written by `bun scripts/conformance/build.ts` from the clause tags in `src` and in the titles of the tests, so",
-    "do not edit it by hand; a statement without a place or without a test makes that script fail.",
+    "This page lists every normative statement of the MQTT standards, with the line of code that enforces it and the test that proves",
+    "it against a running broker. If a statement does not apply, the table gives the reason. The statements are short summaries;",
+    "the text of the standard is binding.",
+    "",
+    "Do not edit this page. `bun scripts/conformance/build.ts` writes it from the clause tags in `src` and in the titles of tests. The",
+    "script fails if a statement has no code or no test.",
     "",
     "| version | statements | apply | enforced and proved | do not apply | tests |",
     "| --- | --: | --: | --: | --: | --: |",
     ...summary,
     "",
-    "The numbers are those of the standards; MQTT 5.0 has no 2.2.1-1.",
+    "The numbers are those of the standards. MQTT 5.0 has no statement 2.2.1-1.",
     "",
-    "All tests of `test/conformance` run over each transport on both runtimes (`EMQTTD_TEST_TRANSPORT`, see",
-    "[testing.md](testing.md)); over WebSocket with packets cut and joined over frames and fragments:",
+    "All tests in `test/conformance` run over each transport on both runtimes (see `EMQTTD_TEST_TRANSPORT` in",
+    "[testing.md](testing.md)). The WebSocket tests split and join packets across frames and fragments.",
     "",
     "| | TCP | TLS | WebSocket | WebSocket over TLS |",
     "| --- | --- | --- | --- | --- |",

@@ -1,14 +1,16 @@
-// Finds the clause tags in source files and in the titles of tests, and says which statements they name.
-// build.ts feeds it file texts; nothing here touches the disk. Invariant: a tag that names no statement is never dropped in
-// silence, it comes back in `unknown`.
+// Finds the clause tags in source files and in the titles of tests, and matches them with the statements of the
+// standard. Plain code without I/O, used by build.ts.
+// Invariant: every tag that names no statement ends up in `unknown`.
 
 export interface Statement {
   readonly id: string
   readonly applies: "server" | "client" | "both"
   readonly text: string
-  /** version 5 only: the 3.1.1 statement of the same number says the same, so a plain tag names both */
+  /**
+   * Only for version 5. True if the 3.1.1 statement with the same number says the same, so that a plain tag names both.
+   */
   readonly same?: boolean
-  /** why nothing has to be enforced or proved */
+  /** Why the statement does not apply to this broker. */
   readonly reason?: string
 }
 
@@ -33,7 +35,8 @@ export interface TaggedProof {
 
 const tagPattern = /\[(MQTT(?:5|31)?-[\d.]+(?:-\d+)?)\]/g
 
-// The first argument of a call, a literal that begins with a tag: it("[…] …"), it.each(both)(`[…] …`), describe('[…] …').
+// Matches the first argument of a call if it is a text that begins with a tag: it("[…] …"), it.each(both)(`[…] …`),
+// describe('[…] …').
 const titlePattern = /\(\s*(["'`])(\[MQTT(?:5|31)?-(?:\\.|(?!\1)[^\\])*)\1/g
 
 const lineOf = (text: string, index: number): number => {
@@ -42,7 +45,7 @@ const lineOf = (text: string, index: number): number => {
   return line
 }
 
-/** Every tag in a source file, wherever it stands; a tag twice on one line counts once. */
+/** Finds all tags in a source file. Equal tags on one line count once. */
 export const scanSource = (file: string, text: string): Array<TaggedPlace> => {
   const found: Array<TaggedPlace> = []
   text.split("\n").forEach((line, index) => {
@@ -53,7 +56,10 @@ export const scanSource = (file: string, text: string): Array<TaggedPlace> => {
   return found
 }
 
-/** The tags at the head of each test title, and the title without them. Tags further on in a title are prose. */
+/**
+ * Finds the tags at the beginning of each test title, and returns them with the rest of the title. Later tags in a
+ * title do not count.
+ */
 export const scanTest = (file: string, text: string): Array<TaggedProof> => {
   const found: Array<TaggedProof> = []
   for (const match of text.matchAll(titlePattern)) {
@@ -73,14 +79,18 @@ export interface Row {
   readonly proofs: Array<Proof>
 }
 
-/** A line may name a statement twice, by its plain tag and by its version's. */
+/**
+ * Skips a line that is already in the list, because a line can name a statement with both a plain tag and a tag for its
+ * version.
+ */
 const pushNew = <A extends Place>(list: Array<A>, place: A): void => {
   if (!list.some(({ file, line }) => file === place.file && line === place.line)) list.push(place)
 }
 
 /**
- * A plain tag names the 3.1.1 statement of that number, and version 5's where it says the same or where 3.1.1 has no such
- * number; MQTT5- and MQTT31- tags name their version's statement alone.
+ * The statements with the code and tests that name them. A plain tag such as MQTT-3.1.0-1 names the statement of 3.1.1.
+ * It also names the statement of version 5 if that says the same, or if 3.1.1 has no such number. Tags with MQTT5- or
+ * MQTT31- name only the statement of their version.
  */
 export class Conformance {
   readonly rows = new Map<string, Row>()
@@ -107,12 +117,12 @@ export class Conformance {
     for (const { proof, tag } of tagged) this.#add(tag, proof, (row) => pushNew(row.proofs, proof))
   }
 
-  /** What is still open, one line a gap; empty when the table has no empty cell. */
+  /** Returns one line for each unknown tag and each statement without code or test. */
   gaps(): Array<string> {
     const gaps = [...this.unknown]
     for (const { places, proofs, statement } of this.rows.values()) {
       if (statement.reason !== undefined) continue
-      if (places.length === 0) gaps.push(`[${statement.id}] has no place in src: ${statement.text}`)
+      if (places.length === 0) gaps.push(`[${statement.id}] has no line in src: ${statement.text}`)
       if (proofs.length === 0) gaps.push(`[${statement.id}] has no test: ${statement.text}`)
     }
     return gaps

@@ -1,5 +1,7 @@
-// Runs the Eclipse Paho interoperability suite (client_test.py and client_test5.py) against the broker with etc/paho.toml.
-// The suite is not part of this project: interop.ts <folder>, a clone of eclipse/paho.mqtt.testing. PORT=1883 and PYTHON=python3 may be set.
+// Runs the Eclipse Paho interoperability suite (client_test.py and client_test5.py) against the broker, with the
+// settings in etc/paho.toml. The suite is not part of this project. Clone eclipse/paho.mqtt.testing and pass the
+// folder: interop.ts <folder>. The environment variables PORT (default 1883) and PYTHON (default python3) change the
+// port and the interpreter.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as net from "node:net"
@@ -9,20 +11,20 @@ import * as path from "node:path"
 const projectRoot = path.resolve(import.meta.dirname, "../..")
 const python = process.env["PYTHON"] ?? "python3"
 const port = Number(process.env["PORT"] ?? 1883)
-const limitMillis = 300_000 // some of the tests wait in a loop without an end for a message
+const limitMillis = 300_000 // some tests wait for a message in an endless loop
 
 const fail = (message: string): never => {
   console.error(`interop: ${message}`)
   process.exit(1)
 }
 
-/** The folder that holds client_test.py: the one given, or its interoperability/. */
+/** Returns the folder with client_test5.py: the given one, or its subfolder interoperability/. */
 const suiteFolder = (given: string): string => {
   const found = [given, path.join(given, "interoperability")].find((folder) =>
     fs.existsSync(path.join(folder, "client_test5.py"))
   )
   return found === undefined
-    ? fail(`no client_test5.py in ${given}; the suite is the repository eclipse/paho.mqtt.testing`)
+    ? fail(`${given} has no client_test5.py. Name a clone of the repository eclipse/paho.mqtt.testing.`)
     : path.resolve(found)
 }
 
@@ -39,7 +41,7 @@ const answers = (): Promise<boolean> =>
 const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
 
 const startBroker = async (folder: string): Promise<ChildProcess> => {
-  if (await answers()) fail(`port ${port} is taken by another program; PORT=1884 make interop … uses another`)
+  if (await answers()) fail(`another program uses port ${port}. Choose another port with PORT=1884 make interop …`)
   const settings = path.join(projectRoot, "etc/paho.toml")
   const args = ["src/main.ts", "--config", settings, "--port", String(port), "--data", path.join(folder, "data")]
   const child = spawn(process.execPath, args, { cwd: projectRoot, stdio: ["ignore", "pipe", "pipe"] })
@@ -57,7 +59,8 @@ const startBroker = async (folder: string): Promise<ChildProcess> => {
   return child
 }
 
-// The suite reads host and port itself and leaves them to unittest, which knows no such options: unittest gets a command line of its own.
+// The suite reads --hostname and --port but leaves them in sys.argv, where unittest would reject them. So unittest gets
+// its own arguments.
 const launcher = `
 import runpy, sys, unittest
 suite, host, port = sys.argv[1:4]
@@ -95,7 +98,7 @@ const runSuite = async (folder: string, suite: string): Promise<Outcome> => {
   const ran = Number(/^Ran (\d+) tests?/m.exec(printed)?.[1] ?? NaN)
   if (Number.isNaN(ran)) {
     const last = [...printed.matchAll(/^(test_\w+) /gm)].at(-1)?.[1] ?? "none"
-    return { passed: 0, failed: [`${suite} did not end (${status}); the last test started: ${last}`] }
+    return { passed: 0, failed: [`${suite} did not finish (${status}). The last test that started is ${last}.`] }
   }
   const failed = [...printed.matchAll(/^(?:FAIL|ERROR): (\S+)/gm)].map((match) => `${suite} ${match[1]}`)
   if (failed.length === 0 && status !== 0) failed.push(`${suite} ended with status ${status}`)
@@ -115,7 +118,7 @@ try {
     broker.kill("SIGTERM")
     await ended
   } else {
-    outcomes.push({ passed: 0, failed: ["the broker did not survive the suite"] })
+    outcomes.push({ passed: 0, failed: ["the broker stopped during the suite"] })
   }
   fs.rmSync(scratch, { recursive: true, force: true })
 }

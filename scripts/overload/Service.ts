@@ -1,5 +1,6 @@
-// The service that connected clients get, measured: pairs of a publisher and a subscriber, QoS 1, at a steady pace, whatever happens
-// around them. Invariant: what is counted as lost was sent and had not come when everything else had been waited for.
+// Measures the service that connected clients get during an overload: pairs of a publisher and a subscriber exchange
+// QoS 1 messages at a steady rate. Used by underAttack.ts.
+// Invariant: a message counts as lost only if it is still missing after `patienceMillis` at the end.
 import { generate, type Packet, parser } from "mqtt-packet"
 import { connect, type Socket } from "node:net"
 
@@ -7,11 +8,11 @@ export interface ServiceReport {
   readonly sent: number
   readonly received: number
   readonly lost: number
-  /** PUBACKs and PINGRESPs that did not come. */
+  /** Missing PUBACKs and PINGRESPs. */
   readonly unanswered: number
-  /** Connections of ours that the broker closed. */
+  /** Connections of these clients that the broker closed. */
   readonly broken: number
-  /** From the publisher's write to the subscriber's read, ms. */
+  /** Milliseconds from the publisher's write to the subscriber's read. */
   readonly p50: number
   readonly p99: number
   readonly max: number
@@ -45,7 +46,7 @@ export class Service {
   private readonly subscribers: Array<Socket> = []
   private changed: () => void = () => {}
 
-  /** All connected and subscribed when it resolves. */
+  /** Resolves when all clients are connected and subscribed. */
   static async start(port: number, pairs: number): Promise<Service> {
     const service = new Service()
     for (let pair = 0; pair < pairs; pair++) await service.addPair(port, pair)
@@ -53,7 +54,7 @@ export class Service {
     return service
   }
 
-  /** What was sent so far is not timed: the first messages find code that no runtime has compiled yet. */
+  /** Discards the latencies so far. The first messages are slow, because the runtime has not compiled the code yet. */
   forgetLatencies(): void {
     this.latencies.length = 0
   }
@@ -98,7 +99,7 @@ export class Service {
     this.changed()
   }
 
-  /** Each publisher sends so many messages a second while `work` is under way, and a PINGREQ now and then. */
+  /** While `work` runs, each publisher sends `perSecond` messages and one PINGREQ a second. */
   async during<A>(work: Promise<A>, perSecond: number): Promise<A> {
     const pace = setInterval(() => {
       const turn = ++this.turn
@@ -146,7 +147,7 @@ export class Service {
     }
   }
 
-  /** Or until patience ends: what is missing then is missing. */
+  /** Waits for the condition, at most `patienceMillis`. */
   private until(condition: () => boolean): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, patienceMillis)

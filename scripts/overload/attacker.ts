@@ -1,4 +1,5 @@
-// One attacker as a process: attacker.ts NAME PORT CONNECTIONS SECONDS. Its last words are its report, as JSON on stdout.
+// Runs one attack of attacks.ts in a process of its own: attacker.ts NAME PORT CONNECTIONS SECONDS.
+// At the end it prints its report as JSON on standard output.
 import { attack, attackNames } from "./attacks.ts"
 
 const [name, port, count, seconds] = process.argv.slice(2)

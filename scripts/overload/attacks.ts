@@ -1,5 +1,5 @@
-// The attackers of the overload test: what strangers do to a port, each kept up for as long as it is told. They follow no rule but that a
-// connection which the broker closes is opened anew, from another loopback address.
+// The attacks of the overload test. Each one opens many connections to a broker on this machine for a given time.
+// If the broker closes a connection, the attack opens another one, from another loopback address.
 import { generate } from "mqtt-packet"
 import { connect, type Socket } from "node:net"
 
@@ -8,19 +8,19 @@ export type AttackName = (typeof attackNames)[number]
 
 export interface AttackReport {
   readonly opened: number
-  /** CONNACK with success. */
+  /** Connections with a successful CONNACK. */
   readonly accepted: number
-  /** CONNACK with another reason, by reason. */
+  /** Number of refusing CONNACKs for each reason code. */
   readonly refused: Readonly<Record<string, number>>
-  /** Those that have come to an end before the attack did. */
+  /** Connections that the broker closed during the attack. */
   readonly closed: number
-  /** The longest that one of these was open, ms. */
+  /** The longest time, in milliseconds, that one of these was open. */
   readonly longestMillis: number
 }
 
 interface Attack {
   readonly port: number
-  /** Connections at a time. */
+  /** Number of simultaneous connections. */
   readonly count: number
 }
 
@@ -38,7 +38,10 @@ class Attacker {
     this.attack = attack
   }
 
-  /** `use` decides what is done with it; `again` says whether another one takes its place when it is closed. */
+  /**
+   * Opens a connection and passes it to `use`. When the connection closes, `again` decides whether another one replaces
+   * it.
+   */
   open(use: (socket: Socket, serial: number) => void, again: () => boolean): void {
     if (this.over) return
     const serial = this.opened++
@@ -83,19 +86,19 @@ class Attacker {
 const connectPacket = (clientId: string): Buffer =>
   generate({ cmd: "connect", protocolId: "MQTT", protocolVersion: 5, clean: true, keepalive: 0, clientId })
 
-/** As many CONNECTs a second as go: those that are accepted stay, those that are refused try again at once. */
+/** Sends CONNECTs as fast as possible. Accepted connections stay open, refused ones try again at once. */
 const flood = (attacker: Attacker, count: number): void => {
   for (let parallel = 0; parallel < count; parallel++) {
     let next = true
     attacker.open((socket, serial) => {
       next = true
       socket.once("data", (answer: Buffer) => {
-        // 20 len flags reason
+        // The bytes of a CONNACK: 0x20, length, flags, reason code.
         const reason = answer[3] ?? 0
         if (reason === 0) {
           attacker.accepted++
           next = false
-          // It stays, and another one goes on in its place.
+          // This connection stays open, and a new one continues the flood.
           flood(attacker, 1)
           return
         }
@@ -108,7 +111,7 @@ const flood = (attacker: Attacker, count: number): void => {
   }
 }
 
-/** Opens and waits: not a byte of a CONNECT, or of a TLS handshake no more than its beginning. */
+/** Opens connections and sends nothing, or only the beginning of a TLS handshake. */
 const halfOpen = (attacker: Attacker, count: number, beginning: Buffer | undefined): void => {
   for (let parallel = 0; parallel < count; parallel++) {
     attacker.open((socket) => {
@@ -118,10 +121,10 @@ const halfOpen = (attacker: Attacker, count: number, beginning: Buffer | undefin
   }
 }
 
-/** A record header that promises a ClientHello of 508 bytes, and its first bytes. */
+/** The header of a TLS record that announces a ClientHello of 508 bytes, and the first bytes of it. */
 const beginningOfTls = Buffer.from("1603010200010001fc0303", "hex")
 
-/** A CONNECT that comes a byte a second and never ends. Half-open itself, so that only the broker can end it. */
+/** Sends a CONNECT that never ends, one byte a second. Only the broker can end these connections. */
 const slowLoris = (attacker: Attacker, count: number): NodeJS.Timeout => {
   const packet = connectPacket("slow".repeat(2_000))
   const sent = new Map<Socket, number>()
@@ -140,7 +143,10 @@ const slowLoris = (attacker: Attacker, count: number): NodeJS.Timeout => {
   }, 1_000)
 }
 
-/** Attacks for so long, and until the broker has closed as many connections as came first (a flood: refused one). */
+/**
+ * Attacks for the given time, and then until the broker has closed `count` connections. A flood ends after the first
+ * refused CONNECT.
+ */
 export const attack = async (name: AttackName, target: Attack, seconds: number): Promise<AttackReport> => {
   const attacker = new Attacker(target)
   let dribble: NodeJS.Timeout | undefined

@@ -1,25 +1,24 @@
-// Measures the service of connected clients under each attack, beside the service when nobody attacks, and writes the table into
-// docs/overload.md. SECONDS=30 is how long each lasts. Wants an idle machine.
+// Measures the service of connected clients during each attack and without one, and writes the table in
+// docs/overload.md. Run it with `make bench-overload` on an idle machine. SECONDS (default 30) sets the length of each
+// measurement.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
+import { writeSection } from "../bench/writtenSection.ts"
 import { type Conditions, type Measured, tlsListener, underAttack } from "./underAttack.ts"
 
 const seconds = Number(process.env["SECONDS"] ?? 30)
 const root = path.resolve(import.meta.dirname, "../..")
-const document = path.join(root, "docs/overload.md")
-const begin = "<!-- written by make bench-overload: begin -->"
-const end = "<!-- end -->"
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-overload-ca-"))
 execFileSync("sh", [path.join(root, "scripts/test-ca.sh"), folder])
 
 const rows: ReadonlyArray<readonly [title: string, conditions: Omit<Conditions, "seconds">]> = [
-  ["nobody attacks", { attack: undefined, connections: 0, settings: [] }],
+  ["no attack", { attack: undefined, connections: 0, settings: [] }],
   [
-    "connection flood, 100 at a time, 200 places",
+    "connection flood, 100 at a time, max_connections = 200",
     { attack: "flood", connections: 100, settings: ["listeners.tcp.max_connections=200"] }
   ],
   ["1,000 silent TCP connections", { attack: "half-open", connections: 1_000, settings: [] }],
@@ -63,10 +62,6 @@ for (const [title, conditions] of rows) {
 }
 fs.rmSync(folder, { recursive: true, force: true })
 
-const text = fs.readFileSync(document, "utf8")
-const [before = "", rest = ""] = text.split(begin)
-const after = rest.split(end)[1]
-if (after === undefined) throw new Error(`${document}: the marks of the table are missing`)
 const made = [
   `${
     new Date().toISOString().slice(0, 10)
@@ -75,4 +70,4 @@ const made = [
   "",
   ...lines
 ]
-fs.writeFileSync(document, `${before}${begin}\n\n${made.join("\n")}\n\n${end}${after}`)
+writeSection("overload.md", "bench-overload", made.join("\n"))

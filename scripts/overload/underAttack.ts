@@ -1,4 +1,5 @@
-// One measurement: a broker of its own, an attacker of its own, and in this process the clients whose service is measured.
+// Runs one measurement for overload.ts: it starts a broker and an attacker, and measures the service of its own clients
+// in this process.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -13,23 +14,23 @@ import { Service, type ServiceReport } from "./Service.ts"
 export interface Measured {
   readonly attack: AttackReport | undefined
   readonly service: ServiceReport
-  /** As the broker has it at the end of the attack. */
+  /** The broker's status at the end of the attack. */
   readonly status: Status
 }
 
 export interface Conditions {
-  /** Undefined: nobody attacks, for comparison. */
+  /** Undefined for a measurement without an attack, for comparison. */
   readonly attack: AttackName | undefined
   readonly seconds: number
-  /** Connections that the attacker has at a time. */
+  /** Number of simultaneous connections of the attacker. */
   readonly connections: number
-  /** `key=value` settings of the broker. */
+  /** Settings of the broker, as `key=value`. */
   readonly settings: ReadonlyArray<string>
-  /** More of the settings file, for listeners of other types. */
+  /** The text of the settings file, for listeners of other types. */
   readonly file?: string
 }
 
-/** A settings file with a TLS listener that gives up on a handshake after a second. */
+/** A settings file with a TLS listener that closes unfinished handshakes after a second. */
 export const tlsListener = (certificate: string, key: string): string =>
   [
     "[listeners.tls]",

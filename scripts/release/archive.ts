@@ -1,4 +1,6 @@
-// One target's archive: the executable with its papers in one folder, packed so that the same input gives the same bytes.
+// Writes the release archive of one platform: a folder with the executable and the accompanying files. Used by
+// release.ts.
+// Invariant: the same input gives the same bytes.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -7,11 +9,14 @@ import { executableName, type Target } from "./targets.ts"
 
 export interface ArchiveContents {
   readonly executable: string
-  /** Path inside the archive, and the file or the text that goes there. */
+  /** The path inside the archive, and the text of the file. */
   readonly papers: ReadonlyArray<readonly [name: string, content: string]>
 }
 
-/** Seconds since 1970: SOURCE_DATE_EPOCH, else the commit's, else the epoch itself. */
+/**
+ * Returns the date for all files of a release, in seconds since 1970: SOURCE_DATE_EPOCH, else the date of the commit,
+ * else 0.
+ */
 export const sourceDate = (): number => {
   const given = process.env["SOURCE_DATE_EPOCH"]
   if (given !== undefined && /^\d+$/.test(given)) return Number(given)
@@ -21,7 +26,7 @@ export const sourceDate = (): number => {
 
 export const archiveName = (target: Target, version: string): string => `emqttd-${version}-${target.name}.tar.gz`
 
-/** Writes it into `folder`. */
+/** Writes the archive into `folder` and returns its path. */
 export const writeArchive = (target: Target, version: string, contents: ArchiveContents, folder: string): string => {
   const top = `emqttd-${version}-${target.name}`
   const staging = path.join(root, "dist/staging")

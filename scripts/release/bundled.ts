@@ -1,5 +1,4 @@
-// What is inside the compiled file besides our own code: packages of package-lock.json that the broker depends on, and Bun itself.
-// Both the bill of materials and the list of licences are made of it.
+// Lists the packages of package-lock.json that are part of the executable. sbom.ts and licences.ts use the list.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { root } from "./compile.ts"
@@ -10,9 +9,9 @@ export interface BundledPackage {
   readonly version: string
   /** An SPDX expression. */
   readonly license: string
-  /** As in package-lock.json: `sha512-` and base64. */
+  /** The hash as in package-lock.json: `sha512-` and base64. */
   readonly integrity: string
-  /** Names of packages it asks for. */
+  /** Names of the packages that it depends on. */
   readonly dependencies: ReadonlyArray<string>
   readonly licenseText: string | undefined
 }
@@ -32,14 +31,18 @@ const licenseTextIn = (folder: string): string | undefined => {
   return file === undefined ? undefined : fs.readFileSync(path.join(folder, file), "utf8").trim()
 }
 
-/** Development tools, types and peers that nobody installed stay out. */
+/**
+ * Leaves out development tools, types and peer dependencies that are not installed. It also leaves out Bun's npm package,
+ * because the compiled file has Bun as its runtime.
+ */
 export const bundledPackages = (): ReadonlyArray<BundledPackage> => {
   const lock = JSON.parse(fs.readFileSync(path.join(root, "package-lock.json"), "utf8")) as {
     readonly packages: { readonly [folder: string]: LockedPackage }
   }
   return Object.entries(lock.packages).flatMap(([folder, locked]): ReadonlyArray<BundledPackage> => {
     const name = folder.replace(/^.*node_modules\//, "")
-    if (folder === "" || locked.dev === true || locked.peer === true || name.startsWith("@types/")) return []
+    const isTool = locked.dev === true || name.startsWith("@types/") || name === "bun" || name.startsWith("@oven/")
+    if (folder === "" || isTool || locked.peer === true) return []
     return [{
       name,
       version: locked.version ?? "",

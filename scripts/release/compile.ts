@@ -1,5 +1,6 @@
-// One compiled file of the broker: the flags, in one place. Runs on Bun; `executable` is another platform's Bun to build upon.
-// Invariant: the file reads neither .env nor bunfig.toml where it is started, and its stack traces name lines of src/.
+// Compiles the broker to one executable with Bun. `make build` runs it, and release.ts uses it for all platforms.
+// Invariant: the executable reads neither .env nor bunfig.toml in the folder where it starts, and its stack traces name
+// lines of src/.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -10,24 +11,28 @@ const flags = [
   "--compile",
   "--minify",
   "--sourcemap=inline",
-  "--bytecode", // start-up in a third of the time
-  "--format=esm", // without it bytecode leaves a file that fails at start
+  "--bytecode", // starts in a third of the time
+  "--format=esm", // without it, an executable with bytecode fails at start
   "--no-compile-autoload-dotenv",
   "--no-compile-autoload-bunfig"
 ]
 
-/** Modules that run in a thread of their own are further entry points (src/platform/threadUrl.ts). */
-const threads = ["src/store/sqlite/writer.ts", "src/access/authentication/passwords/bcryptThread.ts"]
+/** Modules that run in their own thread need their own entry point (see src/platform/threadUrl.ts). */
+const threads = [
+  "src/store/sqlite/writer.ts",
+  "src/access/authentication/passwords/bcryptThread.ts",
+  "src/plugin/pluginThread.ts"
+]
 
 export interface CompileOptions {
   readonly outfile: string
-  /** As `bun build --target` names it: bun-linux-arm64. */
+  /** The platform for `bun build --target`, such as bun-linux-arm64. */
   readonly target?: string
-  /** The Bun of that platform. */
+  /** The path of the Bun executable for that platform. */
   readonly executable?: string
 }
 
-/** Never strip the result: what is appended to the executable would be lost. */
+/** Do not strip the result: `strip` removes the program that Bun appended to the executable. */
 export const compile = ({ executable, outfile, target }: CompileOptions): void => {
   fs.mkdirSync(path.dirname(outfile), { recursive: true })
   const args = [
@@ -44,7 +49,7 @@ export const compile = ({ executable, outfile, target }: CompileOptions): void =
   if (status !== 0 || !fs.existsSync(outfile)) {
     throw new Error(`bun ${args.join(" ")}: status ${status}\n${stdout}${stderr}`)
   }
-  // Copies, one an entry point: the maps are in the file.
+  // Bun also writes one source map for each entry point. The executable already contains them.
   for (const name of fs.readdirSync(path.dirname(outfile))) {
     if (name.endsWith(".map")) fs.rmSync(path.join(path.dirname(outfile), name))
   }

@@ -1,11 +1,12 @@
-// What an executable file is, by its first bytes: format, processor and, for ELF, system and loader. Pure.
+// Reads from the first bytes of an executable for which platform it is. release.ts checks its results with it. Plain
+// code without I/O.
 
 export interface ExecutableKind {
   readonly format: "ELF" | "Mach-O" | "PE"
   readonly architecture: "x64" | "arm64"
-  /** ELF only: from EI_OSABI; Linux files say "System V". */
+  /** Only for ELF. From EI_OSABI, where Linux executables have the value of System V. */
   readonly system?: "linux" | "freebsd"
-  /** ELF only: PT_INTERP, which tells glibc from musl. */
+  /** Only for ELF. From PT_INTERP, which differs between glibc and musl. */
   readonly loader?: string
 }
 
@@ -16,7 +17,7 @@ const elfSystems: ReadonlyMap<number, "linux" | "freebsd"> = new Map([[0, "linux
 
 const PT_INTERP = 3
 
-/** `head` is the beginning of the file: 4 KB are enough. Undefined: none of these. */
+/** `head` has the first 4 KB of the file. Returns undefined for an unknown format. */
 export const executableKind = (head: Buffer): ExecutableKind | undefined => {
   if (head.length < 64) return undefined
   if (head.readUInt32BE(0) === 0x7f45_4c46) return elf(head)

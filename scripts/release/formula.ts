@@ -1,9 +1,9 @@
-// The Homebrew formula of a release, made of its checksums. Pure.
+// Makes the Homebrew formula of a release from its checksums. Plain code without I/O, used by release.ts.
 import { targets } from "./targets.ts"
 
 const releases = "https://github.com/emqttd/emqttd/releases/download"
 
-/** Homebrew's names of system and processor, and our target. */
+/** Homebrew's names for system and processor, and the name of our target. */
 const places = [
   ["macos", "arm", "macos-arm64"],
   ["macos", "intel", "macos-x64"],
@@ -11,7 +11,7 @@ const places = [
   ["linux", "intel", "linux-x64"]
 ] as const
 
-/** `checksums` is the text of SHA256SUMS; undefined when it lacks one of the four archives. */
+/** `checksums` is the text of SHA256SUMS. Returns undefined if one of the four archives is missing there. */
 export const formulaOf = (version: string, checksums: string): string | undefined => {
   const sums = new Map(checksums.trim().split("\n").map((line) => [line.slice(66), line.slice(0, 64)]))
   const blocks: Array<string> = []

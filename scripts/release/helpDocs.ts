@@ -1,11 +1,16 @@
-// The command line as data: the help of emqttd and of every subcommand, from the definition that parses it.
+// Collects the help of emqttd and all its subcommands as data, for the manual page. It reads the same definition as the
+// program.
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Effect } from "effect"
 import { CliConfig, CliOutput, Command, type HelpDoc } from "effect/cli"
+import { clientHelpDoc } from "../../src/cli/client/clientHelp.ts"
+import { isClientCommand } from "../../src/cli/client/options.ts"
 import { cliConfig, emqttd } from "../../src/cli/Emqttd.ts"
 
-/** What `emqttd <path> --help` would show. */
+/** Returns the help of `emqttd <path> --help`. */
 const helpDocOf = Effect.fnUntraced(function* (path: ReadonlyArray<string>) {
+  const [name = ""] = path
+  if (isClientCommand(name)) return clientHelpDoc(name)
   let doc: HelpDoc.HelpDoc | undefined
   const presenter: CliOutput.Presenter = {
     present: (event) =>
@@ -22,7 +27,7 @@ const helpDocOf = Effect.fnUntraced(function* (path: ReadonlyArray<string>) {
   return doc
 })
 
-/** The root first, then each subcommand before its own. */
+/** Each command comes before its subcommands. */
 const walk: (path: ReadonlyArray<string>) => Effect.Effect<
   ReadonlyArray<HelpDoc.HelpDoc>,
   never,

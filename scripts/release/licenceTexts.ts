@@ -1,5 +1,5 @@
-// The texts of licences for packages that name theirs and carry no text: from their repository, or the licence's own text with the
-// author that the package names. Pure.
+// Licence texts for packages that name a licence but do not include its text. Used by bundled.ts.
+// The texts come from the package's repository, or are the standard text with the author that the package names.
 const mit = (copyright: string): string =>
   `MIT License
 

@@ -1,21 +1,21 @@
-// emqttd(8), made of the help of the command line. Pure.
+// Makes the manual page emqttd(8) from the help of the command line. Plain code without I/O, used by papers.ts.
 import { Option } from "effect"
 import type { HelpDoc } from "effect/cli"
 import { bold, escaped, example, item, paragraph, section, subsection, title } from "./roff.ts"
 
 const exitCodes: ReadonlyArray<readonly [code: number, when: string]> = [
-  [0, "An orderly end, by SIGTERM or SIGINT too."],
-  [1, "A part of the broker crashed again and again; or a subcommand's answer is no."],
-  [2, "Bad usage."],
-  [69, "An address cannot be listened on; or, for ctl, no node answers."],
-  [74, "The data directory cannot be made or written."],
-  [78, "The configuration has faults: each is told with its line."],
-  [130, "A second SIGINT: gone at once."]
+  [0, "Success, or an orderly end after SIGTERM or SIGINT."],
+  [1, "A part of the broker crashed too often, or a subcommand reports a problem or a refusal."],
+  [2, "Wrong usage."],
+  [69, "The broker cannot listen on an address, no node answers ctl, or bridge test finds a fault."],
+  [74, "A file or the data directory cannot be read or written."],
+  [78, "The configuration has faults. Each is printed with its line."],
+  [130, "A second SIGINT ended the broker at once."]
 ]
 
 const signals: ReadonlyArray<readonly [name: string, what: string]> = [
-  ["SIGTERM, SIGINT", "Tell the clients, write what is owed, end within node.shutdown_timeout."],
-  ["SIGHUP", "Read the settings, the access rules and the certificates again."]
+  ["SIGTERM, SIGINT", "Disconnect the clients, write all state to disk, and stop within node.shutdown_timeout."],
+  ["SIGHUP", "Read settings, access rules and certificates again."]
 ]
 
 const flag = ({ aliases, description, name, type }: HelpDoc.FlagDoc): string => {
@@ -39,11 +39,11 @@ const examples = (docs: ReadonlyArray<HelpDoc.HelpDoc>): ReadonlyArray<string> =
 
 export interface ManualOf {
   readonly version: string
-  /** YYYY-MM-DD. */
+  /** The date as YYYY-MM-DD. */
   readonly date: string
 }
 
-/** `docs` as helpDocs gives them: the root first. */
+/** `docs` is the result of helpDocs.ts, which begins with the root command. */
 export const manCommand = (docs: ReadonlyArray<HelpDoc.HelpDoc>, { date, version }: ManualOf): string => {
   const [root, ...commands] = docs
   if (root === undefined) return ""
@@ -57,12 +57,14 @@ export const manCommand = (docs: ReadonlyArray<HelpDoc.HelpDoc>, { date, version
     ...runnable.map(({ usage }) => `.br\n${bold(usage.split(" ").slice(0, 1).join(" "))} ${escaped(usage.slice(7))}`),
     section("DESCRIPTION"),
     escaped(root.description),
-    paragraph("Settings: defaults, then one file, then the environment, then flags. See emqttd.toml(5)."),
+    paragraph(
+      "emqttd reads settings from one file, from the environment and from flags. The later source overrides the earlier one. See emqttd.toml(5)."
+    ),
     section("FLAGS"),
     ...root.flags.map(flag),
     ...(root.globalFlags ?? []).map(flag),
     section("SUBCOMMANDS"),
-    // Of those that only hold others, the ones with flags that the others take too.
+    // Groups such as `ctl` only appear if they have flags, which their subcommands accept too.
     ...commands.filter((doc) => runnable.includes(doc) || doc.flags.length > 0).flatMap((doc) => [
       subsection(doc.usage),
       escaped(doc.description),
@@ -72,17 +74,35 @@ export const manCommand = (docs: ReadonlyArray<HelpDoc.HelpDoc>, { date, version
     ...signals.map(([name, what]) => item(bold(name), escaped(what))),
     section("EXIT STATUS"),
     ...exitCodes.map(([code, when]) => item(bold(String(code)), escaped(when))),
+    paragraph(
+      "emqttd pub and sub end as mosquitto_pub and mosquitto_sub do: 1 without a connection, 7 after a lost one, 27 after -W, " +
+        "and with the reason code of a broker that refuses them. Bad usage is 2."
+    ),
     section("ENVIRONMENT"),
-    item(bold("EMQTTD_CONFIG"), escaped("The file of settings, where --config names none.")),
+    item(bold("EMQTTD_CONFIG"), escaped("The path of the settings file, if --config is not given.")),
     item(
       bold("EMQTTD_<TABLE>__<KEY>"),
-      escaped("A setting: EMQTTD_LISTENERS__TCP__PORT=1884 is listeners.tcp.port.")
+      escaped("Changes a setting. For example, EMQTTD_LISTENERS__TCP__PORT=1884 sets listeners.tcp.port.")
     ),
-    item(bold("NO_COLOR"), escaped("Anything but nothing: no colours.")),
-    item(bold("NOTIFY_SOCKET, WATCHDOG_USEC"), escaped("Set by systemd, which is told of start, stop and life.")),
+    item(
+      bold("EMQTTD_CTL_URL, EMQTTD_CTL_KEY, EMQTTD_CTL_KEY_FILE, EMQTTD_CTL_CACERT"),
+      escaped("Stand for the flags --url, --key, --key-file and --cacert of emqttd ctl.")
+    ),
+    item(
+      bold("OTEL_EXPORTER_OTLP_ENDPOINT"),
+      escaped("The broker sends its metrics to this collector, as in http://localhost:4318.")
+    ),
+    item(bold("NO_COLOR"), escaped("Turns colours off, if it is not empty.")),
+    item(
+      bold("NOTIFY_SOCKET, WATCHDOG_USEC"),
+      escaped("Set by systemd. With them, the broker reports its start, its stop and that it is alive.")
+    ),
     section("FILES"),
-    item(bold("./emqttd.toml, /etc/emqttd/emqttd.toml"), escaped("Settings, where nothing else is named.")),
-    item(bold("./data, /var/lib/emqttd"), escaped("What the node keeps: by default, and as packages set it.")),
+    item(
+      bold("./emqttd.toml, /etc/emqttd/emqttd.toml"),
+      escaped("The settings file, if no other one is named. emqttd uses the first that exists.")
+    ),
+    item(bold("./data, /var/lib/emqttd"), escaped("The data directory: the default, and the one of the packages.")),
     section("EXAMPLES"),
     ...examples(docs),
     section("SEE ALSO"),

@@ -1,8 +1,8 @@
-// emqttd.toml(5), made of etc/emqttd.toml, which a test holds to the Schema: every setting with its default and its manual. Pure.
+// Makes the manual page emqttd.toml(5) from the comments in etc/emqttd.toml. Plain code without I/O, used by papers.ts.
 import type { ManualOf } from "./manCommand.ts"
 import { bold, escaped, example, item, paragraph, section, subsection, title } from "./roff.ts"
 
-/** Comment lines as paragraphs; those that are set in are an example. */
+/** Turns comment lines into paragraphs. Indented lines become an example. */
 const prose = (lines: ReadonlyArray<string>): ReadonlyArray<string> => {
   const blocks: Array<string> = []
   let run: Array<string> = []
@@ -21,7 +21,7 @@ const prose = (lines: ReadonlyArray<string>): ReadonlyArray<string> => {
   return blocks
 }
 
-/** The text under a tag: the first paragraph needs no request of its own, the others are set in. */
+/** Formats the text of a setting. The first paragraph follows its tag directly, all others are indented. */
 const body = (lines: ReadonlyArray<string>): string => {
   const [first = "", ...more] = prose(lines)
   const text = first.replace(/^\.PP\n/, "")
@@ -38,7 +38,7 @@ export const manSettings = (manual: string, { date, version }: ManualOf): string
   }
   for (const line of manual.split("\n")) {
     const setting = /^#?([a-z][a-z0-9_]*) = (.*)$/.exec(line)
-    const table = /^#?(\[[a-z_.<>]+\])$/.exec(line)
+    const table = /^#?(\[{1,2}[a-z_.<>]+\]{1,2})$/.exec(line)
     if (setting !== null) {
       const [, key = "", value = ""] = setting
       out.push(item(`${bold(key)} = ${escaped(value)}`, body(comments)))

@@ -1,5 +1,5 @@
-// What a Linux package puts where: one list for the .deb and the .rpm. Invariant: only the files of
-// /etc/emqttd are the operator's.
+// Lists the files of the Linux packages, for both the .deb and the .rpm. Used by packages.ts.
+// Invariant: only the files in /etc/emqttd are configuration files, which an upgrade keeps.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { gzipSync } from "node:zlib"
@@ -7,7 +7,7 @@ import { root } from "./compile.ts"
 import type { Paper } from "./papers.ts"
 
 export interface PackagedFile {
-  /** From the root of the file system. */
+  /** The absolute path on the installed system. */
   readonly place: string
   readonly content: string | Buffer
   readonly mode: number
@@ -15,10 +15,10 @@ export interface PackagedFile {
 
 export const settingsPlace = "/etc/emqttd/emqttd.toml"
 export const rulesPlace = "/etc/emqttd/acl.config"
-/** Not replaced by an upgrade once they are changed. */
+/** Configuration files. An upgrade does not replace them if the operator has changed them. */
 export const operatorsPlaces: ReadonlyArray<string> = [rulesPlace, settingsPlace]
 
-/** The manual with the one setting that a package changes. */
+/** Returns the text of etc/emqttd.toml with the data directory of the packages. This is the only difference. */
 export const packagedSettings = (manual: string): string => {
   const changed = manual.replace(/^#data_dir = .*$/m, 'data_dir = "/var/lib/emqttd"')
   if (changed === manual) throw new Error("etc/emqttd.toml has no line #data_dir = …")
@@ -28,7 +28,7 @@ export const packagedSettings = (manual: string): string => {
 export const packageTree = (executable: string, papers: ReadonlyArray<Paper>): ReadonlyArray<PackagedFile> => {
   const paper = (name: string): string => {
     const found = papers.find(([known]) => known === name)
-    if (found === undefined) throw new Error(`no paper ${name}`)
+    if (found === undefined) throw new Error(`papers.ts makes no file ${name}`)
     return found[1]
   }
   const read = (file: string): Buffer => fs.readFileSync(path.join(root, file))
@@ -45,11 +45,13 @@ export const packageTree = (executable: string, papers: ReadonlyArray<Paper>): R
     text("/usr/share/fish/vendor_completions.d/emqttd.fish", paper("completions/emqttd.fish")),
     text("/usr/share/doc/emqttd/copyright", paper("LICENSE")),
     text("/usr/share/doc/emqttd/THIRD-PARTY-LICENSES", paper("THIRD-PARTY-LICENSES")),
+    text("/usr/share/emqttd/observability/grafana.json", paper("observability/grafana.json")),
+    text("/usr/share/emqttd/observability/alerts.yml", paper("observability/alerts.yml")),
     text("/usr/share/doc/emqttd/changelog.gz", gzipSync(read("CHANGELOG.md"), { level: 9 }))
   ]
 }
 
-/** Written below `folder`. */
+/** Writes the files below `folder`. */
 export const writeTree = (tree: ReadonlyArray<PackagedFile>, folder: string): void => {
   for (const { content, mode, place } of tree) {
     const file = path.join(folder, place)

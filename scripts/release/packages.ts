@@ -1,4 +1,4 @@
-// The .deb and the .rpm of one executable. As a program: of dist/emqttd, into dist/packages.
+// Makes the .deb and the .rpm from one executable. `make packages` runs it for dist/emqttd and writes to dist/packages.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -35,8 +35,14 @@ const withFolder = <A>(use: (folder: string) => A): A => {
   }
 }
 
-/** Versions in packages: a tilde sorts before nothing, so 1.0.0~rc.1 comes before 1.0.0. */
+/** Package managers sort a tilde before the end of the text, so 1.0.0~rc.1 is older than 1.0.0. */
 export const packageVersion = (version: string): string => version.replace("-", "~")
+
+/**
+ * The earlier Erlang broker had packages of the same name up to version 2.3. This epoch makes ours newer. It must never
+ * become smaller, and it is not part of file names.
+ */
+export const packageEpoch = 1
 
 export const writeDeb = (
   tree: ReadonlyArray<PackagedFile>,
@@ -52,7 +58,7 @@ export const writeDeb = (
     const size = tree.reduce((sum, { content }) => sum + Math.ceil(content.length / 1024), 0)
     const fields = [
       "Package: emqttd",
-      `Version: ${packageVersion(version)}`,
+      `Version: ${packageEpoch}:${packageVersion(version)}`,
       `Architecture: ${debianNames[architecture]}`,
       "Maintainer: The emqttd authors <https://github.com/emqttd/emqttd>",
       "Depends: libc6 (>= 2.17), adduser, init-system-helpers",
@@ -65,7 +71,7 @@ export const writeDeb = (
     ]
     fs.writeFileSync(path.join(control, "control"), fields.join("\n") + "\n")
     fs.writeFileSync(path.join(control, "conffiles"), operatorsPlaces.map((place) => `${place}\n`).join(""))
-    for (const script of ["postinst", "prerm", "postrm"]) {
+    for (const script of ["preinst", "postinst", "prerm", "postrm"]) {
       fs.copyFileSync(path.join(root, "packaging/debian", script), path.join(control, script))
       fs.chmodSync(path.join(control, script), 0o755)
     }
@@ -74,7 +80,7 @@ export const writeDeb = (
     return file
   })
 
-/** Nothing is compiled, stripped or looked at for dependencies: the executable must stay as it is. */
+/** The spec file turns off stripping and the search for dependencies, because the executable must not change. */
 export const writeRpm = (
   tree: ReadonlyArray<PackagedFile>,
   version: string,
@@ -91,6 +97,7 @@ export const writeRpm = (
       }${place}`
     )
     const spec = fs.readFileSync(path.join(root, "packaging/rpm/emqttd.spec"), "utf8")
+      .replace("@EPOCH@", String(packageEpoch))
       .replace("@VERSION@", packageVersion(version))
       .replace("@SUMMARY@", summary)
       .replace("@DESCRIPTION@", description)
@@ -115,7 +122,9 @@ export const writeRpm = (
     return path.join(folder, `emqttd-${packageVersion(version)}-1.${name}.rpm`)
   })
 
-/** Both packages, or why one was left out. */
+/**
+ * Returns the paths of the packages. If a packaging tool is missing, it prints a warning and leaves out that package.
+ */
 export const writePackages = async (
   executable: string,
   architecture: Architecture,
@@ -128,7 +137,7 @@ export const writePackages = async (
     if (spawnSync(program, ["--version"]).status === 0) {
       made.push(write(tree, packageJson.version, architecture, folder))
     } else {
-      console.error(`${program} not found: that package is left out`)
+      console.error(`${program} is not installed, so its package is not built`)
     }
   }
   return made

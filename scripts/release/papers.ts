@@ -1,5 +1,5 @@
-// What accompanies the executable in archives and packages: licences, the settings with their manual, manual pages, completions.
-// As a program: writes them into dist/papers.
+// Makes the files that accompany the executable in archives and packages: licences, settings, a Grafana board with alert
+// rules, manual pages and shell completions. As a program, it writes them to dist/papers.
 import { Effect } from "effect"
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -13,7 +13,7 @@ import { licencesOf } from "./licences.ts"
 import { manCommand } from "./manCommand.ts"
 import { manSettings } from "./manSettings.ts"
 
-/** Path inside an archive, and the text. */
+/** The path of a file inside an archive, and its text. */
 export type Paper = readonly [name: string, content: string]
 
 const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
@@ -31,9 +31,11 @@ export const papers = async (): Promise<ReadonlyArray<Paper>> => {
   const of = { version: packageJson.version, date: new Date(sourceDate() * 1000).toISOString().slice(0, 10) }
   return [
     ["LICENSE", read("LICENSE")],
-    ["THIRD-PARTY-LICENSES", licencesOf(packageJson.devDependencies.bun, bundledPackages())],
+    ["THIRD-PARTY-LICENSES", licencesOf(packageJson.optionalDependencies.bun, bundledPackages())],
     ["emqttd.toml", read("etc/emqttd.toml")],
     ["acl.config", read("etc/acl.config")],
+    ["observability/grafana.json", read("etc/observability/grafana.json")],
+    ["observability/alerts.yml", read("etc/observability/alerts.yml")],
     ["man/emqttd.8", manCommand(await Effect.runPromise(helpDocs), of)],
     ["man/emqttd.toml.5", manSettings(read("etc/emqttd.toml"), of)],
     ["completions/emqttd.bash", completionsFor("bash")],
@@ -42,7 +44,7 @@ export const papers = async (): Promise<ReadonlyArray<Paper>> => {
   ]
 }
 
-/** Into dist/papers, where packaging/Dockerfile looks for them. */
+/** Writes the files to dist/papers, where packaging/Dockerfile expects them. */
 export const writePapers = (all: ReadonlyArray<Paper>): void => {
   for (const [name, content] of all) {
     const file = path.join(root, "dist/papers", name)

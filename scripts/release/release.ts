@@ -1,5 +1,6 @@
-// `make release`: everything that a release consists of, into dist/release. Arguments narrow the targets down: linux-x64 macos-arm64.
-// Invariant: a file that is not what its name says ends the run; nothing is published from here.
+// `make release`: builds all files of a release in dist/release. Arguments select platforms, as in linux-x64
+// macos-arm64.
+// Invariant: the run fails if an executable is not for the platform in its name. This script publishes nothing.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import packageJson from "../../package.json" with { type: "json" }
@@ -28,18 +29,20 @@ const headOf = (file: string): Buffer => {
   return head
 }
 
-/** The compiled file, once its first bytes have been looked at. */
+/** Compiles the executable of a platform, checks its first bytes, and returns its path. */
 export const build = (target: Target): string => {
   const outfile = path.join(root, "dist/targets", target.name, executableName(target))
   compile({ outfile, target: target.bun, executable: runtimeOf(target) })
   const kind = executableKind(headOf(outfile))
   if (JSON.stringify(kind) !== JSON.stringify(target.kind)) {
-    throw new Error(`${target.name}: made ${JSON.stringify(kind)} instead of ${JSON.stringify(target.kind)}`)
+    throw new Error(
+      `${target.name}: expected an executable of kind ${JSON.stringify(target.kind)}, got ${JSON.stringify(kind)}`
+    )
   }
   return outfile
 }
 
-/** A .deb and an .rpm for those whose C library is glibc. */
+/** Makes a .deb and an .rpm for Linux platforms with glibc. */
 const linuxPackages = async (target: Target): Promise<void> => {
   if (target.name !== "linux-x64" && target.name !== "linux-arm64") return
   const executable = path.join(root, "dist/targets", target.name, executableName(target))
@@ -80,7 +83,7 @@ if (import.meta.main) {
   const names = process.argv.slice(2)
   const unknown = names.filter((name) => !targets.some((target) => target.name === name))
   if (unknown.length > 0) {
-    console.error(`no such target: ${unknown.join(", ")}; there are ${targets.map(({ name }) => name).join(", ")}`)
+    console.error(`unknown target: ${unknown.join(", ")}. Choose from ${targets.map(({ name }) => name).join(", ")}.`)
     process.exit(2)
   }
   await release(names.length === 0 ? targets : targets.filter(({ name }) => names.includes(name)))

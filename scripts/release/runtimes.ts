@@ -1,5 +1,5 @@
-// Bun for another platform, from the npm registry that npm is set up for, kept in dist/runtimes.
-// Invariant: the version is the one that package.json pins; npm checks the package's integrity.
+// Downloads Bun for other platforms from the configured npm registry and keeps it in dist/runtimes. Used by release.ts.
+// Invariant: the version is the one in package.json, and npm has checked the integrity of the package.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -7,7 +7,7 @@ import packageJson from "../../package.json" with { type: "json" }
 import { root } from "./compile.ts"
 import type { Target } from "./targets.ts"
 
-export const bunVersion = packageJson.devDependencies.bun
+export const bunVersion = packageJson.optionalDependencies.bun
 
 const run = (command: string, args: ReadonlyArray<string>, cwd: string): string => {
   const { error, status, stderr, stdout } = spawnSync(command, args, { cwd, encoding: "utf8" })
@@ -17,7 +17,7 @@ const run = (command: string, args: ReadonlyArray<string>, cwd: string): string 
   return stdout
 }
 
-/** The path of its executable; fetched if it is not there yet. */
+/** Returns the path of Bun for this platform. Downloads it if it is missing. */
 export const runtimeOf = (target: Target): string => {
   const folder = path.join(root, "dist/runtimes", `${target.name}-${bunVersion}`)
   const executable = path.join(folder, "package/bin", target.kind.format === "PE" ? "bun.exe" : "bun")

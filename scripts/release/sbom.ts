@@ -1,4 +1,5 @@
-// The bill of materials of a release: CycloneDX 1.5 as JSON. Pure but for the clock that its caller reads.
+// Makes the software bill of materials of a release, in the format CycloneDX 1.5. Plain code without I/O, used by
+// release.ts.
 import type { BundledPackage } from "./bundled.ts"
 
 export interface Subject {
@@ -6,9 +7,9 @@ export interface Subject {
   readonly version: string
   readonly license: string
   readonly bunVersion: string
-  /** Names of the packages that it asks for itself. */
+  /** Names of the direct dependencies. */
   readonly dependencies: ReadonlyArray<string>
-  /** ISO 8601. */
+  /** The time of the release, in ISO 8601. */
   readonly at: string
 }
 

@@ -1,12 +1,12 @@
-// The platforms a release is made for: which Bun each is built upon, and what the result has to be.
+// Lists the platforms of a release: the Bun that each uses, and the kind of executable that the build has to produce.
 import type { ExecutableKind } from "./executableKind.ts"
 
 export interface Target {
-  /** In file names, and what scripts/install.sh works out of `uname`. */
+  /** The platform's name in file names. scripts/install.sh derives the same name from `uname`. */
   readonly name: string
-  /** The npm package that carries Bun for it. */
+  /** The npm package with Bun for this platform. */
   readonly runtime: string
-  /** For `bun build --target`. */
+  /** The name for `bun build --target`. */
   readonly bun: string
   readonly kind: ExecutableKind
 }

@@ -1,16 +1,19 @@
-// A file that a setting names. Invariant: a fault is one line with the file, why, and the setting.
-import { Effect, FileSystem } from "effect"
+// Reads a file that a setting names. A fault is one line with the file, the reason and the setting.
+import { Effect, type FileSystem } from "effect"
+import { decodePem, decodeText } from "../config/decodeText.ts"
+import { readTextFile } from "../config/readTextFile.ts"
 
-/** Undefined: the setting is "". */
-export const readText = Effect.fnUntraced(function* (setting: string, path: string) {
-  if (path === "") return undefined
-  const fs = yield* FileSystem.FileSystem
-  return yield* fs.readFileString(path).pipe(Effect.mapError(({ reason }) => {
-    const why = reason._tag === "NotFound"
-      ? "no such file"
-      : reason._tag === "PermissionDenied"
-      ? "permission denied"
-      : "cannot be read"
-    return `${path}: ${why} (${setting})`
-  }))
-})
+const reader = (decode: typeof decodeText) =>
+(
+  setting: string,
+  path: string
+): Effect.Effect<string | undefined, string, FileSystem.FileSystem> =>
+  path === ""
+    ? Effect.undefined
+    : Effect.mapError(readTextFile(path, decode), ({ message }) => `${message} (${setting})`)
+
+/** Gives undefined if the setting is "". */
+export const readText = reader(decodeText)
+
+/** Does the same for certificates and keys. */
+export const readPem = reader(decodePem)

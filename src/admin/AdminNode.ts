@@ -1,64 +1,243 @@
-// What the management API asks of a node; the app gives it (app/adminNode.ts). Reads are plain and at once: an admin's question never
-// waits on an actor, and never makes one wait.
+// The interface between the management API and the node. app/admin/adminNode.ts implements it, and webHandler.ts calls
+// it.
+// Invariant: a request that only reads never waits for an actor, and no actor waits for it.
 import type { Effect } from "effect"
 import type { ListenerFailed } from "../listener/transport.ts"
-import type { KeptRule, NewRule, NewUser, RuleAdded, UsersPage } from "./accessApi.ts"
+import type { KeptRule, KeptUser, NewRule, NewUser, RuleAdded, UsersPage } from "./accessApi.ts"
 import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
-import type { Ban, BansPage, ClientsPage, Counts, ListenerStatus, NewBan, Reloaded, Status, TreePart } from "./Api.ts"
-import type { Refused } from "./faults.ts"
+import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
+import type { Ban, BansPage, Counts, ListenerStatus, NewBan, Reloaded, Status, TreePart } from "./Api.ts"
+import type { AdminBridges } from "./AdminBridges.ts"
+import type { AdminMessageRules } from "./AdminMessageRules.ts"
+import type { AdminPlugins } from "./AdminPlugins.ts"
+import type { AdminSupport } from "./AdminSupport.ts"
+import type { TraceWishes } from "../trace/Tracer.ts"
+import type { ClientEvent } from "./eventsApi.ts"
+import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
+import type { ProcessMetrics } from "./metricsApi.ts"
+import type { LoginLink } from "./dashboardApi.ts"
+import type { Invalid, Refused } from "./faults.ts"
+import type { OtherNodes } from "./OtherNodes.ts"
+import type { InSlices } from "./pageAnswer.ts"
+import type { Page } from "./pages.ts"
+import type { PublishProperties } from "../mqtt/Packet.ts"
+import type { CallerFacts } from "./Caller.ts"
+import type { GivenMessage } from "./readMessages.ts"
+import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
+import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
+import type {
+  ListedSession,
+  ListedSubscription,
+  NewSubscription,
+  SessionsQuery,
+  SubscriptionsQuery
+} from "./sessionsApi.ts"
 
-/** Of the users that the node keeps itself. A change is answered when it is on disk. */
+/** What is missing stays as it is. */
+export interface UserChange {
+  readonly password?: string | undefined
+  readonly superuser?: boolean | undefined
+}
+
+/** The users in the node's store. A change completes when it is on disk. */
 export interface AdminUsers {
-  /** By name, above `after`. */
-  readonly list: (after: string, limit: number) => UsersPage
+  /** Lists the users in the order of their names. It starts after the name `after` and omits the next `skip` users. */
+  readonly list: (after: string, limit: number, skip?: number) => UsersPage
+  readonly find: (name: string) => KeptUser | undefined
   readonly add: (user: NewUser) => Effect.Effect<void, Refused>
-  /** `kick`: who is connected as this user is sent away. False: there is no such user. */
-  readonly setPassword: (name: string, password: string, kick: boolean) => Effect.Effect<boolean, Refused>
-  /** False: there is no such user. */
+  /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
+  readonly change: (name: string, change: UserChange, kick: boolean) => Effect.Effect<boolean, Refused>
+  /** Returns false if the user does not exist. */
   readonly remove: (name: string, kick: boolean) => Effect.Effect<boolean, Refused>
 }
 
-/** Of the rules that the node keeps itself. A change is answered when it is on disk. */
+/** The access rules in the node's store. A change completes when it is on disk. */
 export interface AdminRules {
   readonly list: () => ReadonlyArray<KeptRule>
   readonly add: (rule: NewRule) => Effect.Effect<RuleAdded, Refused>
-  /** False: there is no such rule. */
+  /**
+   * Adds rules in their order and removes others, as one change: no packet is judged by a part of it. If one of the
+   * rules has a fault, nothing changes.
+   */
+  readonly replace: (removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) => Effect.Effect<void, Refused>
+  /** False if authorization.sources has no "built_in". Then these rules have no effect. */
+  readonly isAsked: () => boolean
+  /** Returns false if the rule does not exist. */
   readonly remove: (number: number) => Effect.Effect<boolean, Refused>
-  /** The files of authorization.sources, anew. With a fault the rules from before stay, and it is refused with all of them. */
+  /**
+   * Reads the files of authorization.sources again. If one has a fault, the former rules stay in force, and the error
+   * names all faults.
+   */
   readonly reload: Effect.Effect<void, Refused>
 }
 
-/** Of a node that is in a cluster. */
+/** The keys of the HTTP API. A change completes when it is on disk. */
+export interface AdminKeys {
+  readonly list: () => ReadonlyArray<ListedKey>
+  readonly add: (key: NewKey) => Effect.Effect<AddedKey, Refused>
+  /** Returns false if the store has no such key. */
+  readonly remove: (name: string) => Effect.Effect<boolean, Refused>
+}
+
+/** Why a message was not published. `message` is written for people. */
+export interface MessageFault {
+  readonly reasonCode: number
+  readonly message: string
+  /** When another try can succeed, if the broker knows it. */
+  readonly retryAfterSeconds?: number
+}
+
+/** The result of one message. `message` is empty if the broker has accepted it. */
+export interface PublishedResult extends MessageFault {
+  /** How many sessions of this node and how many other nodes got the message. */
+  readonly receivers: number
+}
+
+/** What a reader of an event stream gets. */
+export type StreamEntry =
+  | {
+    readonly _tag: "Message"
+    readonly topic: string
+    readonly payload: Uint8Array
+    readonly qos: 0 | 1 | 2
+    /** True for a retained message, which is older than the stream. */
+    readonly retain: boolean
+    /** When the broker received the message, in ms since 1970. */
+    readonly time: number
+    readonly properties: PublishProperties | null
+  }
+  /** The reader was too slow, and this many messages are missing here. */
+  | { readonly _tag: "Dropped"; readonly count: number }
+  | { readonly _tag: "End"; readonly reason: string }
+
+/** A subscription whose messages wait until the reader takes them. */
+export interface OpenStream {
+  /** Waits for the next entries, for this time at most. Returns none if there were none. */
+  readonly read: (millis: number) => Promise<ReadonlyArray<StreamEntry>>
+  readonly close: () => void
+}
+
+/** Publishes and subscribes with the rights of the caller, as an MQTT client would. */
+export interface AdminMessages {
+  /** How many messages one request may have. */
+  readonly maxList: number
+  /**
+   * Publishes the messages in their order, and completes when a client would have the acknowledgements of all. If one of
+   * them is not valid, none is published, and `index` says which one it is.
+   */
+  readonly publish: (
+    messages: ReadonlyArray<GivenMessage>,
+    caller: CallerFacts
+  ) => Promise<
+    { readonly results: ReadonlyArray<PublishedResult> } | { readonly fault: MessageFault; readonly index: number }
+  >
+  /** With `retained`, the retained messages come first. */
+  readonly subscribe: (
+    request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
+    caller: CallerFacts
+  ) => Promise<OpenStream | { readonly fault: MessageFault }>
+}
+
+/** The part for nodes in a cluster. */
 export interface AdminCluster {
   readonly status: () => ClusterStatus
-  /** Answered when there is a link, or it is known why not. */
+  /** Completes when the link is up. Fails with the reason if there can be none. */
   readonly join: (address: string) => Effect.Effect<ClusterJoined, Refused>
-  /** `notTo`: members that leave with it. */
+  /** `notTo` names members that leave at the same time, so no session moves to them. */
   readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void, Refused>
   readonly remove: (name: string) => Effect.Effect<void, Refused>
+  /** Passes requests on to the other nodes. */
+  readonly nodes: OtherNodes
+}
+
+export interface AdminClients {
+  /** Lists connected clients. */
+  readonly list: (query: ClientsQuery) => Effect.Effect<Page<Client>, Invalid>
+  /** Returns undefined if the client is not connected and has no session. */
+  readonly show: (clientId: string) => Effect.Effect<ClientDetails | undefined>
+}
+
+/** A change completes when it is on disk. */
+export interface AdminSessions {
+  readonly list: (query: SessionsQuery) => Effect.Effect<Page<ListedSession>, Invalid>
+  /** Returns undefined if there is no such session. */
+  readonly end: (clientId: string) => Effect.Effect<true | undefined, Refused>
+}
+
+/** A change completes when it is on disk. It returns undefined if there is no such session or subscription. */
+export interface AdminSubscriptions {
+  readonly list: (query: SubscriptionsQuery) => Effect.Effect<Page<ListedSubscription>, Invalid>
+  readonly add: (wanted: NewSubscription) => Effect.Effect<ListedSubscription | undefined, Refused>
+  readonly remove: (clientId: string, topicFilter: string) => Effect.Effect<true | undefined, Refused>
+}
+
+export interface AdminTopics {
+  readonly list: (query: TopicsQuery) => Effect.Effect<Page<ListedTopic>, Invalid>
+  /** Lists the subscribers that get a message on this topic. */
+  readonly match: (query: ReceiversQuery) => Effect.Effect<Page<Receiver>, Invalid>
+}
+
+/** A change completes when it is on disk. */
+export interface AdminRetained {
+  readonly list: (query: RetainedQuery) => Effect.Effect<Page<ListedRetained>, Invalid>
+  readonly show: (topic: string) => RetainedMessage | undefined
+  /** Returns false if the topic has no retained message. */
+  readonly remove: (topic: string) => Effect.Effect<boolean, Refused>
+  /** Deletes nothing unless `confirm` is the number of messages that match. */
+  readonly removeAll: (
+    filter: RetainedFilter,
+    confirm: number | undefined
+  ) => Effect.Effect<RetainedDeleted, Invalid | Refused>
 }
 
 export interface AdminNode {
+  readonly bridges: AdminBridges
+  readonly messageRules: AdminMessageRules
+  readonly plugins: AdminPlugins
+  readonly support: AdminSupport
+  /** Runs the long work of a request without holding the event loop. */
+  readonly inSlices: InSlices
+  /** The name of the node. */
+  readonly name: string
   readonly status: () => Status
-  /** At most `limit` children of each supervisor, which names how many it has left out. */
+  /** Shows at most `limit` children of each supervisor, and the number of the omitted ones. */
   readonly tree: (limit: number) => TreePart
   readonly counters: () => Counts
-  /** The settings anew, from where they came. */
+  /** Reads the settings again from the same sources. */
   readonly reload: Effect.Effect<Reloaded, Refused>
   readonly listeners: () => ReadonlyArray<ListenerStatus>
-  /** False: it is as asked already. */
+  /** Returns false if the listener is already open. `stopListener` returns false if it is already closed. */
   readonly startListener: (name: string) => Effect.Effect<boolean, ListenerFailed>
   readonly stopListener: (name: string) => Effect.Effect<boolean, ListenerFailed>
-  readonly clients: (limit: number) => ClientsPage
+  readonly clients: AdminClients
+  readonly sessions: AdminSessions
+  readonly subscriptions: AdminSubscriptions
+  readonly topics: AdminTopics
+  readonly retained: AdminRetained
   readonly bans: (limit: number) => BansPage
-  /** Replaces the one of the same thing. Answered when it is on disk, as is its removal. */
+  /**
+   * Adds a ban, or replaces the ban of the same client id, user name or address. Completes when it is on disk, like
+   * `unban`.
+   */
   readonly ban: (ban: NewBan) => Effect.Effect<Ban, Refused>
-  /** False: there is no such ban. */
+  /** Returns false if the ban does not exist. */
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
-  /** Sends the client away; false: no such client is connected. */
-  readonly kick: (clientId: string) => boolean
+  /** Disconnects the client. Returns false if no such client is connected. */
+  readonly kick: (clientId: string) => Effect.Effect<boolean>
+  /** The latest events of a client, oldest first. It may be away, or may never have been let in. */
+  readonly events: (clientId: string) => ReadonlyArray<ClientEvent>
+  /** The latest events of connections from this address that had no client id yet. */
+  readonly addressEvents: (address: string) => ReadonlyArray<ClientEvent>
+  /** Returns an event stream of what clients send and get. It ends when its reader cancels it. */
+  readonly trace: (wishes: TraceWishes) => Effect.Effect<ReadableStream<Uint8Array>, Refused>
+  /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
+  readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
   readonly users: AdminUsers
   readonly rules: AdminRules
-  /** Undefined: it is in none. */
+  readonly keys: AdminKeys
+  /** Returns the metrics of this process. */
+  readonly metrics: () => Promise<ProcessMetrics>
+  readonly messages: AdminMessages
+  /** Undefined if the node is in no cluster. */
   readonly cluster: AdminCluster | undefined
 }

@@ -1,6 +1,7 @@
-// The door for the administrator: the management API on a socket file of the data directory, which its owner alone can open. Claimed
-// before a listener is opened, so that two brokers never run on one data directory; served as a child of the broker's tree.
-// Invariant: a file that somebody listens on is never removed.
+// Serves the management API on a socket file in the data directory, for `emqttd ctl`. Only the owner of the file and
+// root can open it. The broker claims the socket before it opens a listener, so two brokers never use one data
+// directory.
+// Invariant: a socket file that another process listens on is never removed.
 import { Data, Effect, type Scope } from "effect"
 import * as path from "node:path"
 import type { Settings } from "../config/Settings.ts"
@@ -12,21 +13,27 @@ import {
   serveHttpSocket,
   type WebHandler
 } from "../platform/HttpSocket.ts"
+import { nobodyKnown } from "../access/rules/Rule.ts"
 import type { AdminNode } from "./AdminNode.ts"
+import type { CallerFacts } from "./Caller.ts"
+import type { ApiHandler } from "./webHandler.ts"
 
-/** One clear line for the operator. */
+/** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
 
-/** Where the node listens for its administrator: relative paths start in the data directory. Undefined: nowhere. */
+/**
+ * Returns the path of the socket file. A relative admin.socket starts in the data directory. Returns undefined if the
+ * node has no socket.
+ */
 export const adminSocketPath = ({ admin, node }: Settings): string | undefined =>
   admin.socket === "" || !hasSocketFiles ? undefined : path.resolve(node.dataDir, admin.socket)
 
 const unusable = ({ message }: HttpSocketFailed) =>
   new AdminSocketUnusable({
-    message: `admin socket ${message}; admin.socket may name another path, or "" for none`
+    message: `admin socket ${message}. Set admin.socket to another path, or to "" for no socket.`
   })
 
-/** Makes room for the socket: what a broker that was killed has left is removed. Fails when another broker answers there. */
+/** Removes the socket file of a broker that was killed. Fails if another broker answers on it. */
 export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
   socketPath: string,
   dataDir: string
@@ -34,14 +41,14 @@ export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
   const found = yield* Effect.mapError(probeSocket(socketPath), unusable)
   if (found === "alive") {
     return yield* new AdminSocketUnusable({
-      message: `another emqttd runs on the data directory ${path.resolve(dataDir)} (it answers on ${socketPath}); ` +
-        "choose another with --data or node.data_dir"
+      message: `another emqttd runs on the data directory ${path.resolve(dataDir)} (it answers on ${socketPath}). ` +
+        "Choose another with --data or node.data_dir."
     })
   }
   if (found === "stale") yield* Effect.mapError(removeSocket(socketPath), unusable)
 })
 
-/** Listens until the scope ends. */
+/** Serves requests until the scope ends. */
 export const serveAdmin = (
   socketPath: string,
   node: AdminNode
@@ -49,9 +56,19 @@ export const serveAdmin = (
   Effect.mapError(serveHttpSocket(socketPath, loadedAtFirst(node)), unusable)
 
 const loadedAtFirst = (node: AdminNode): WebHandler => {
-  let handler: Promise<WebHandler> | undefined
+  let handler: Promise<ApiHandler> | undefined
   return async (request) => {
     handler ??= import("./webHandler.ts").then(({ webHandler }) => webHandler(node))
-    return (await handler)(request)
+    return (await handler)(request, owner).catch((defect: unknown) =>
+      Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
+    )
   }
+}
+
+/** Only root and the broker's user can open the socket. */
+const owner: CallerFacts = {
+  name: "ctl",
+  role: "administrator",
+  subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },
+  mountpoint: ""
 }

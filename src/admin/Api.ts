@@ -1,28 +1,46 @@
-// The management API, defined once: what can be asked of a node, and what is answered. Served over the admin socket (webHandler.ts),
-// called by `emqttd ctl` (cli/). No server code here. Names are snake_case as in the settings; times are milliseconds since 1970.
-// Invariant: no answer grows with the number of clients beyond a limit that the asker gives.
+// Defines the requests and answers of the management API. webHandler.ts serves them on the admin socket, and `emqttd
+// ctl` sends them. This file has no server code, so that ctl stays small. Names are snake_case as in the settings.
+// Times are milliseconds since 1970.
+// Invariant: the request limits the length of the answer, however many clients the node has.
+import { about } from "./about.ts"
+import { missing } from "./allNodes/missing.ts"
+import { RoleCheck } from "./Caller.ts"
+import { BridgesApi } from "./bridgesApi.ts"
+import { MessageRulesApi } from "./messageRulesApi.ts"
+import { PluginsApi } from "./pluginsApi.ts"
+import { ClientsApi } from "./clientsApi.ts"
 import { ClusterApi } from "./clusterApi.ts"
+import { EventsApi } from "./eventsApi.ts"
+import { TraceApi } from "./traceApi.ts"
+import { SupportApi } from "./supportApi.ts"
 import { Schema } from "effect"
 import { HttpApi, HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { RulesApi, UsersApi } from "./accessApi.ts"
-import { NotFound, Refused } from "./faults.ts"
+import { Invalid, NotFound, Refused, RequestCheck } from "./faults.ts"
+import { DashboardApi } from "./dashboardApi.ts"
+import { KeysApi } from "./keysApi.ts"
+import { RetainedApi } from "./retainedApi.ts"
+import { TopicsApi } from "./topicsApi.ts"
+import { SessionsApi, SubscriptionsApi } from "./sessionsApi.ts"
+import { MetricsApi } from "./metricsApi.ts"
+import { MessagesApi } from "./messagesApi.ts"
 
-export { NotFound, Refused }
+export { Invalid, NotFound, Refused }
 
 export const ListenerStatus = Schema.Struct({
   name: Schema.String,
   type: Schema.String,
   address: Schema.String,
-  /** The one in use where the setting left the choice to the system. */
+  /** The port in use, even if the setting is 0 and the system chose the port. */
   port: Schema.Int,
   state: Schema.Literals(["running", "stopped"]),
   connections: Schema.Int,
   max_connections: Schema.Int
 })
 
-/** A limit that keeps new clients out at present. */
+/** A limit that is reached. The node refuses new clients because of it. */
 export const OverloadMark = Schema.Struct({
-  /** The setting's name. */
+  /** The key of the setting. */
   setting: Schema.String,
   since: Schema.Finite,
   refused: Schema.Int
@@ -40,14 +58,20 @@ export const Status = Schema.Struct({
   subscriptions: Schema.Int,
   retained: Schema.Struct({ messages: Schema.Int, bytes: Schema.Finite }),
   memory: Schema.Struct({ resident_bytes: Schema.Finite, limit_bytes: Schema.Finite }),
-  /** Connections whose CONNECT is not answered yet. */
+  /** Connections that have no CONNACK yet. */
   handshakes: Schema.Int,
   event_loop_lag_ms: Schema.Int,
   overload: Schema.Array(OverloadMark),
-  /** Why the store takes no changes ("": it does), and what waits for it. No illness: a restart would not help. */
+  /**
+   * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. Neither
+   * makes `health.ok` false, because a restart would not help.
+   */
   store: Schema.Struct({ failure: Schema.String, pending_bytes: Schema.Finite }),
   listeners: Schema.Array(ListenerStatus)
 })
+
+/** Over HTTP, in a cluster or with workers, the figures are those of all nodes together. `nodes` has each of them. */
+export const JointStatus = Schema.Struct({ ...Status.fields, nodes: Schema.optional(Schema.Array(Status)), missing })
 
 export interface TreePart {
   readonly name: string
@@ -56,7 +80,7 @@ export interface TreePart {
   readonly status: "running" | "restarting" | "stopping" | "ended"
   readonly restarts: number
   readonly children: ReadonlyArray<TreePart>
-  /** Children that were left out. */
+  /** How many children are missing here, because of the limit. */
   readonly omitted?: number | undefined
 }
 
@@ -68,22 +92,7 @@ export const TreePart: Schema.Codec<TreePart> = Schema.Struct({
   restarts: Schema.Int,
   children: Schema.Array(Schema.suspend((): Schema.Codec<TreePart> => TreePart)),
   omitted: Schema.optional(Schema.Int)
-})
-
-export const Client = Schema.Struct({
-  client_id: Schema.String,
-  /** As whom it came in; null: without a user name. */
-  user_name: Schema.NullOr(Schema.String),
-  peer: Schema.String,
-  listener: Schema.String,
-  /** 3 is MQTT 3.1, 4 is 3.1.1, 5 is 5. */
-  protocol: Schema.Int,
-  subscriptions: Schema.Int,
-  /** Messages that wait for it or are on their way to it. */
-  owed: Schema.Int
-})
-
-export const ClientsPage = Schema.Struct({ total: Schema.Int, clients: Schema.Array(Client) })
+}).annotate({ identifier: "TreePart" })
 
 export const Counts = Schema.Record(Schema.String, Schema.Finite)
 
@@ -91,10 +100,10 @@ export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),
   value: Schema.String,
   reason: Schema.String,
-  /** "ctl" or "flapping". */
+  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
   by: Schema.String,
   since: Schema.Finite,
-  /** Null: for ever. */
+  /** Null for a ban without end. */
   until: Schema.NullOr(Schema.Finite)
 })
 
@@ -104,7 +113,7 @@ export const NewBan = Schema.Struct({
   kind: Ban.fields.kind,
   value: Schema.String,
   reason: Schema.String,
-  /** Null: for ever. */
+  /** Null for a ban without end. */
   milliseconds: Schema.NullOr(Schema.Finite)
 })
 
@@ -114,58 +123,103 @@ export type NewBan = typeof NewBan.Type
 export type ListenerStatus = typeof ListenerStatus.Type
 export type OverloadMark = typeof OverloadMark.Type
 export type Status = typeof Status.Type
-export type Client = typeof Client.Type
-export type ClientsPage = typeof ClientsPage.Type
+export type JointStatus = typeof JointStatus.Type
 export type Counts = typeof Counts.Type
 
 const limit = Schema.optional(Schema.FiniteFromString)
 
 const change = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 
-/** What has come of reading the settings again. */
+/** The result of a reload. */
 export const Reloaded = Schema.Struct({
-  /** What is wrong, one line each: that part is as it was; with a fault in the settings themselves all of it is. */
+  /**
+   * One line for each fault. A part with a fault keeps its former settings. If the settings themselves have a fault,
+   * nothing changes.
+   */
   faults: Schema.Array(Schema.String),
-  /** Keys that have changed and hold from the next start on. */
+  /** Changed settings that need a restart. */
   need_restart: Schema.Array(Schema.String)
 })
 export type Reloaded = typeof Reloaded.Type
 
 class NodeApi extends HttpApiGroup.make("node").add(
-  HttpApiEndpoint.get("status", "/status", { success: Status }),
-  HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }),
-  HttpApiEndpoint.get("counters", "/counters", { success: Counts }),
-  HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused })
-).prefix("/api/v1") {}
+  HttpApiEndpoint.get("status", "/status", { success: JointStatus }).annotateMerge(
+    about(
+      "Show the state of the node",
+      "Answers with version, health, clients, sessions, memory, reached limits and listeners. The status is 200 even if health.ok is false."
+    )
+  ),
+  HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }).annotateMerge(
+    about(
+      "Show the running parts of the node",
+      "Answers with the supervision tree and the number of restarts of each part. limit is the number of children of each part, 10 by default."
+    )
+  ),
+  HttpApiEndpoint.get("counters", "/counters", { success: Counts }).annotateMerge(
+    about("Show all counters", "The counters start at 0 when the node starts.")
+  ),
+  HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused }).annotateMerge(
+    about(
+      "Read the settings again",
+      "Reads settings, access rules and certificates from their files, like SIGHUP. A part with a fault keeps its former settings."
+    )
+  )
+).prefix("/api/v1").annotateMerge(about("Node", "The state of the node and its settings.")) {}
 
 class ListenersApi extends HttpApiGroup.make("listeners").add(
-  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }),
-  HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }),
-  HttpApiEndpoint.post("stop", "/:name/stop", { params: { name: Schema.String }, ...change })
-).prefix("/api/v1/listeners") {}
-
-class ClientsApi extends HttpApiGroup.make("clients").add(
-  HttpApiEndpoint.get("list", "/", { query: { limit }, success: ClientsPage }),
-  HttpApiEndpoint.delete("kick", "/:clientId", {
-    params: { clientId: Schema.String },
-    success: HttpApiSchema.NoContent,
-    error: NotFound
-  })
-).prefix("/api/v1/clients") {}
+  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }).annotateMerge(
+    about("List the MQTT listeners", "Answers with address, state and number of clients of each listener.")
+  ),
+  HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }).annotateMerge(
+    about("Open a listener", "Also opens a listener that the settings disable.")
+  ),
+  HttpApiEndpoint.post("stop", "/:name/stop", { params: { name: Schema.String }, ...change }).annotateMerge(
+    about(
+      "Close a listener",
+      "Disconnects its clients. The listener stays closed until it is opened again or the node restarts."
+    )
+  )
+).prefix("/api/v1/listeners").annotateMerge(about("Listeners", "The addresses on which MQTT clients connect.")) {}
 
 class BansApi extends HttpApiGroup.make("bans").add(
-  HttpApiEndpoint.get("list", "/", { query: { limit }, success: BansPage }),
-  HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }),
+  HttpApiEndpoint.get("list", "/", { query: { limit }, success: BansPage }).annotateMerge(
+    about("List the bans", "limit is 1,000 by default and at most 10,000.")
+  ),
+  HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }).annotateMerge(
+    about(
+      "Ban a client id, a user or an address",
+      "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end."
+    )
+  ),
   HttpApiEndpoint.delete("remove", "/", {
     query: { kind: Ban.fields.kind, value: Schema.String },
     success: HttpApiSchema.NoContent,
     error: [NotFound, Refused]
-  })
-).prefix("/api/v1/bans") {}
+  }).annotateMerge(about("Remove a ban", "kind and value name the ban, as in the list."))
+).prefix("/api/v1/bans").annotateMerge(about("Bans", "Clients that may not connect.")) {}
 
-export class Api
-  extends HttpApi.make("emqttd").add(NodeApi).add(ListenersApi).add(ClientsApi).add(BansApi).add(UsersApi).add(
-    RulesApi
-  ).add(
-    ClusterApi
-  ) {}
+export class Api extends HttpApi.make("emqttd")
+  .add(NodeApi)
+  .add(ListenersApi)
+  .add(ClientsApi)
+  .add(SessionsApi)
+  .add(SubscriptionsApi)
+  .add(TopicsApi)
+  .add(RetainedApi)
+  .add(BansApi)
+  .add(UsersApi)
+  .add(RulesApi)
+  .add(KeysApi)
+  .add(MetricsApi)
+  .add(MessagesApi)
+  .add(ClusterApi)
+  .add(BridgesApi)
+  .add(MessageRulesApi)
+  .add(PluginsApi)
+  .add(EventsApi)
+  .add(TraceApi)
+  .add(DashboardApi)
+  .add(SupportApi)
+  .middleware(RequestCheck)
+  // The last one comes first: callers without the role learn nothing about the request.
+  .middleware(RoleCheck) {}

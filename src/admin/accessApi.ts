@@ -1,13 +1,14 @@
-// The part of the management API about who may come in and what they may do: the users and the rules that the node keeps itself. Put into
-// Api.ts. Invariant: no answer has anything of a password in it.
+// The part of the management API for users and access rules in the node's store. Api.ts includes it.
+// Invariant: no answer contains a password or its hash.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
 import { NotFound, Refused } from "./faults.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
   superuser: Schema.Boolean,
-  /** Methods of enhanced authentication that it has keys for. */
+  /** The SCRAM methods that this user can log in with. */
   scram: Schema.Array(Schema.String)
 })
 export const UsersPage = Schema.Struct({ total: Schema.Int, users: Schema.Array(KeptUser) })
@@ -25,33 +26,38 @@ export class UsersApi extends HttpApiGroup.make("users").add(
   HttpApiEndpoint.get("list", "/", {
     query: { limit: Schema.optional(Schema.FiniteFromString), after: Schema.optional(Schema.String) },
     success: UsersPage
-  }),
-  HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused }),
+  }).annotateMerge(
+    about("List the users", "The users are in the order of their names. after is the last name of the page before.")
+  ),
+  HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused })
+    .annotateMerge(about("Add a user", "A superuser may publish and subscribe to every topic.")),
   HttpApiEndpoint.put("password", "/:name/password", {
     params: { name: Schema.String },
     payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
     success: HttpApiSchema.NoContent,
     error: [NotFound, Refused]
-  }),
+  }).annotateMerge(
+    about("Change the password of a user", "Clients that are connected stay connected, unless kick is true.")
+  ),
   HttpApiEndpoint.delete("remove", "/:name", {
     params: { name: Schema.String },
-    /** Who is connected as this user is sent away. */
+    /** "true" also disconnects the clients of this user. */
     query: { kick: Schema.optional(Schema.Literals(["true", "false"])) },
     success: HttpApiSchema.NoContent,
     error: [NotFound, Refused]
-  })
-).prefix("/api/v1/users") {}
+  }).annotateMerge(about("Delete a user", "Clients that are connected stay connected, unless kick is true."))
+).prefix("/api/v1/users").annotateMerge(about("Users", "MQTT users in the store of the node, with their passwords.")) {}
 
-/** In our own form: the keys of `[[rules]]`. */
+/** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
 
 export const KeptRule = Schema.Struct({ number: Schema.Int, rule: RuleTable })
 export const NewRule = Schema.Struct({
   rule: RuleTable,
-  /** The number of the rule that it goes before; without it the rule is the last. */
+  /** Inserts the rule before the rule with this number. Without it, the rule becomes the last one. */
   before: Schema.optional(Schema.Int)
 })
-/** `asked`: whether authorization.sources has "built_in". */
+/** `asked` is false if authorization.sources has no "built_in". Then the rule has no effect. */
 export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean })
 
 export type KeptRule = typeof KeptRule.Type
@@ -59,12 +65,21 @@ export type RuleAdded = typeof RuleAdded.Type
 export type NewRule = typeof NewRule.Type
 
 export class RulesApi extends HttpApiGroup.make("rules").add(
-  HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }),
-  HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }),
-  HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }),
+  HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }).annotateMerge(
+    about("List the access rules", "The first rule that matches decides. number names a rule until the rules change.")
+  ),
+  HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }).annotateMerge(
+    about(
+      "Add an access rule",
+      "rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one."
+    )
+  ),
+  HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }).annotateMerge(
+    about("Read the rule files again", "If a file has a fault, the former rules stay in force.")
+  ),
   HttpApiEndpoint.delete("remove", "/:number", {
     params: { number: Schema.FiniteFromString },
     success: HttpApiSchema.NoContent,
     error: [NotFound, Refused]
-  })
-).prefix("/api/v1/rules") {}
+  }).annotateMerge(about("Delete an access rule", "The rules after it get other numbers."))
+).prefix("/api/v1/rules").annotateMerge(about("Rules", "The access rules in the store of the node.")) {}

@@ -1,4 +1,4 @@
-// The endpoints of accessApi.ts: each is one question to the node.
+// Implements the requests of accessApi.ts. Each calls one function of AdminNode.
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
@@ -15,7 +15,7 @@ export const usersHandlers = (node: AdminNode, within: (asked: number | undefine
       list: ({ query }) => Effect.sync(() => node.users.list(query.after ?? "", within(query.limit))),
       add: ({ payload }) => node.users.add(payload),
       password: ({ params, payload }) =>
-        foundUser(params.name, node.users.setPassword(params.name, payload.password, payload.kick === true)),
+        foundUser(params.name, node.users.change(params.name, { password: payload.password }, payload.kick === true)),
       remove: ({ params, query }) => foundUser(params.name, node.users.remove(params.name, query.kick === "true"))
     })))
 

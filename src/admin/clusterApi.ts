@@ -1,32 +1,36 @@
-// What can be asked of a node about its cluster, and what it can be told. Part of Api.ts. No server code here.
+// The part of the management API for clusters. Api.ts includes it. This file has no server code.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
 import { Refused } from "./faults.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,
   status: Schema.Literals(["alive", "suspect", "dead", "left"]),
-  /** host:port where the others reach it; "" while it has not said. */
+  /** The host:port at which other nodes reach this member. Empty until the member has sent it. */
   address: Schema.String,
-  /** Since when it is so, as this node knows; milliseconds since 1970. */
+  /** When this node noticed the status, in milliseconds since 1970. */
   since: Schema.Finite,
-  /** Of its start: milliseconds since 1970, by its own clock. */
+  /** When the member started, in milliseconds since 1970 by its own clock. */
   started: Schema.Finite,
-  /** "self" for the node that answers. */
+  /** "self" marks the node that answers. */
   link: Schema.Literals(["self", "up", "down"]),
-  /** Since when; null: never yet, or self. */
+  /** When the link went up or down. Null if there was no link yet, and for "self". */
   link_since: Schema.NullOr(Schema.Finite),
-  /** Why there is none; "": there is. */
+  /** Why the link is down. Empty if it is up. */
   link_fault: Schema.String,
-  /** Of its program, and of the protocol that is spoken with it; "" and 0: no link. */
+  /** The versions of the member's program and of the protocol on the link. Empty and 0 without a link. */
   program: Schema.String,
   protocol: Schema.Int,
-  /** QoS 1 and 2 that it has not acknowledged to this node, those in the outbox among them. */
+  /** QoS 1 and 2 messages that the member has not acknowledged to this node, including those in the outbox. */
   owed_messages: Schema.Int,
   owed_bytes: Schema.Int,
-  /** Bytes that wait for the link to it. */
+  /** Bytes that wait to be sent on the link. */
   queued_bytes: Schema.Int,
-  /** Topic filters of its sessions as this node knows them, and their digest: the same on all nodes that agree; "": not known. */
+  /**
+   * How many topic filters of the member's sessions this node knows, and their digest. Nodes that agree have the same
+   * digest. Empty if unknown.
+   */
   routes: Schema.Int,
   routes_digest: Schema.String
 })
@@ -35,23 +39,26 @@ export const ClusterStatus = Schema.Struct({
   cluster: Schema.String,
   node: Schema.String,
   address: Schema.String,
-  /** left: it was told to leave, and takes part no more until it is told to join. */
+  /** "left" means that an administrator made the node leave. It stays out of the cluster until it is told to join. */
   state: Schema.Literals(["member", "leaving", "left"]),
-  /** Of the program, and the versions of the protocol between nodes that it speaks. */
+  /** The version of the program, and the versions of the cluster protocol that it supports. */
   program: Schema.String,
   protocol: Schema.Struct({ lowest: Schema.Int, highest: Schema.Int }),
-  /** How many secrets hold: two while it is changed, 0 where there is none. */
+  /** The number of valid secrets: 0 without a secret, 2 during a change of the secret. */
   secrets: Schema.Int,
-  /** It sees more than half of the members. */
+  /** True if the node sees more than half of the members. */
   majority: Schema.Boolean,
-  /** What it does while it does not; "refuse": it takes no new client then. */
+  /** Says how the node behaves without a majority. "refuse" means that it accepts no new clients. */
   minority: Schema.Literals(["serve", "refuse"]),
   members: Schema.Array(ClusterMember),
-  /** Client ids: that this node has, of which it knows where they are, on their way. */
+  /**
+   * Numbers of client ids: `held` have their session on this node, `known` are in its part of the directory, `moving`
+   * are being moved.
+   */
   sessions: Schema.Struct({ held: Schema.Int, known: Schema.Int, moving: Schema.Int }),
-  /** Of the retained messages of the cluster: the same on all nodes that agree. */
+  /** The digest of the cluster's retained messages. Nodes that agree have the same digest. */
   retained_digest: Schema.String,
-  /** Addresses that it was told to connect to and cannot reach, and why. */
+  /** Addresses that the node was told to connect to and cannot reach, with the reason. */
   unreachable: Schema.Array(Schema.Struct({ address: Schema.String, reason: Schema.String }))
 })
 
@@ -62,21 +69,32 @@ export type ClusterStatus = typeof ClusterStatus.Type
 export type ClusterJoined = typeof ClusterJoined.Type
 
 export class ClusterApi extends HttpApiGroup.make("cluster").add(
-  HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }),
+  HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }).annotateMerge(
+    about("Show the members of the cluster", "Answers with the state of each member as this node sees it.")
+  ),
   HttpApiEndpoint.post("join", "/join", {
     payload: Schema.Struct({ address: Schema.String }),
     success: ClusterJoined,
     error: Refused
-  }),
+  }).annotateMerge(
+    about("Join a cluster", "address is the host:port of any member. The answer comes when the link is up.")
+  ),
   HttpApiEndpoint.post("leave", "/leave", {
-    /** Names of members that leave with it, as other workers of its node do: no session goes to them. */
+    /**
+     * Names of members that leave at the same time, such as other workers of the same node. No session moves to them.
+     */
     payload: Schema.Struct({ not_to: Schema.Array(Schema.String) }),
     success: HttpApiSchema.NoContent,
     error: Refused
-  }),
+  }).annotateMerge(
+    about(
+      "Leave the cluster",
+      "The node moves its sessions to the other members. not_to names members that get none, because they leave too."
+    )
+  ),
   HttpApiEndpoint.delete("remove", "/members/:name", {
     params: { name: Schema.String },
     success: HttpApiSchema.NoContent,
     error: Refused
-  })
-).prefix("/api/v1/cluster") {}
+  }).annotateMerge(about("Forget a dead member", "The member must not be alive."))
+).prefix("/api/v1/cluster").annotateMerge(about("Cluster", "The nodes that work together.")) {}

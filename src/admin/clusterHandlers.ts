@@ -1,11 +1,12 @@
-// The endpoints of clusterApi.ts: each is one question to the node. A node without a cluster says so.
+// Implements the requests of clusterApi.ts. Each calls one function of AdminNode. A node without a cluster refuses
+// them.
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminCluster, AdminNode } from "./AdminNode.ts"
 import { Api, Refused } from "./Api.ts"
 
 const none = new Refused({
-  message: "this node is in no cluster: start it with --cluster or --cluster-listen, or with a table [cluster]"
+  message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."
 })
 
 export const clusterHandlers = ({ cluster }: AdminNode) => {

@@ -1,12 +1,26 @@
-// What the management API answers when it does not do what was asked.
+// The errors of the management API. Their messages are written for people.
 import { Schema } from "effect"
+import { HttpApiMiddleware } from "effect/http-api"
 
-/** Of what was asked for there is none; the message is for people. */
+/** The client, user, rule, ban or listener of the request does not exist. */
 export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", {
   message: Schema.String
 }, { httpApiStatus: 404 }) {}
 
-/** It is there, and what was asked of it cannot be. */
-export class Refused extends Schema.TaggedError<Refused>()("Refused", {
+/** A value of the request is not valid, and nothing was changed. The message names the value and its field. */
+export class Invalid extends Schema.TaggedError<Invalid>()("Invalid", {
   message: Schema.String
+}, { httpApiStatus: 400 }) {}
+
+/** The node cannot or may not carry out the request. */
+export class Refused extends Schema.TaggedError<Refused>()("Refused", {
+  message: Schema.String,
+  /** For programs that handle these cases: the name is in use, or the change is in force but not on disk. */
+  code: Schema.optional(Schema.Literals(["already_exists", "not_on_disk"]))
 }, { httpApiStatus: 409 }) {}
+
+/** Checks path, query and body before each endpoint. checkRequest.ts implements it. */
+export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
+  "emqttd/admin/RequestCheck",
+  { error: Invalid }
+) {}

@@ -1,14 +1,31 @@
-// The management API as a web handler: each endpoint is one question to the node. Loaded at the first request, so that neither start-up nor
-// the memory of a broker that nobody asks pays for HTTP.
+// Implements the requests of Api.ts for the admin socket. Each calls one function of AdminNode. AdminSocket.ts loads
+// this file at the first request, so a broker without requests spends no start time and no memory on HTTP.
 import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
 import type { ListenerFailed } from "../listener/transport.ts"
-import type { WebHandler } from "../platform/HttpSocket.ts"
 import { rulesHandlers, usersHandlers } from "./accessHandlers.ts"
+import { bridgesHandlers } from "./bridgesHandlers.ts"
+import { messageRulesHandlers } from "./messageRulesHandlers.ts"
+import { pluginsHandlers } from "./pluginsHandlers.ts"
+import { clientsHandlers } from "./clientsHandlers.ts"
 import { clusterHandlers } from "./clusterHandlers.ts"
+import { eventsHandlers } from "./eventsHandlers.ts"
+import { dashboardHandlers } from "./dashboardHandlers.ts"
+import { keysHandlers } from "./keysHandlers.ts"
+import { retainedHandlers, topicsHandlers } from "./topicsHandlers.ts"
+import { sessionsHandlers, subscriptionsHandlers } from "./sessionsHandlers.ts"
+import { metricsHandlers } from "./metricsHandlers.ts"
+import { messagesHandlers } from "./messagesHandlers.ts"
+import { supportHandlers } from "./supportHandlers.ts"
+import { traceHandlers } from "./traceHandlers.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api, NotFound, Refused } from "./Api.ts"
+import { type CallerFacts, roleCheck } from "./Caller.ts"
+import { checkRequest, type UnknownFields, withMessage } from "./checkRequest.ts"
+
+/** Answers a request to the management API. The caller's credentials were checked before. */
+export type ApiHandler = (request: Request, caller: CallerFacts) => Promise<Response>
 
 const defaultLimit = 1_000
 const maximumLimit = 10_000
@@ -17,7 +34,7 @@ const defaultTreeLimit = 10
 const within = (asked: number | undefined, otherwise: number): number =>
   Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
 
-export const webHandler = (node: AdminNode): WebHandler => {
+export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "ignore"): ApiHandler => {
   const nodeGroup = HttpApiBuilder.group(Api, "node", (handlers) =>
     Effect.succeed(handlers.handleAll({
       status: () => Effect.sync(node.status),
@@ -43,16 +60,6 @@ export const webHandler = (node: AdminNode): WebHandler => {
       start: ({ params }) => change(params.name, node.startListener, "is running already"),
       stop: ({ params }) => change(params.name, node.stopListener, "is not running")
     })))
-  const clients = HttpApiBuilder.group(Api, "clients", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      list: ({ query }) => Effect.sync(() => node.clients(within(query.limit, defaultLimit))),
-      kick: ({ params }) =>
-        Effect.suspend(() =>
-          node.kick(params.clientId)
-            ? Effect.void
-            : Effect.fail(new NotFound({ message: `no client ${params.clientId} is connected` }))
-        )
-    })))
   const bans = HttpApiBuilder.group(Api, "bans", (handlers) =>
     Effect.succeed(handlers.handleAll({
       list: ({ query }) => Effect.sync(() => node.bans(within(query.limit, defaultLimit))),
@@ -64,17 +71,47 @@ export const webHandler = (node: AdminNode): WebHandler => {
           () => new NotFound({ message: `no ban of ${kind} ${value}` })
         ).pipe(Effect.asVoid)
     })))
+  const callers = new WeakMap<object, CallerFacts>()
+  const defects = new WeakMap<object, unknown>()
   const routes = HttpApiBuilder.layer(Api).pipe(
     Layer.provide([
       nodeGroup,
       listeners,
-      clients,
+      clientsHandlers(node),
+      sessionsHandlers(node),
+      subscriptionsHandlers(node),
+      topicsHandlers(node),
+      retainedHandlers(node),
       bans,
       usersHandlers(node, (asked) => within(asked, defaultLimit)),
       rulesHandlers(node),
-      clusterHandlers(node)
+      keysHandlers(node),
+      metricsHandlers(node),
+      messagesHandlers(node),
+      dashboardHandlers(node),
+      clusterHandlers(node),
+      bridgesHandlers(node),
+      messageRulesHandlers(node),
+      pluginsHandlers(node),
+      eventsHandlers(node),
+      traceHandlers(node),
+      supportHandlers(node)
     ]),
+    Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
+    Layer.provide(roleCheck((request) => callers.get(request))),
     Layer.provide(HttpServer.layerServices)
   )
-  return HttpRouter.toWebHandler(routes, { disableLogger: true }).handler
+  const { handler } = HttpRouter.toWebHandler(routes, {
+    disableLogger: true,
+    // By default a name in a path has at most 100 characters. Client ids and topics may have 65,535 bytes, and each of
+    // them may take three characters. The HTTP server limits the whole head.
+    routerConfig: { maxParamLength: 3 * 65_535 }
+  })
+  return async (request, caller) => {
+    callers.set(request, caller)
+    const response = await handler(request)
+    // The server logs it and answers with 500.
+    if (defects.has(request)) throw defects.get(request)
+    return withMessage(response, request)
+  }
 }

@@ -1,4 +1,4 @@
-// The bridge from the plain code's log to Effect's loggers, with the context of whoever starts the broker.
+// Connects the log of plain code to the loggers of Effect, in the context of the program that starts the broker.
 import { Effect } from "effect"
 import type { LogSink } from "../metrics/EventLog.ts"
 

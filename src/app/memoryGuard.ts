@@ -1,24 +1,56 @@
-// Whether the process has more than its share of memory: then the overload judge keeps new clients out, so that those who are in keep
-// their service.
+// Says whether the process uses more than its share of memory. If it does, the broker refuses new clients, so that
+// connected clients keep their service.
+import type { Settings } from "../config/Settings.ts"
+import { collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
+
+/** Returns bytes. Workers share the memory of the machine, the container or the service unit. */
+export const ownMemory = ({ workers }: Settings["node"]): number => memoryLimit() / Math.max(1, workers)
 
 /** Reading the resident size costs a system call. */
 const readEveryMillis = 1_000
 
-/** `share` of the memory that the process may have; 0 is off. */
+/** `share` is the part of the memory that the process may use. 0 turns the check off. */
 export const memoryGuard = (
   share: number,
   rss = () => process.memoryUsage.rss(),
-  limit = memoryLimit()
+  limit = memoryLimit(),
+  collect = collectGarbage
 ): (now: number) => boolean => {
   if (share === 0) return () => false
   let readAt = -Infinity
+  let isHigh = false
   let over = false
   return (now) => {
     if (now - readAt >= readEveryMillis) {
       readAt = now
-      over = rss() > limit * share
+      const wasHigh = isHigh
+      isHigh = rss() > limit * share
+      // The excess may be garbage alone, so it is collected first, and the next reading decides.
+      if (isHigh && !wasHigh) collect()
+      over = isHigh && wasHigh
     }
     return over
   }
 }
+
+/**
+ * Returns the limit in bytes for messages that wait in sessions. By default it leaves room for everything else below
+ * the mark at which the broker refuses new clients.
+ */
+export const queueMemory = ({ node, queue }: Settings, limit = ownMemory(node)): number =>
+  queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : limit * (node.memoryHighWatermark || 1) / 3
+
+/** Lowers the limits of `[retain]` to what this machine can hold, because all retained messages are in memory. */
+export const retainWithin = ({ node, retain }: Settings, limit = ownMemory(node)): Settings["retain"] =>
+  node.memoryHighWatermark === 0
+    ? retain
+    : { ...retain, maxTotalBytes: Math.min(retain.maxTotalBytes, limit * node.memoryHighWatermark / 2) }
+
+const bytesOfSubscription = 1_024
+
+/** Returns the limit for the subscriptions of all sessions. */
+export const mostSubscriptions = ({ node, router }: Settings, limit = ownMemory(node)): number =>
+  router.maxSubscriptions > 0
+    ? router.maxSubscriptions
+    : Math.floor(limit * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)

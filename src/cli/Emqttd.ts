@@ -1,18 +1,24 @@
-// The command line: which commands and flags there are, what their help says, and how bad usage ends.
-// Talks to config/ for the settings and to one file a subcommand.
-// Invariant: whatever goes wrong is told once, on stderr, and has its exit code.
+// Defines the command line: its commands and flags, their help, and the answer to wrong usage. config/ loads the
+// settings; each subcommand has a file of its own, which is loaded when the command runs.
+// Invariant: every failure is printed once, on stderr, and has its own exit code.
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Console, Effect, Option } from "effect"
-import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag, type HelpDoc } from "effect/cli"
+import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag } from "effect/cli"
 import packageJson from "../../package.json" with { type: "json" }
-import { noColour } from "../config/environment.ts"
 import { type LoadedSettings, loadSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { logFormats, logLevels } from "../config/Settings.ts"
 import type { Assignment } from "../config/SettingsSource.ts"
 import { workerSettings } from "../config/workerSettings.ts"
+import { bridgeCommand } from "./bridge/command.ts"
+import { ruleCommand } from "./rule/command.ts"
+import { clientSubcommands, completionsWithClients } from "./client/command.ts"
+import { copyCommand } from "./copy/command.ts"
 import { ctlCommand } from "./ctl/command.ts"
 import { ExitCode, type ExitWith, exitWith } from "./Exit.ts"
+import { helpText } from "./helpText.ts"
+import { importCommand } from "./import/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
+import { pluginCommand } from "./plugin/command.ts"
 import { storeCommand } from "./store/command.ts"
 
 const setting = (name: string, metavar: string, description: string) =>
@@ -26,25 +32,37 @@ const base = Command.make("emqttd").pipe(
     config: setting(
       "config",
       "FILE",
-      "Settings, TOML or YAML (else $EMQTTD_CONFIG, ./emqttd.toml, /etc/emqttd/emqttd.toml)"
+      "Read the settings from this TOML or YAML file (default: $EMQTTD_CONFIG, ./emqttd.toml or /etc/emqttd/emqttd.toml)"
     ).pipe(Flag.withAlias("c")),
-    port: setting("port", "N", "Port of the tcp listener (listeners.tcp.port, 1883)").pipe(Flag.withAlias("p")),
-    host: setting("host", "ADDRESS", "Address of the tcp listener (listeners.tcp.address, 0.0.0.0)"),
-    data: setting("data", "DIRECTORY", "Where the node keeps its state (node.data_dir, ./data)"),
-    logLevel: choice("log-level", logLevels, "What is logged (log.level, info)"),
-    logFormat: choice("log-format", logFormats, "How it is logged (log.format, auto)"),
-    nodeName: setting("node-name", "NAME", "Name of this node (node.name, emqttd@127.0.0.1)"),
+    port: setting("port", "N", "Set the port of the tcp listener (listeners.tcp.port, default 1883)").pipe(
+      Flag.withAlias("p")
+    ),
+    host: setting("host", "ADDRESS", "Set the address of the tcp listener (listeners.tcp.address, default 0.0.0.0)"),
+    data: setting("data", "DIRECTORY", "Keep the node's state in this directory (node.data_dir, default ./data)"),
+    logLevel: choice("log-level", logLevels, "Log messages of this level and above (log.level, default info)"),
+    logFormat: choice("log-format", logFormats, "Set the format of log lines (log.format, default auto)"),
+    nodeName: setting("node-name", "NAME", "Name this node (node.name, default emqttd@127.0.0.1)"),
     cluster: Flag.String("cluster").pipe(
       Flag.withMetavar("HOST:PORT"),
-      Flag.withDescription("A member of the cluster to join (cluster.peers); may be repeated"),
+      Flag.withDescription("Join the cluster of this member (cluster.peers); repeat the flag for more members"),
       Flag.atLeast(0)
     ),
-    clusterListen: setting("cluster-listen", "HOST:PORT", "Where the other nodes reach this one (cluster.listen)"),
-    workers: setting("workers", "N", "Processes behind the same ports (node.workers, 1)"),
-    clusterSecretFile: setting("cluster-secret-file", "FILE", "What all nodes know (cluster.secret_file)"),
+    clusterListen: setting(
+      "cluster-listen",
+      "HOST:PORT",
+      "Accept connections from other nodes on this address (cluster.listen)"
+    ),
+    workers: setting("workers", "N", "Run this many processes on the same ports (node.workers, default 1)"),
+    clusterSecretFile: setting(
+      "cluster-secret-file",
+      "FILE",
+      "Read the secret that all nodes of the cluster share from this file (cluster.secret_file)"
+    ),
     set: Flag.String("set").pipe(
       Flag.withMetavar("KEY=VALUE"),
-      Flag.withDescription("Any other setting: --set session.max_inflight=64; may be repeated"),
+      Flag.withDescription(
+        "Change any setting, as in --set session.max_inflight=64; repeat the flag for more settings"
+      ),
       Flag.atLeast(0)
     )
   })
@@ -66,7 +84,7 @@ const shortcuts: ReadonlyArray<
   ["clusterSecretFile", "--cluster-secret-file", "cluster.secret_file"]
 ]
 
-/** `--set` first: a flag that has a name of its own says it more clearly. */
+/** Later assignments win. `--set` comes first, so a flag for the same setting, such as `--port`, overrides it. */
 const assignmentsOf = Effect.fnUntraced(function* (flags: Flags): Effect.fn.Return<Array<Assignment>, ExitWith> {
   const assignments: Array<Assignment> = []
   for (const text of flags.set) {
@@ -92,7 +110,7 @@ const badUsage = (lines: ReadonlyArray<string>) =>
   exitWith(ExitCode.Usage, [...lines.map((line) => `emqttd: ${line}`), tryHelp])
 
 /**
- * Faults go to stderr, one line each. When all of them come from flags, it is the usage that is bad, not the
+ * Prints each fault on a line of stderr. If all faults come from flags, the exit code says wrong usage, not wrong
  * configuration.
  */
 const tellFaults = ({ exitCode, faults }: SettingsInvalid) =>
@@ -113,47 +131,86 @@ const check = Command.make("check", {}, () =>
     const { check } = yield* Effect.promise(() => import("./check.ts"))
     yield* check(loaded)
   })).pipe(
-    Command.withDescription("Say whether the settings are good: exit 0, or every fault with its line and exit 78"),
+    Command.withDescription(
+      "Check the settings without starting the broker. Exit code 0 if they are valid; else 78, with each fault and its line."
+    ),
+    Command.withShortDescription("Check the settings without starting the broker"),
     Command.withExamples([{ command: "emqttd check --config /etc/emqttd/emqttd.toml" }])
   )
 
 const dump = Command.make("dump", {
-  json: Flag.Boolean("json").pipe(Flag.withDescription("JSON instead of TOML"), Flag.withDefault(false))
+  json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON instead of TOML"), Flag.withDefault(false))
 }, ({ json }) =>
   Effect.gen(function* () {
     const loaded = yield* settings(yield* base)
     const { configDump } = yield* Effect.promise(() => import("./configDump.ts"))
     yield* configDump(loaded, json)
   })).pipe(
-    Command.withDescription("Print every setting as it would be in force: defaults, file, environment and flags"),
+    Command.withDescription(
+      "Print all settings with the values that the broker would use, from defaults, file, environment and flags"
+    ),
+    Command.withShortDescription("Print all settings with their present values"),
     Command.withExamples([
-      { command: "emqttd config dump --config my.toml", description: "The effective settings as TOML" },
-      { command: "emqttd config dump --json", description: "The same for a program" }
+      { command: "emqttd config dump --config my.toml", description: "Print them as TOML" },
+      { command: "emqttd config dump --json", description: "Print them as JSON, for programs" }
     ])
   )
 
 const config = Command.make("config").pipe(
-  Command.withDescription("Look at the settings"),
+  Command.withDescription("Show the settings"),
   Command.withSubcommands([dump])
 )
 
-const ctl = ctlCommand(Effect.flatMap(base, settings))
+/**
+ * Reads the settings for `ctl`, which needs only the path of the node's socket. Faults in other settings print one
+ * warning on stderr.
+ */
+const placeOfNode = Effect.fnUntraced(function* (flags: Flags) {
+  return yield* Effect.catchTag(settingsOf(flags), "SettingsInvalid", (invalid) =>
+    Effect.gen(function* () {
+      if (invalid.faults.every((fault) => fault.startsWith("--"))) return yield* tellFaults(invalid)
+      const { nodePlace } = yield* Effect.promise(() => import("./ctl/nodePlace.ts"))
+      const settings = yield* nodePlace(Option.getOrUndefined(flags.config), yield* assignmentsOf(flags))
+      if (settings === undefined) return yield* tellFaults(invalid)
+      yield* Console.error(
+        "emqttd: the settings have faults (run emqttd check to see them). The running node is asked nevertheless."
+      )
+      return { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
+    }))
+})
+
+const ctl = ctlCommand(
+  Effect.flatMap(base, placeOfNode),
+  Effect.map(base, ({ config, data }) => Option.isSome(config) || Option.isSome(data))
+)
 const store = storeCommand(Effect.flatMap(base, settings))
+const plugin = pluginCommand(Effect.flatMap(base, settings))
+const copy = copyCommand(Effect.flatMap(base, settings))
+const bridge = bridgeCommand(Effect.flatMap(base, settings))
 
 const aclTest = Command.make("test", {
-  client: setting("client", "ID", "Client id (none)"),
-  user: setting("user", "NAME", "User name (none: an anonymous client)"),
-  address: setting("address", "IP", "Where it comes from (127.0.0.1)"),
-  listener: setting("listener", "NAME", "The listener it came in by (tcp)"),
-  certificateName: setting("certificate-cn", "NAME", "Common name of its certificate (none)"),
+  client: setting("client", "ID", "Use this client id (default: none)"),
+  user: setting("user", "NAME", "Use this user name (default: none, an anonymous client)"),
+  address: setting("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
+  listener: setting("listener", "NAME", "Let the client use this listener (default tcp)"),
+  certificateName: setting(
+    "certificate-cn",
+    "NAME",
+    "Use this common name of the client's certificate (default: none)"
+  ),
   qos: Flag.Literals("qos", ["0", "1", "2"]).pipe(
     Flag.withMetavar("N"),
-    Flag.withDescription("QoS of the PUBLISH, or asked for by the SUBSCRIBE (0)"),
+    Flag.withDescription("Set the QoS of the PUBLISH, or the QoS that the SUBSCRIBE requests (default 0)"),
     Flag.withDefault("0" as const)
   ),
-  retain: Flag.Boolean("retain").pipe(Flag.withDescription("The PUBLISH has RETAIN"), Flag.withDefault(false)),
-  action: Argument.Literals("action", ["publish", "subscribe"]).pipe(Argument.withDescription("What it wants to do")),
-  topic: Argument.String("topic").pipe(Argument.withDescription("A topic name; for subscribe a topic filter"))
+  retain: Flag.Boolean("retain").pipe(
+    Flag.withDescription("Set the RETAIN flag of the PUBLISH"),
+    Flag.withDefault(false)
+  ),
+  action: Argument.Literals("action", ["publish", "subscribe"]).pipe(Argument.withDescription("The client's request")),
+  topic: Argument.String("topic").pipe(
+    Argument.withDescription("A topic name for publish, a topic filter for subscribe")
+  )
 }, (question) =>
   Effect.gen(function* () {
     const loaded = yield* settings(yield* base)
@@ -168,7 +225,10 @@ const aclTest = Command.make("test", {
       qos: Number(question.qos)
     }).pipe(Effect.catchTag("QuestionInvalid", ({ fault }) => badUsage([fault])))
   })).pipe(
-    Command.withDescription("Say which rule decides, by file and line: exit 0 when it allows, 1 when it denies"),
+    Command.withDescription(
+      "Show the access rule that decides about a request, with file and line. Exit code 0 if it allows the request, 1 if it denies it."
+    ),
+    Command.withShortDescription("Show the access rule that decides about a request"),
     Command.withExamples([
       { command: "emqttd acl test --config my.toml --user bob --address 10.0.0.7 subscribe 'plant/#'" },
       { command: "emqttd acl test --client sensor-1 --qos 1 --retain publish plant/boiler" }
@@ -176,13 +236,13 @@ const aclTest = Command.make("test", {
   )
 
 const acl = Command.make("acl").pipe(
-  Command.withDescription("Look at the access rules"),
+  Command.withDescription("Test the access rules"),
   Command.withSubcommands([aclTest])
 )
 
 const ofWorker = (loaded: LoadedSettings): LoadedSettings => ({ ...loaded, settings: workerSettings(loaded.settings) })
 
-/** The command with its subcommands; the manual page is made of it too. */
+/** The command with its subcommands. The manual page is generated from it too. */
 export const emqttd = base.pipe(
   Command.withHandler((flags) =>
     Effect.gen(function* () {
@@ -194,41 +254,52 @@ export const emqttd = base.pipe(
       }
       const { start } = yield* Effect.promise(() => import("./start.ts"))
       const { Broker } = yield* Effect.promise(() => import("../app/Broker.ts"))
-      // The flags were good a moment ago.
+      // The same flags were valid when `loaded` was read, so wrong usage here is a defect.
       const again = Effect.map(Effect.catchTag(settingsOf(flags), "ExitWith", Effect.die), ofWorker)
       return yield* start(Broker.start, ofWorker(loaded), again, packageJson.version)
     })
   ),
-  Command.withDescription("An MQTT broker: 3.1, 3.1.1 and 5. Without a subcommand it starts."),
+  Command.withDescription(
+    "Run an MQTT broker for MQTT 3.1, 3.1.1 and 5. Without a subcommand, emqttd starts the broker."
+  ),
   Command.withExamples([
     { command: "emqttd", description: "Start with the defaults: MQTT on port 1883, data in ./data" },
     { command: "emqttd --config /etc/emqttd/emqttd.toml", description: "Start with a configuration file" },
     { command: "emqttd --port 1884 --data /tmp/emqttd --log-level debug", description: "Change a few settings" },
     { command: "emqttd --cluster 10.0.0.1 --cluster-secret-file /etc/emqttd/secret", description: "Join a cluster" },
-    { command: "EMQTTD_ACCESS__ANONYMOUS=anywhere emqttd", description: "Change one by the environment" },
-    { command: "emqttd check --config my.toml", description: "Only say whether a file is good" },
+    {
+      command: "EMQTTD_ACCESS__ANONYMOUS=anywhere emqttd",
+      description: "Change a setting with an environment variable"
+    },
+    { command: "emqttd check --config my.toml", description: "Check a configuration file" },
     { command: "emqttd config dump", description: "Print all settings" },
-    { command: "emqttd ctl status", description: "Ask the node that runs here how it is" }
+    { command: "emqttd sub -t '#' -v", description: "Print the messages of a broker" },
+    { command: "emqttd ctl status", description: "Show the state of the node that runs here" }
   ]),
-  Command.withSubcommands([check, config, acl, ctl, store, passwdCommand])
+  Command.withSubcommands([
+    check,
+    config,
+    acl,
+    bridge,
+    ruleCommand,
+    ctl,
+    store,
+    plugin,
+    copy,
+    passwdCommand,
+    importCommand,
+    ...clientSubcommands
+  ])
 )
 
-/** The library's help, but for two slips: a subcommand is not needed everywhere, and a blank line is missing. */
-const helpText = (doc: HelpDoc.HelpDoc): string => {
-  const usage = doc.commandPath?.length === 1 ? doc.usage.replace("<subcommand>", "[subcommand]") : doc.usage
-  return CliOutput.defaultFormatter({ colors: process.stdout.isTTY && !noColour() })
-    .formatHelpDoc({ ...doc, usage })
-    .replace(/([^\n])\n((?:\u001b\[\d+m)*EXAMPLES)/, "$1\n\n$2")
-}
-
-/** The library's messages put a suggestion on lines of its own. */
+/** The library puts suggestions on lines of their own. This joins them to the message. */
 const oneLine = (message: string): string =>
   message.replace(
     /\s*Did you mean this\?\s*(\S+(?:\s+\S+)*)\s*$/,
     (_, meant: string) => `; did you mean ${meant.split(/\s+/).join(" or ")}?`
   )
 
-/** Help for those who ask; for bad usage a line or two instead of a page. */
+/** Prints the whole help only on request, or if a subcommand is missing. Other wrong usage gets a line or two. */
 const presenter: CliOutput.Presenter = {
   present: (event) => {
     switch (event._tag) {
@@ -251,10 +322,10 @@ const presenter: CliOutput.Presenter = {
   }
 }
 
-/** What every command understands besides its own. */
-export const cliConfig = CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, GlobalFlag.Completions] })
+/** Flags that every command accepts. */
+export const cliConfig = CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, completionsWithClients] })
 
-/** The whole program; its exit code stands in its error. */
+/** The whole program. A failure carries the exit code. */
 export const main: Effect.Effect<void, ExitWith> = emqttd.pipe(
   Command.run({ version: packageJson.version }),
   Effect.catchIf(

@@ -1,26 +1,27 @@
-// How a command ends other than well: a line or a few on stderr, and an exit code of sysexits.h.
+// Ends a command that failed: prints lines on stderr and sets the exit code. All subcommands use it.
+// The codes from 64 on are those of sysexits.h. Scripts and service managers rely on them.
 import { Data, Effect, Runtime } from "effect"
 
 export const ExitCode = {
-  /** A part of the broker crashed again and again. */
+  /** A part of the broker crashed too often. */
   Crash: 1,
-  /** `emqttd ctl`: the node says no, or that it is not well. */
+  /** `emqttd ctl`: the node refused the request or reports a problem. */
   Refused: 1,
-  /** `acl test`: what was asked about is denied. */
+  /** `acl test`: the rules deny the request. */
   Denied: 1,
-  /** Bad usage: a flag that is not there, a value it cannot have. */
+  /** Wrong usage: an unknown flag or an invalid value. */
   Usage: 2,
-  /** A port in use or not permitted. */
+  /** A port is in use or not permitted, no node answers, or the peer of a bridge cannot be used. */
   Unavailable: 69,
-  /** A directory that cannot be written, a disk that is full. */
+  /** A file cannot be read or written, or the disk is full. */
   InputOutput: 74,
-  /** A configuration with faults. */
+  /** The configuration has faults. */
   Configuration: 78,
-  /** A second interrupt: gone at once. */
+  /** A second SIGINT ended the process at once. */
   Interrupted: 130
 } as const
 
-/** Already told; only the code is left to give. */
+/** The end of a command whose message is already printed. Only the exit code is left to set. */
 export class ExitWith extends Data.TaggedError("ExitWith")<{ readonly code: number }> {
   override readonly [Runtime.errorExitCode] = this.code
   override readonly [Runtime.errorReported] = false

@@ -1,14 +1,15 @@
-// `emqttd acl test`: asks the rules of a configuration what the broker would ask them, and says which one decides.
+// `emqttd acl test`: evaluates the configured access rules for one request, as the broker would, and prints the rule
+// that decides. The running broker is not asked; built-in rules are read from its store.
 import { Console, Data, Effect } from "effect"
 import { AddressRange } from "../access/rules/AddressRange.ts"
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
 import type { Action } from "../access/rules/Rule.ts"
-import { rulesReaderAlone } from "../app/accessRules.ts"
+import { makeRulesReaderAlone } from "../app/access/makeRulesReader.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
-import { readKeptRules } from "./keptRules.ts"
+import { readBuiltInRules } from "./readBuiltInRules.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 
 export interface Question {
@@ -23,25 +24,31 @@ export interface Question {
   readonly topic: string
 }
 
-/** Asked in a way that no client could. */
+/** No client could send this request, for example because the topic is invalid. */
 export class QuestionInvalid extends Data.TaggedError("QuestionInvalid")<{ readonly fault: string }> {}
 
 const faultOf = ({ action, address, topic }: Question): string | undefined => {
-  if (AddressRange.parse(address) === undefined || address.includes("/")) return `--address ${address}: no IP address`
-  if (action === "publish") return validateTopicName(topic) ? undefined : `${topic}: no topic name`
+  if (AddressRange.parse(address) === undefined || address.includes("/")) {
+    return `--address: expected an IP address, got ${address}`
+  }
+  if (action === "publish") {
+    return validateTopicName(topic) ? undefined : `expected a topic name without wildcards, got ${topic}`
+  }
   const parsed = parseSharedFilter(topic)
-  return parsed !== undefined && validateTopicFilter(parsed.filter) ? undefined : `${topic}: no topic filter`
+  return parsed !== undefined && validateTopicFilter(parsed.filter)
+    ? undefined
+    : `expected a topic filter, got ${topic}`
 }
 
 export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings, question: Question) {
   const fault = faultOf(question)
   if (fault !== undefined) return yield* new QuestionInvalid({ fault })
-  const readRules = yield* rulesReaderAlone
+  const readRules = yield* makeRulesReaderAlone
   const authorization = yield* readRules(settings).pipe(
     Effect.catchTag("RulesInvalid", ({ exitCode, faults }) => exitWith(exitCode, faults))
   )
   const kept = yield* Effect.catch(
-    readKeptRules(settings),
+    readBuiltInRules(settings),
     ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`])
   )
   const permissions = new Permissions({ authorization: authorization.replacing(kept) }, {

@@ -1,4 +1,4 @@
-// `emqttd config dump`: the settings that would be in force, as a file that would give them.
+// `emqttd config dump`: prints the settings that the broker would use, in the form of a configuration file.
 import { Console, type Effect } from "effect"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { renderJson, renderToml } from "../config/renderSettings.ts"

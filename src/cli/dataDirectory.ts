@@ -1,50 +1,83 @@
-// The directory that the node keeps its state in: made if it is missing, and proved writable before a port is opened.
+// Creates the node's data directory if it is missing, and checks that it is writable and safe before a port opens. The
+// broker uses `claimDataDirectory`. The commands of `emqttd store` use `prepareDataDirectory`, which does not judge the
+// owner, because root runs them for the service's user.
 import { Data, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { processFacts } from "../config/processFacts.ts"
+import { createDataFolder } from "../platform/dataFiles.ts"
+import { type DirectoryConcern, directoryConcern, directoryFacts } from "../platform/directoryOwner.ts"
+import { ExitCode, exitWith } from "./Exit.ts"
+import { fileErrorReason } from "./fileErrorReason.ts"
 
 export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusable")<{
   readonly directory: string
-  readonly code: string
+  readonly reason: string
 }> {
   override get message(): string {
-    const why = reasons.get(this.code) ?? this.code
-    return `data directory ${this.directory}: ${why}; choose another with --data or node.data_dir`
+    return `cannot use data directory ${this.directory}: ${this.reason}. Choose another with --data or node.data_dir.`
   }
 }
 
-const reasons: ReadonlyMap<string, string> = new Map([
-  ["EACCES", "permission denied"],
-  ["EPERM", "permission denied"],
-  ["EROFS", "the file system is read-only"],
-  ["ENOSPC", "no space left on the device"],
-  ["EDQUOT", "the disk quota is used up"],
-  ["ENOTDIR", "a part of the path is not a directory"],
-  ["EEXIST", "it is not a directory"],
-  ["ENAMETOOLONG", "the name is too long"],
-  ["ELOOP", "too many symbolic links"]
-])
+/** mkdir reports EEXIST if the path is a file. */
+const reasonOf = (error: unknown): string =>
+  error instanceof Error && "code" in error && error.code === "EEXIST"
+    ? "it is not a directory"
+    : fileErrorReason(error)
+
+export interface DataDirectory {
+  /** Absolute. */
+  readonly path: string
+  /** Undefined if no other user can change the files there. */
+  readonly concern: DirectoryConcern | undefined
+}
 
 /**
- * Its absolute path. The proof is a file with one block, written and removed: an empty one can be made on a full disk.
+ * Checks the directory by writing and removing a file of one block. An empty file would prove nothing: a full disk
+ * accepts it.
  */
-export const prepareDataDirectory = (directory: string): Effect.Effect<string, DataDirectoryUnusable> =>
+export const prepareDataDirectory = (
+  directory: string,
+  here = processFacts()
+): Effect.Effect<DataDirectory, DataDirectoryUnusable> =>
   Effect.try({
     try: () => {
       const absolute = path.resolve(directory)
-      // What clients left here is for this user and, as with the packages, its group to read.
+      // Only this user and its group may read the clients' data, as with the packages.
       fs.mkdirSync(absolute, { recursive: true, mode: 0o750 })
       const probe = path.join(absolute, `.writable-${process.pid}`)
+      fs.rmSync(probe, { force: true })
+      const handle = fs.openSync(probe, "wx", 0o600)
       try {
-        fs.writeFileSync(probe, Buffer.alloc(4096))
+        fs.writeSync(handle, Buffer.alloc(4096))
+        const facts = directoryFacts(absolute, fs.fstatSync(handle))
+        return { path: absolute, concern: facts === undefined ? undefined : directoryConcern(facts, here) }
       } finally {
+        fs.closeSync(handle)
         fs.rmSync(probe, { force: true })
       }
-      return absolute
     },
-    catch: (error) =>
-      new DataDirectoryUnusable({
-        directory,
-        code: error instanceof Error && "code" in error ? String(error.code) : String(error)
-      })
+    catch: (error) => new DataDirectoryUnusable({ directory, reason: reasonOf(error) })
   })
+
+/**
+ * Returns the absolute path. Ends the process if the directory is unusable or unsafe, and logs a warning if other users
+ * can change it. A worker skips the check of the owner, because its parent has done it.
+ */
+export const claimDataDirectory = Effect.fnUntraced(
+  function* (directory: string, isWorker = false, here = processFacts()) {
+    // If this fails, prepareDataDirectory reports the reason.
+    if (isWorker) yield* Effect.ignore(Effect.try(() => createDataFolder(directory)))
+    const { concern, path } = yield* prepareDataDirectory(directory, here).pipe(
+      Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
+    )
+    if (concern === undefined || isWorker) return path
+    if (concern.isDangerous) {
+      return yield* exitWith(ExitCode.Configuration, [
+        `emqttd: data directory ${path} is not safe: ${concern.reason}, or choose another directory with --data or node.data_dir`
+      ])
+    }
+    yield* Effect.logWarning("other users can change the data directory", { directory: path, reason: concern.reason })
+    return path
+  }
+)

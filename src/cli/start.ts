@@ -1,9 +1,11 @@
-// `emqttd` without a subcommand: from settings to a running broker, and from a signal back to nothing.
-// Loaded only when a broker is to be started, so that `--help` and `check` do not pay for it.
-// Invariant: a signal always ends the process: in order within node.shutdown_timeout, at once on a second interrupt.
-import { Effect, Queue, type Scope, Semaphore } from "effect"
+// `emqttd` without a subcommand: starts the broker, reloads its settings on SIGHUP, and stops it on a signal. The
+// command line loads this file only to start a broker, so `--help` and `check` stay fast.
+// Invariant: SIGINT and SIGTERM always end the process: in order within node.shutdown_timeout, and at once on a second
+// SIGINT.
+import { Console, Effect, Queue, type Scope } from "effect"
 import type { Reloaded } from "../admin/Api.ts"
 import type { Refused } from "../admin/faults.ts"
+import type { HostProgram } from "../admin/HostProgram.ts"
 import { serviceEnvironment } from "../config/environment.ts"
 import type { LoadedSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
@@ -11,14 +13,15 @@ import { isClustered } from "../config/sections/cluster.ts"
 import type { AnonymousAccess, Settings } from "../config/Settings.ts"
 import { hostPort } from "../platform/Tcp.ts"
 import { onSignals } from "../platform/Signals.ts"
-import { prepareDataDirectory } from "./dataDirectory.ts"
+import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
-import { layerLogging } from "./logging.ts"
+import { changeLogLevel, logLayer } from "./logLayer.ts"
+import { reloadSettings } from "./reloadSettings.ts"
 import { type Systemd, systemd } from "./systemd.ts"
-import { warnOfLeftBehind } from "./workers/leftBehind.ts"
-import { endWithParent, tellParent } from "./workers/WorkerProcess.ts"
+import { warnOfUnreadData } from "./workers/warnOfUnreadData.ts"
+import { endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
 
-/** What is listened on, and how to stop. */
+/** The running broker as this file needs it. app/Broker.ts implements it. */
 export interface RunningBroker {
   readonly addresses: ReadonlyArray<{
     readonly name: string
@@ -26,17 +29,27 @@ export interface RunningBroker {
     readonly address: string
     readonly port: number
   }>
-  /** Takes what can be changed while it runs, and logs the rest. */
+  readonly httpAddresses: ReadonlyArray<{
+    readonly setting: string
+    readonly isEncrypted: boolean
+    readonly address: string
+    readonly port: number
+  }>
+  /** Applies the settings that can change while the broker runs, and logs those that need a restart. */
   readonly reload: (settings: Settings) => Effect.Effect<Reloaded>
-  /** What the administrator's question for a reload does; to be set. */
+  /** Makes a link that logs a browser in. Fails if no browser can reach the broker. */
+  readonly loginLink: Effect.Effect<{ readonly url: string }, unknown>
+  /** Runs when an administrator asks for a reload. start.ts sets it. */
   reloadSettings: Effect.Effect<Reloaded, Refused>
-  /** Tells the clients, flushes; the scope's end frees the rest. */
+  /** For the administrator. start.ts sets it. */
+  program: HostProgram
+  /** Disconnects the clients and writes state to disk. The end of the scope frees the rest. */
   readonly shutdown: Effect.Effect<void>
-  /** Fails when a part has crashed too often. */
+  /** Fails when a part of the broker has crashed too often. */
   readonly run: Effect.Effect<never, unknown>
 }
 
-/** One clear line, and the code to leave with. */
+/** Why the broker did not start: one line for the operator, and the exit code. */
 export interface BrokerFailure {
   readonly message: string
   readonly exitCode: number
@@ -50,25 +63,29 @@ const anonymousClients: { readonly [Access in AnonymousAccess]: string } = {
   nowhere: "refused"
 }
 
-/** `again` reads the settings anew, from where they came. */
+/** `again` reads the settings again from the same sources as `loaded`. */
 export const start = <R>(
   startBroker: StartBroker,
-  { file, settings }: LoadedSettings,
+  loaded: LoadedSettings,
   again: Effect.Effect<LoadedSettings, SettingsInvalid, R>,
   version: string
-) =>
-  Effect.gen(function* () {
-    yield* leaveOnSecondInterrupt(settings.node.shutdownTimeoutMillis)
+) => {
+  const { file, settings, warnings } = loaded
+  return Effect.gen(function* () {
+    const { shutdownDelayMillis, shutdownTimeoutMillis } = settings.node
+    const stopMillis = shutdownDelayMillis + shutdownTimeoutMillis
+    yield* leaveOnSecondInterrupt(stopMillis)
     const hangUps = yield* hangUpSignals
-    if (settings.node.worker > 0) endWithParent()
-    const directory = yield* prepareDataDirectory(settings.node.dataDir).pipe(
-      Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
-    )
-    if (settings.node.worker === 0) yield* warnOfLeftBehind(directory, 1)
+    const isWorker = settings.node.worker > 0
+    if (isWorker) endWithParent()
+    const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
+    const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
+    if (!isWorker) yield* warnOfUnreadData(directory, 1)
     const broker = yield* startBroker(settings).pipe(
       Effect.catch((error) => exitWith(error.exitCode, [`emqttd: ${error.message}`]))
     )
     yield* Effect.logInfo(`settings: ${file ?? "defaults, no file"}`)
+    for (const warning of warnings) yield* Effect.logWarning(warning)
     yield* Effect.logInfo(`data: ${directory}`)
     const { links } = settings.authentication
     if (links.join() !== "anonymous") {
@@ -79,6 +96,11 @@ export const start = <R>(
         ? `anonymous clients: ${anonymousClients[settings.access.anonymous]} (access.anonymous)`
         : "anonymous clients: refused (authentication.links)"
     )
+    for (const { authentication, enabled, name } of settings.listeners) {
+      if (enabled && authentication.length > 0) {
+        yield* Effect.logInfo(`authentication: ${authentication.join(", ")} (listeners.${name}.authentication)`)
+      }
+    }
     for (const { address, name, port, type } of broker.addresses) {
       const isWebSocket = type === "ws" || type === "wss"
       const path = isWebSocket ? settings.listeners.find((listener) => listener.name === name)?.path ?? "" : ""
@@ -88,15 +110,32 @@ export const start = <R>(
         } (listeners.${name})`
       )
     }
+    for (const { address, isEncrypted, port, setting } of broker.httpAddresses) {
+      const scheme = isEncrypted ? "https" : "http"
+      const place = address.startsWith("unix:") ? `${scheme} ${address}` : `${scheme}://${hostPort(address, port)}`
+      yield* Effect.logInfo(`listening: ${place} (${setting})`)
+    }
     if (hasSecret(settings.cluster) && !isClustered(settings.cluster)) {
       yield* Effect.logWarning(
-        "cluster: there is a secret and no cluster: that takes cluster.peers, listen or discovery"
+        "the cluster has a secret, but this node is in no cluster. To use one, set cluster.peers, cluster.listen or cluster.discovery."
       )
     }
-    if (broker.addresses.length === 0) yield* Effect.logWarning("listening nowhere: no listener is enabled")
-    const isWorker = settings.node.worker > 0
+    if (broker.addresses.length === 0) yield* Effect.logWarning("no client can connect: no listener is enabled")
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
-    const reload = Effect.provideContext(reloading(broker, manager, again), yield* Effect.context<R>())
+    let read = loaded
+    let inForce = loaded
+    broker.program = { changeLogLevel, hasAllWorkers, loaded: () => inForce === loaded ? [loaded] : [inForce, loaded] }
+    const apply = (next: Settings) =>
+      Effect.suspend(() => {
+        changeLogLevel(next.log.level)
+        inForce = read
+        return broker.reload(next)
+      })
+    const readAgain = Effect.tap(again, (next) => Effect.sync(() => void (read = next)))
+    const reload = Effect.provideContext(
+      reloadSettings(apply, manager, loaded, readAgain),
+      yield* Effect.context<R>()
+    )
     broker.reloadSettings = reload
     yield* Effect.forkScoped(Effect.forever(Effect.andThen(Queue.take(hangUps), reload)))
     yield* manager.ready(`${nodeNameOf(settings)} listens`)
@@ -105,22 +144,36 @@ export const start = <R>(
       milliseconds: Math.round(performance.now())
     })
     if (isWorker) tellParent()
+    else if (process.stderr.isTTY) yield* showLoginLink(broker)
     return yield* broker.run.pipe(
       Effect.catchCause((cause) =>
-        Effect.andThen(Effect.logFatal("cannot go on", cause), exitWith(ExitCode.Crash, []))
+        Effect.andThen(Effect.logFatal("the broker cannot continue and stops", cause), exitWith(ExitCode.Crash, []))
       ),
-      Effect.onInterrupt(() => stop(broker, manager, settings.node.shutdownTimeoutMillis))
+      Effect.onInterrupt(() => stop(broker, manager, stopMillis))
     )
   }).pipe(
     Effect.annotateLogs(settings.node.worker > 0 ? { worker: settings.node.worker } : {}),
     Effect.scoped,
-    Effect.provide(layerLogging(settings.log))
+    Effect.provide(logLayer(settings.log))
+  )
+}
+
+/** Only for the person at the terminal. The link must not get into a log. */
+const showLoginLink = ({ loginLink }: RunningBroker) =>
+  loginLink.pipe(
+    Effect.flatMap(({ url }) =>
+      Console.error(`\nOpen this link in a browser. It works once, within ten minutes:\n${url}\n`)
+    ),
+    Effect.ignore
   )
 
-/** A worker's parent is the service. */
+/** A worker does not talk to systemd. Its parent does that for the whole node. */
 const withoutManager = { notifySocket: undefined, watchdogMillis: undefined }
 
-/** SIGHUP, from here on: one that comes while the broker starts must not end it, and is answered when it has. */
+/**
+ * Collects SIGHUP signals. Without this, one that arrives during the start would end the process; now the reload
+ * follows the start. Several waiting signals cause one reload.
+ */
 const hangUpSignals = Effect.gen(function* () {
   const hangUps = yield* Queue.sliding<true>(1)
   yield* Effect.acquireRelease(
@@ -130,34 +183,18 @@ const hangUpSignals = Effect.gen(function* () {
   return hangUps
 })
 
-/** One after the other. Of signals that come during one a single one more follows. */
-const reloading = <R>(
-  broker: RunningBroker,
-  manager: Systemd,
-  again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
-): Effect.Effect<Reloaded, never, R> => {
-  const oneAtATime = Semaphore.makeUnsafe(1)
-  const read = Effect.catch(
-    Effect.flatMap(again, ({ settings }) => broker.reload(settings)),
-    ({ faults }) => {
-      const lines = faults.map((fault) => `settings not changed: ${fault}`)
-      return Effect.as(Effect.forEach(lines, (line) => Effect.logError(line)), { faults: lines, need_restart: [] })
-    }
-  )
-  return oneAtATime.withPermits(1)(
-    manager.reloading.pipe(Effect.andThen(read), Effect.tap(manager.ready("settings read again")))
-  )
-}
-
 const stop = Effect.fnUntraced(function* (broker: RunningBroker, manager: Systemd, timeoutMillis: number) {
   yield* manager.stopping
-  yield* Effect.logInfo("stopping: clients are told, state is flushed")
+  yield* Effect.logInfo("stopping: disconnecting clients and writing state to disk")
   const done = yield* Effect.interruptible(broker.shutdown).pipe(Effect.timeoutOption(timeoutMillis))
-  if (done._tag === "None") yield* Effect.logWarning("not all was done within node.shutdown_timeout")
-  else yield* Effect.logInfo("stopped")
+  if (done._tag === "None") {
+    yield* Effect.logWarning("stopped before the shutdown was complete: node.shutdown_timeout is over")
+  } else yield* Effect.logInfo("stopped")
 })
 
-/** runMain interrupts the main fiber at the first signal; what comes later, or never ends, is dealt with here. */
+/**
+ * At the first signal, runMain interrupts the main fiber. This handles a second signal and a shutdown that never ends.
+ */
 const leaveOnSecondInterrupt = (timeoutMillis: number) =>
   Effect.acquireRelease(
     Effect.sync(() => {
@@ -166,9 +203,10 @@ const leaveOnSecondInterrupt = (timeoutMillis: number) =>
         signals++
         if (signals > 1 && signal === "SIGINT") process.exit(ExitCode.Interrupted)
         if (signals > 1) return
-        // A finalizer that never ends must not keep the process: it gets a second more than the clients.
+        // A finalizer that hangs must not keep the process alive. It gets one second more than the shutdown of the
+        // clients.
         setTimeout(() => {
-          console.error("emqttd: not stopped within node.shutdown_timeout, leaving all the same")
+          console.error("emqttd: exiting although the shutdown is not complete: node.shutdown_timeout is over")
           process.exit(ExitCode.Crash)
         }, timeoutMillis + 1000).unref()
       })

@@ -1,34 +1,44 @@
-// What a service manager (systemd) is told of: that the broker listens, is reloading, stops, and is alive. Called by start.ts.
-// Invariant: without NOTIFY_SOCKET nothing happens; a manager that cannot be told costs a warning and nothing else.
+// Tells the service manager (systemd) that the broker is ready, reloads, stops or is alive. Used by start.ts and
+// workers/runWorkers.ts.
+// Invariant: without NOTIFY_SOCKET nothing is sent. If systemd cannot be reached, the broker logs a warning and runs
+// on.
 import { Effect, type Scope } from "effect"
 import type { ServiceEnvironment } from "../config/environment.ts"
 import { notifySocket } from "../platform/notifySocket.ts"
 
 export interface Systemd {
-  /** It listens: what is ordered after it may start. */
+  /** The broker listens, so systemd may start the units that are ordered after it. Also ends `reloading`. */
   readonly ready: (status: string) => Effect.Effect<void>
-  /** Settings are being read again; `ready` follows. */
+  /** The broker reads its settings again. The caller has to call `ready` afterwards. */
   readonly reloading: Effect.Effect<void>
   readonly stopping: Effect.Effect<void>
 }
 
 const silent: Systemd = { ready: () => Effect.void, reloading: Effect.void, stopping: Effect.void }
 
-/** From here on, while the scope lasts, it also says every half of `watchdogMillis` that the event loop turns. */
+/**
+ * Until the scope ends, this also reports every half of `watchdogMillis` that the event loop still runs. systemd
+ * restarts a silent service.
+ */
 export const systemd = Effect.fnUntraced(function* (
   { notifySocket: target, watchdogMillis }: ServiceEnvironment
 ): Effect.fn.Return<Systemd, never, Scope.Scope> {
   if (target === undefined) return silent
   const notify = notifySocket(target)
   if (notify === undefined) {
-    yield* Effect.logWarning("the service manager cannot be told of the start", { notify_socket: target })
+    yield* Effect.logWarning(
+      "cannot notify the service manager: NOTIFY_SOCKET is invalid, or this runtime cannot send to it",
+      { notify_socket: target }
+    )
     return silent
   }
   const tell = (text: string) =>
     Effect.flatMap(
       Effect.sync(() => notify(text)),
       (taken) =>
-        taken ? Effect.void : Effect.logWarning("the service manager was not told", { notify_socket: target, text })
+        taken
+          ? Effect.void
+          : Effect.logWarning("cannot notify the service manager: sending failed", { notify_socket: target, text })
     )
   if (watchdogMillis !== undefined) {
     const alive = Effect.andThen(tell("WATCHDOG=1"), Effect.sleep(watchdogMillis / 2))

@@ -1,7 +1,8 @@
-// Reads what BodyWriter wrote. Invariant: a read beyond the end, or a text that is no UTF-8, throws a RangeError or a TypeError, which
-// ends the link that it came by (Bus.ts): no version of ours sends such bytes.
+// Reads the format of BodyWriter.
+// Invariant: a read beyond the end, or invalid UTF-8, throws a RangeError or a TypeError. That closes the link
+// (Bus.ts), because no version of emqttd sends such bytes.
 
-// With a byte order mark kept: it is a character of a topic like any other.
+// Keeps a byte order mark, because it is an ordinary character of a topic.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true })
 
 export class BodyReader {
@@ -32,7 +33,7 @@ export class BodyReader {
     return this.bytes.readUInt32BE(this.advance(4))
   }
 
-  /** Above 2^53 - 1 it throws. */
+  /** Throws for a number above 2^53 - 1. */
   uint64(): number {
     const at = this.advance(8)
     const value = this.bytes.readUInt32BE(at) * 0x1_0000_0000 + this.bytes.readUInt32BE(at + 4)
@@ -44,7 +45,7 @@ export class BodyReader {
     return this.bytes.readDoubleBE(this.advance(8))
   }
 
-  /** All that are left. */
+  /** Reads all remaining texts. */
   texts(): ReadonlyArray<string> {
     const values: Array<string> = []
     while (!this.atEnd) values.push(this.text())
@@ -55,12 +56,12 @@ export class BodyReader {
     return decoder.decode(this.take(this.uint16()))
   }
 
-  /** A copy: it may be kept. */
+  /** Returns a copy, which the caller may keep. */
   data(): Buffer {
     return Buffer.from(this.take(this.uint32()))
   }
 
-  /** Without a copy: good as long as the body is. */
+  /** Returns a view without a copy. It is valid as long as the body. */
   take(size: number): Buffer {
     const start = this.advance(size)
     return this.bytes.subarray(start, start + size)

@@ -1,5 +1,6 @@
-// Writes the body of a frame between nodes: big-endian numbers, strings with a u16 of their length in bytes before them. One writer is
-// used again and again. Invariant: what `written` gives is good until the next write; `Bus.send` copies it.
+// Writes the body of a frame between nodes: big-endian numbers, and texts with their length in bytes before them (16
+// bits). A writer is reused.
+// Invariant: the result of `written` is valid until the next write. `Bus.send` copies it.
 const encoder = new TextEncoder()
 
 export class BodyWriter {
@@ -38,7 +39,7 @@ export class BodyWriter {
     return this
   }
 
-  /** A whole number up to 2^53: times, sequence numbers, epochs. */
+  /** A whole number up to 2^53 - 1: a time, a sequence number or an epoch. */
   uint64(value: number): this {
     this.room(8)
     this.view.setUint32(this.length, Math.floor(value / 0x1_0000_0000))
@@ -54,13 +55,13 @@ export class BodyWriter {
     return this
   }
 
-  /** One behind the other. */
+  /** Writes the texts one after another, without their number. */
   texts(values: ReadonlyArray<string>): this {
     for (const value of values) this.text(value)
     return this
   }
 
-  /** At most 65,535 bytes of UTF-8; throws a RangeError for more. */
+  /** At most 65,535 bytes of UTF-8. Throws a RangeError for more. */
   text(value: string): this {
     this.room(2 + value.length * 3)
     const start = this.length + 2
@@ -71,7 +72,7 @@ export class BodyWriter {
     return this
   }
 
-  /** With a u32 of its length before it. */
+  /** Writes the length (32 bits) and the bytes. */
   data(value: Uint8Array): this {
     return this.uint32(value.length).raw(value)
   }
@@ -83,7 +84,7 @@ export class BodyWriter {
     return this
   }
 
-  /** buffer[start..end). */
+  /** Writes buffer[start..end). */
   range(buffer: Buffer, start: number, end: number): this {
     this.room(end - start)
     buffer.copy(this.bytes, this.length, start, end)
@@ -91,7 +92,7 @@ export class BodyWriter {
     return this
   }
 
-  /** Writes a number over one that stands already at `offset`: a count that is known at the end. */
+  /** Overwrites the number at `offset`. Used for a count that is only known at the end. */
   overwriteUint16(offset: number, value: number): void {
     this.view.setUint16(offset, value)
   }
@@ -100,7 +101,7 @@ export class BodyWriter {
     this.view.setUint32(offset, value)
   }
 
-  /** Without a copy: good until the next write. */
+  /** Returns a view without a copy. It is valid until the next write. */
   written(): Uint8Array<ArrayBuffer> {
     return this.bytes.subarray(0, this.length)
   }

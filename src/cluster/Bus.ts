@@ -1,17 +1,24 @@
-// What the parts of the cluster (membership, routes, forwarder, directory, replicas) see of each other's nodes: frames to peers and from them.
-// Implemented over TCP by Links.ts, and in memory by test/cluster/MemoryBus.ts. Plain code, called in turns of the cluster's actors.
-// Invariants: frames to one peer arrive in the order sent, each once, while its link is up (those of the links and of membership may overtake
-// the others); a link that broke is up again only after `linkDown` and `linkUp`, and nothing sent before that arrives after it.
+// The interface through which the parts of the cluster (membership, routes, forwarder, directory, replicas) exchange
+// frames with other nodes. Links.ts implements it over TCP, and test/cluster/MemoryBus.ts in memory. Plain code, called
+// in the turns of the cluster's actors.
+// Invariants: while a link is up, frames to one peer arrive once and in order, except that frames of links and
+// membership may overtake others. After a broken link, parts get `linkDown` and then `linkUp`, and no earlier frame
+// arrives after that.
 
-/** The byte after the length of a frame. A kind belongs to one part; a peer ignores kinds that it does not know, so that versions can mix. */
+/**
+ * The byte after the length of a frame. Each kind belongs to one part. A peer ignores unknown kinds, so that versions
+ * can mix.
+ */
 export const FrameKind = {
-  /** Links.ts: handshake, credit, ping. 0x00 to 0x0f */
+  /** Links.ts: handshake, credit, heartbeat. 0x00 to 0x0f */
   Hello: 0x00,
   Challenge: 0x01,
   Proof: 0x02,
   Welcome: 0x03,
   Refused: 0x04,
   Credit: 0x05,
+  /** Contains other frames, encrypted. */
+  Sealed: 0x06,
   /** Membership. 0x10 to 0x1f */
   Probe: 0x10,
   ProbeAck: 0x11,
@@ -58,55 +65,70 @@ export const FrameKind = {
   RecordDelta: 0x68,
   RecordDigest: 0x69,
   RecordRequest: 0x6a,
-  /** What a node is. 0x70 to 0x7f */
-  Introduction: 0x70
+  /** Introductions.ts: version and description of a node. 0x70 to 0x7f */
+  Introduction: 0x70,
+  /** ApiRequests.ts: requests of the management API */
+  ApiRequest: 0x71,
+  ApiAnswer: 0x72,
+  ApiCancel: 0x73,
+  /** BridgePlaces.ts: the bridges of a node */
+  Bridges: 0x74
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 
 export interface Peer {
-  /** Unique in the cluster: its node name. */
+  /** The node name, unique in the cluster. */
   readonly name: string
-  /** Of its start: another one after a restart, and greater. ms since 1970. */
+  /** The start time of the node in ms since 1970. It is greater after each restart. */
   readonly epoch: number
-  /** Of the protocol between nodes, agreed with it. */
+  /** The protocol version that both nodes have agreed on. */
   readonly version: number
 }
 
 export interface Bus {
   readonly self: Peer
-  /** Those with a link that is up. */
+  /** The peers whose link is up. */
   readonly peers: ReadonlyMap<string, Peer>
-  /** From any turn of the scheduler. The body is copied. False: no link, or its queue is full; what must not be lost is kept by the caller until it is acknowledged. */
+  /**
+   * May be called in any turn of the scheduler. Copies the body. Returns false if there is no link or its queue is
+   * full. Callers must keep data that may not be lost until it is acknowledged.
+   */
   send(peer: string, kind: FrameKind, body: Uint8Array): boolean
-  /** Of the link's send queue; a part that has much to send waits for `writable`. */
+  /** True if the send queue of the link is more than half full. A part with much data must wait for `writable`. */
   isCongested(peer: string): boolean
 }
 
-/** A part of the cluster. It gets the kinds that it has registered for. */
+/** A part of the cluster. It gets the frames of the kinds that it has registered. */
 export interface BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
   linkUp(peer: Peer): void
   linkDown(peer: Peer): void
-  /** The body is a view into the read buffer, valid until it returns; throws only for bytes that no version of ours would send: the link is closed. */
+  /**
+   * The body is a view of the read buffer and only valid during this call. Throw only for bytes that no version of
+   * emqttd sends, because that closes the link.
+   */
   receive(peer: Peer, kind: FrameKind, body: Buffer): void
-  /** The queue to this peer has room again. */
+  /** Called when the queue to this peer has space again. */
   writable?(peer: Peer): void
-  /** Time passes, about every 100 ms; ms since 1970. */
+  /** Called about every 100 ms with the time in ms since 1970. */
   tick?(now: number): void
 }
 
-/** Whom the cluster has, link or not. Membership owns it. */
+/** The members of the cluster, with or without a link. Membership owns this data. */
 export type MemberStatus = "alive" | "suspect" | "dead" | "left"
 
 export interface Members {
   readonly self: string
-  /** Of all members that are not left or forgotten, this one among them. */
+  /** The status of a member. Undefined if it has left or was forgotten. */
   status(name: string): MemberStatus | undefined
-  /** Alive or suspect, this one among them, sorted by name: what rendezvous hashing counts with. */
+  /**
+   * The names of all members that are alive or suspect, this node included, in sorted order. Rendezvous hashing uses
+   * them.
+   */
   readonly present: ReadonlyArray<string>
 }
 
-/** Told in the cluster's turn, after `Members` shows it. */
+/** Called in the cluster's turn, after `Members` has changed. */
 export interface MembersListener {
   memberChanged(name: string, status: MemberStatus | "forgotten"): void
 }

@@ -1,22 +1,22 @@
-// The cluster's one actor: it runs links, membership, routes, forwarder, directory and replicas in its turns, so that none of them is
-// ever called from two places. Sockets and other actors leave something and wake it. Invariant: a part is called in a turn of this actor
-// alone; what it was told before a link went down it does not hear after.
+// The single actor of the cluster. It runs links, membership, routes, forwarder, directory and replicas, so that none
+// of them is called from two places. Sockets and other actors leave input and wake it.
+// Invariant: only this actor calls the parts. After a link went down, a part gets nothing more from that link.
 import { Actor } from "../otp/Actor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { BusPart } from "./Bus.ts"
 import { Parts } from "./Parts.ts"
 
-/** What carries frames: Links.ts. */
+/** Carries the frames. Links.ts implements it. */
 export interface Carrier {
-  /** Hands the frames that came, and the links that came and went, to the parts. */
+  /** Passes received frames and changes of links to the parts. */
   work(parts: BusPart): void
-  /** Time passes; ms since 1970. Before the parts hear of it. */
+  /** Called before the parts get their `tick`, with the time in ms since 1970. */
   tick(now: number): void
-  /** The actor's life has ended: every link goes, and the parts hear of it. */
+  /** Called at the end of the actor's life. Closes every link and tells the parts. */
   close(parts: BusPart): void
 }
 
-/** Requests of other actors and of the administrator that wait for the cluster's turn. */
+/** Limit of requests from other actors and the administrator that wait for the cluster's turn. */
 const mostTasks = 65_536
 
 export class Cluster extends Actor {
@@ -30,13 +30,13 @@ export class Cluster extends Actor {
     this.carrier = carrier
   }
 
-  /** Before the first link is up. */
+  /** Call this before the first link is up. */
   add(...parts: ReadonlyArray<BusPart>): this {
     for (const part of parts) this.parts.add(part)
     return this
   }
 
-  /** Runs it in the cluster's turn. False: too many wait, or the cluster has ended. */
+  /** Runs the task in the cluster's turn. Returns false if too many tasks wait or the cluster has ended. */
   post(task: () => void): boolean {
     if (this.ended || this.tasks.length >= mostTasks) return false
     this.tasks.push(task)
@@ -44,7 +44,7 @@ export class Cluster extends Actor {
     return true
   }
 
-  /** About every 100 ms. */
+  /** Called about every 100 ms. */
   onTimer(): void {
     this.tickDue = true
     this.wake()
@@ -64,7 +64,7 @@ export class Cluster extends Actor {
       try {
         while (done < tasks.length) tasks[done++]?.()
       } finally {
-        // After a crash the others are for the next life.
+        // After a crash, the next life runs the remaining tasks.
         if (done < tasks.length) this.tasks = [...tasks.slice(done), ...this.tasks]
       }
     }

@@ -1,26 +1,38 @@
-// A clock that all nodes of a cluster agree on well enough to say which of two things was later: wall time that never goes back and never falls
-// behind a stamp that was seen. Plain code. A stamp is one number: ms since 1970 times 1,024, plus a count within the millisecond; a double
-// holds it exactly until the year 2248. Invariant: a stamp is greater than every stamp that this clock has given or observed.
+// A clock by which all nodes of a cluster can tell which of two changes was later. It follows the system clock but
+// never goes back, and never falls behind a stamp that it has seen. Plain code. A stamp is one number: ms since 1970
+// times 1,024, plus a count within the millisecond. A double holds it exactly until the year 2248.
+// Invariant: each new stamp is greater than all that this clock has created or observed.
 
-/** Stamps a millisecond. */
+/** Number of stamps in one millisecond. */
 const perMillisecond = 1024
-/** Whoever is further ahead than this is not followed: a stamp gone wrong must not carry every clock away with it, ms. */
+/**
+ * Stamps that are further ahead than this are ignored, in ms. Otherwise one wrong stamp would change the clocks of all
+ * nodes.
+ */
 const maximumLead = 24 * 60 * 60 * 1000
 
 export class HybridClock {
   private last = 0
   private readonly now: () => number
 
-  /** `now`: ms since 1970. */
+  /** `now` returns ms since 1970. */
   constructor(now: () => number) {
     this.now = now
+  }
+
+  /** The system time in ms since 1970, to compare with stamps. */
+  get millis(): number {
+    return this.now()
   }
 
   next(): number {
     return this.last = Math.max(this.last + 1, Math.floor(this.now()) * perMillisecond)
   }
 
-  /** A stamp of another node: ours come after it. False: it lies more than a day ahead and is not followed. */
+  /**
+   * Moves this clock behind a stamp of another node. Returns false and ignores the stamp if it is more than a day
+   * ahead.
+   */
   observe(stamp: number): boolean {
     if (stamp > (this.now() + maximumLead) * perMillisecond) return false
     if (stamp > this.last) this.last = stamp
@@ -28,5 +40,5 @@ export class HybridClock {
   }
 }
 
-/** ms since 1970. */
+/** In ms since 1970. */
 export const millisOfStamp = (stamp: number): number => Math.floor(stamp / perMillisecond)

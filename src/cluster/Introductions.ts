@@ -1,5 +1,6 @@
-// What each node says of itself to the others as their link comes up, so that every node can tell it of all: its version and what it is. A part of
-// the cluster. Invariant: what is known is of members alone; it goes when a member has left or is forgotten.
+// Tells the other nodes the version and description of this node when a link comes up, so that every node knows them
+// for all members. A part of the cluster.
+// Invariant: only members are stored here. A member that leaves or is forgotten is removed.
 import { BodyReader } from "./BodyReader.ts"
 import { BodyWriter } from "./BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "./Bus.ts"
@@ -11,22 +12,22 @@ export interface Introduction {
 
 export interface IntroductionsOptions {
   readonly bus: Bus
-  /** Of this node. */
+  /** The version and description of this node. */
   readonly own: Introduction
 }
 
-/** Characters of either that are kept: a name and a few words. */
+/** Longest version or description that is stored, in characters. */
 const mostLength = 200
 
 export class Introductions implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Introduction]
-  /** Of other nodes. */
+  /** The introductions of other nodes. */
   readonly known = new Map<string, Introduction>()
-  /** In the cluster's turn; undefined: it is no member any more. */
+  /** Called in the cluster's turn. `introduction` is undefined if the node is no longer a member. */
   onChange: (node: string, introduction: Introduction | undefined) => void = () => {}
   private readonly bus: Bus
   private readonly body: Uint8Array
-  /** Peers whose link had no room for it. */
+  /** Peers that have not got the introduction yet, because their link was full. */
   private readonly due = new Set<string>()
 
   constructor({ bus, own: { description, version } }: IntroductionsOptions) {

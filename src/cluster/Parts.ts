@@ -1,5 +1,6 @@
-// The parts of a node's cluster, and which of them gets a frame. Used by Cluster.ts and by the in-memory network of the tests.
-// Invariant: a kind belongs to one part; frames of kinds that no part has are passed over, so that versions can mix.
+// The parts of a node's cluster. It passes each frame to the part that handles its kind. Used by Cluster.ts and by the
+// in-memory network of the tests.
+// Invariant: a kind belongs to one part. Frames of unknown kinds are ignored, so that versions can mix.
 import type { BusPart, FrameKind, Peer } from "./Bus.ts"
 
 export class Parts implements BusPart {
@@ -7,7 +8,7 @@ export class Parts implements BusPart {
   private readonly all: Array<BusPart> = []
   private readonly byKind: Array<BusPart | undefined> = []
 
-  /** In the order of addition they hear of links and of time. */
+  /** Parts get changes of links and ticks in the order in which they were added. */
   add(part: BusPart): void {
     for (const kind of part.kinds) {
       if (this.byKind[kind] !== undefined) throw new Error(`two parts for frames of kind ${kind}`)

@@ -1,12 +1,13 @@
-// Members by DNS: the addresses of a name (A, AAAA), as a headless service of Kubernetes gives them, or the targets of an SRV name.
-// Invariant: an answer replaces the one before as a whole; no answer changes nothing.
+// Finds members by DNS: the addresses of a name (A, AAAA), as a headless service of Kubernetes provides them, or the
+// targets of an SRV name.
+// Invariant: an answer replaces the previous one completely. A failed query changes nothing.
 import { Effect } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { keyOf } from "./links/Dialer.ts"
 
-/** Of a name, no more. */
+/** Limit of addresses for one name. Further ones are ignored. */
 const mostAddresses = 1_000
 
 const isService = (name: string): boolean => /^_[^.]+\._tcp\./.test(name)
@@ -28,7 +29,7 @@ export interface Discovered {
   readonly gone: ReadonlyArray<NodeAddress>
 }
 
-/** Asks again and again; tells what has changed. */
+/** Queries the name regularly and reports changes. */
 export const discovering = (
   name: string,
   intervalMillis: number,
@@ -42,7 +43,7 @@ export const discovering = (
     const once = Effect.matchEffect(Effect.suspend(() => ask(name)), {
       onFailure: (fault) =>
         Effect.sync(() => {
-          if (fault !== lastFault) log.warning("cluster: discovery has no answer, asked on", { name, reason: fault })
+          if (fault !== lastFault) log.warning("cluster: discovery failed, trying again", { name, reason: fault })
           lastFault = fault
         }),
       onSuccess: (addresses) =>

@@ -1,6 +1,6 @@
-// Durations and sizes as people write them ("1m30s", "64KiB", "never") and as the broker counts them (milliseconds,
-// bytes). Pure. Invariant: what `formatDuration` and `formatSize` write, `parseDuration` and `parseSize` read back to
-// the same number.
+// Converts durations and sizes between text ("1m30s", "64KiB", "never") and numbers (milliseconds, bytes). Pure.
+// Invariant: `parseDuration` and `parseSize` read the texts of `formatDuration` and `formatSize` back to the same
+// number.
 
 const MILLIS: ReadonlyMap<string, number> = new Map(
   ([
@@ -26,8 +26,8 @@ const BYTES: ReadonlyMap<string, number> = new Map([
 ])
 
 /**
- * Milliseconds of "10s", "1m30s", "1.5 hours", "never" (Infinity) or a bare number of milliseconds; undefined when it
- * is none of them.
+ * Returns the milliseconds of "10s", "1m30s", "1.5 hours", "never" (Infinity) or a plain number of milliseconds.
+ * Returns undefined for any other text.
  */
 export const parseDuration = (text: string): number | undefined => {
   const trimmed = text.trim().toLowerCase()
@@ -43,7 +43,7 @@ export const parseDuration = (text: string): number | undefined => {
   return Math.round(millis)
 }
 
-/** The shortest exact writing: 90_000 is "1m30s", 0 is "0s", Infinity is "never". */
+/** The shortest exact text: 90_000 is "1m30s", 0 is "0s", Infinity is "never". */
 export const formatDuration = (millis: number): string => {
   if (millis === Infinity) return "never"
   if (millis === 0) return "0s"
@@ -58,8 +58,8 @@ export const formatDuration = (millis: number): string => {
 }
 
 /**
- * Bytes of "1MiB", "64 KiB", "1.5GB" or a bare number; undefined when it is no whole number of bytes. KiB is 1,024, kB
- * is 1,000.
+ * Returns the bytes of "1MiB", "64 KiB", "1.5GB" or a plain number. Returns undefined if the result is not a whole
+ * number. KiB is 1,024, kB is 1,000.
  */
 export const parseSize = (text: string): number | undefined => {
   const found = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim())
@@ -69,7 +69,7 @@ export const parseSize = (text: string): number | undefined => {
   return Number.isSafeInteger(bytes) ? bytes : undefined
 }
 
-/** 1_048_576 is "1MiB"; what is no whole number of KiB stays a plain number of bytes. */
+/** 1_048_576 is "1MiB". A size that is not a whole number of KiB is written in bytes. */
 export const formatSize = (bytes: number): string => {
   for (const [unit, factor] of [["TiB", 2 ** 40], ["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 2 ** 10]] as const) {
     if (bytes >= factor && bytes % factor === 0) return `${bytes / factor}${unit}`

@@ -1,8 +1,10 @@
-// A setting that must not be seen: a password, a key, a token. It stands in the settings, or in a file of its own that the settings name,
-// as `file://PATH` or by a second setting that ends in `_file`. Invariant: what is printed of it is ********, or where it stands.
-import { Data, Effect, FileSystem, Redacted } from "effect"
+// A secret setting: a password, a key or a token. It is in the settings themselves, or in a file that they name, either
+// as `file://PATH` or in a second setting that ends in `_file`.
+// Invariant: output never shows the secret, only ******** or the name of its file.
+import { Data, Effect, Redacted } from "effect"
+import { readTextFile } from "./readTextFile.ts"
 
-/** As the settings say it: the secret itself, or `file://PATH`. "" is none. */
+/** The value in the settings: the secret itself, or `file://PATH`. "" = none. */
 export type Secret = Redacted.Redacted<string>
 
 export const isSecret = (value: unknown): value is Secret => Redacted.isRedacted(value)
@@ -11,22 +13,25 @@ export const noSecret: Secret = Redacted.make("")
 
 const fileSign = "file://"
 
-/** Addresses in a text, as in postgres://user:password@host, without their passwords. */
-export const withoutPassword = (text: string): string =>
-  text.replace(/([a-z][a-z0-9+.-]*:\/\/[^\s/:@"]*):[^\s/"]*@/gi, "$1:********@")
+/**
+ * Hides the passwords of addresses in a text, such as postgres://user:password@host. The search begins at "://", so it
+ * is fast for long texts.
+ */
+export const withoutPassword = (text: string): string => text.replace(/(:\/\/[^\s/:@"]*):[^\s/"]*@/g, "$1:********@")
 
-/** For `config dump`. */
+/** The text for `config dump`. */
 export const shownSecret = (secret: Secret): string => {
   const text = Redacted.value(secret)
   return text === "" || text.startsWith(fileSign) ? text : "********"
 }
 
-/** One line; it names the setting and the file, never what stands there. */
+/** One line with the setting and the file, but never the content. */
 export class SecretUnreadable extends Data.TaggedError("SecretUnreadable")<{ readonly message: string }> {}
 
 /**
- * The secret itself; "" where none is given. `key`: names the setting in a fault, as in "auth_http.token". `file`: the value of its twin
- * `<key>_file`, which goes before; "" is none. One line end at the end of a file is not part of the secret.
+ * Returns the secret itself, or "" if none is set. `key` is the setting's name for errors, such as "auth_http.token".
+ * `file` is the value of the second setting `<key>_file`, which takes precedence; "" = none. One line end at the end of
+ * a file is not part of the secret.
  */
 export const readSecret = Effect.fn("readSecret")(function* (key: string, secret: Secret, file = "") {
   const text = Redacted.value(secret)
@@ -34,14 +39,9 @@ export const readSecret = Effect.fn("readSecret")(function* (key: string, secret
   if (file === "" && !isFile) return secret
   const path = file === "" ? text.slice(fileSign.length) : file
   const setting = file === "" ? key : `${key}_file`
-  const fs = yield* FileSystem.FileSystem
-  const read = yield* fs.readFileString(path).pipe(Effect.mapError(({ reason }) => {
-    const why = reason._tag === "NotFound"
-      ? "no such file"
-      : reason._tag === "PermissionDenied"
-      ? "permission denied"
-      : "cannot be read"
-    return new SecretUnreadable({ message: `${path}: ${why} (${setting})` })
-  }))
-  return Redacted.make(read.replace(/\r?\n$/, ""))
+  const read = yield* Effect.mapError(
+    readTextFile(path),
+    ({ message }) => new SecretUnreadable({ message: `${message} (${setting})` })
+  )
+  return Redacted.make(read.replace(/\n$/, ""))
 })

@@ -1,6 +1,7 @@
-// What a node may be told: plain data, one file a table in `sections/`, decoded and checked (SettingsSchema.ts); read by every
-// folder above, changed by nobody after start. Units: durations are milliseconds and end in Millis, MQTT's own seconds end in
-// Seconds, sizes are bytes. `Infinity` is "never". Invariant: every key of the file has its default beside its type, and nowhere else.
+// All settings of a node as plain data. Each table of the file has its own file in `sections/`, and SettingsSchema.ts
+// decodes and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
+// milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
+// Invariant: each key has its default next to its type and nowhere else.
 import { accessDefaults, type AccessSettings } from "./sections/access.ts"
 import { adminDefaults, type AdminSettings } from "./sections/admin.ts"
 import { authCertificateDefaults, type AuthCertificateSettings } from "./sections/authCertificate.ts"
@@ -18,13 +19,20 @@ import {
   authPasswordFileDefaults,
   type AuthPasswordFileSettings
 } from "./sections/authFiles.ts"
-import { type AuthDatabases, authDatabasesDefaults } from "./sections/authDatabases.ts"
+import { authLdapDefaults, type AuthLdapSettings } from "./sections/authLdap.ts"
+import { databaseDefaults, type DatabaseSettings } from "./sections/databases.ts"
 import { authenticationDefaults, type AuthenticationSettings } from "./sections/authentication.ts"
 import { authorizationDefaults, type AuthorizationSettings } from "./sections/authorization.ts"
 import { clusterDefaults, type ClusterSettings } from "./sections/cluster.ts"
+import type { MessageRuleSettings } from "./sections/messageRules.ts"
+import { pluginsDefaults, type PluginSettings, type PluginsSettings } from "./sections/plugins.ts"
+import type { SinkSettings } from "./sections/sinks.ts"
+import type { BridgeSettings } from "./sections/bridges.ts"
 import { bansDefaults, type BansSettings } from "./sections/bans.ts"
 import { connectionDefaults, type ConnectionSettings } from "./sections/connection.ts"
 import { defaultListener, defaultWebSocketListener, type ListenerSettings } from "./sections/listener.ts"
+import { historyDefaults, type HistorySettings } from "./sections/history.ts"
+import { httpDefaults, type HttpSettings, type NamedHttpListener } from "./sections/http.ts"
 import { limitsDefaults, type LimitsSettings } from "./sections/limits.ts"
 import { logDefaults, type LogSettings } from "./sections/log.ts"
 import { nodeDefaults, type NodeSettings } from "./sections/node.ts"
@@ -49,12 +57,19 @@ export type { AuthClientIdFileSettings, AuthPasswordFileSettings } from "./secti
 export type { AuthLdapSettings } from "./sections/authLdap.ts"
 export type { AuthRedisSettings } from "./sections/authRedis.ts"
 export type { AuthSqlSettings } from "./sections/authSql.ts"
-export type { AuthenticationSettings, LinkType } from "./sections/authentication.ts"
+export type { DatabaseSettings, DatabaseType } from "./sections/databases.ts"
+export type { AuthenticationSettings, AuthenticatorType } from "./sections/authentication.ts"
 export type { AuthorizationSettings, RuleSource, RuleSourceType } from "./sections/authorization.ts"
 export type { ClusterSettings } from "./sections/cluster.ts"
 export type { BansSettings } from "./sections/bans.ts"
+export type { MessageRuleSettings } from "./sections/messageRules.ts"
+export type { SinkSettings, SinkType } from "./sections/sinks.ts"
+export type { PluginPolicy, PluginSettings, PluginsSettings } from "./sections/plugins.ts"
+export type { BridgeSettings, BridgeTopic } from "./sections/bridges.ts"
 export type { BackendSettings } from "./sections/backend.ts"
 export type { ConnectionSettings } from "./sections/connection.ts"
+export type { HistorySettings } from "./sections/history.ts"
+export type { HttpListenerSettings, HttpSettings, NamedHttpListener } from "./sections/http.ts"
 export type { LimitsSettings } from "./sections/limits.ts"
 export type { ListenerSettings, ListenerType } from "./sections/listener.ts"
 export type { LogFormat, LogLevel, LogSettings } from "./sections/log.ts"
@@ -72,12 +87,20 @@ export type { ZoneSettings } from "./sections/zone.ts"
 export { defaultListener, defaultWebSocketListener } from "./sections/listener.ts"
 export { logFormats, logLevels } from "./sections/log.ts"
 
-export interface Settings extends AuthDatabases {
+export interface Settings extends DatabaseSettings {
   readonly node: NodeSettings
   readonly admin: AdminSettings
+  readonly http: HttpSettings
+  readonly http_listeners: ReadonlyArray<NamedHttpListener>
   readonly log: LogSettings
+  readonly history: HistorySettings
   readonly listeners: ReadonlyArray<ListenerSettings>
   readonly zones: ReadonlyArray<ZoneSettings>
+  readonly bridges: ReadonlyArray<BridgeSettings>
+  readonly message_rules: ReadonlyArray<MessageRuleSettings>
+  readonly sinks: ReadonlyArray<SinkSettings>
+  readonly plugins: PluginsSettings
+  readonly plugin_settings: ReadonlyArray<PluginSettings>
   readonly access: AccessSettings
   readonly overload: OverloadSettings
   readonly authentication: AuthenticationSettings
@@ -88,6 +111,7 @@ export interface Settings extends AuthDatabases {
   readonly auth_scram: AuthScramSettings
   readonly auth_client_id_file: AuthClientIdFileSettings
   readonly auth_password_file: AuthPasswordFileSettings
+  readonly auth_ldap: AuthLdapSettings
   readonly authorization: AuthorizationSettings
   readonly limits: LimitsSettings
   readonly bans: BansSettings
@@ -106,9 +130,17 @@ export interface Settings extends AuthDatabases {
 export const defaultSettings: Settings = {
   node: nodeDefaults,
   admin: adminDefaults,
+  http: httpDefaults,
+  http_listeners: [],
   log: logDefaults,
+  history: historyDefaults,
   listeners: [defaultListener, defaultWebSocketListener],
   zones: [],
+  bridges: [],
+  message_rules: [],
+  sinks: [],
+  plugins: pluginsDefaults,
+  plugin_settings: [],
   access: accessDefaults,
   overload: overloadDefaults,
   authentication: authenticationDefaults,
@@ -119,7 +151,8 @@ export const defaultSettings: Settings = {
   auth_scram: authScramDefaults,
   auth_client_id_file: authClientIdFileDefaults,
   auth_password_file: authPasswordFileDefaults,
-  ...authDatabasesDefaults,
+  ...databaseDefaults,
+  auth_ldap: authLdapDefaults,
   authorization: authorizationDefaults,
   limits: limitsDefaults,
   bans: bansDefaults,

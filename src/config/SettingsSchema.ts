@@ -1,5 +1,6 @@
-// The one Schema between a configuration tree (snake_case tables, as TOML, YAML, environment and flags give them) and
-// `Settings`. Decoding fills in defaults and finds every fault; encoding gives back the tree, for `emqttd config dump`.
+// The schema between a tree of settings and `Settings`. A tree has tables with snake_case keys, from TOML, YAML, the
+// environment or flags. Decoding adds the defaults and finds all faults. Encoding returns the tree, for
+// `emqttd config dump`.
 import { Effect, Schema, SchemaTransformation } from "effect"
 import { access } from "./sections/access.ts"
 import { admin } from "./sections/admin.ts"
@@ -8,16 +9,23 @@ import { authHttp } from "./sections/authHttp.ts"
 import { authJwt } from "./sections/authJwt.ts"
 import { authScram, authUsers } from "./sections/authUsers.ts"
 import { authClientIdFile, authPasswordFile } from "./sections/authFiles.ts"
-import { authDatabasesKeys, authDatabasesTables } from "./sections/authDatabases.ts"
+import { authLdap } from "./sections/authLdap.ts"
+import { databaseKeys, databaseTables } from "./sections/databases.ts"
 import { authentication } from "./sections/authentication.ts"
 import { authorization } from "./sections/authorization.ts"
+import { bridge, bridgeDefaults, bridgeTopic } from "./sections/bridges.ts"
+import { messageRule, messageRuleDefaults } from "./sections/messageRules.ts"
+import { sink, sinkDefaults } from "./sections/sinks.ts"
 import { cluster } from "./sections/cluster.ts"
 import { bans } from "./sections/bans.ts"
 import { connection } from "./sections/connection.ts"
+import { history } from "./sections/history.ts"
+import { http, httpListener, httpListenerDefaults, type NamedHttpListener } from "./sections/http.ts"
 import { limits } from "./sections/limits.ts"
 import { log } from "./sections/log.ts"
 import { node } from "./sections/node.ts"
 import { overload } from "./sections/overload.ts"
+import { plugins, pluginSettings, pluginSettingsKeys } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
 import { retain } from "./sections/retain.ts"
 import { router } from "./sections/router.ts"
@@ -28,18 +36,32 @@ import { sys } from "./sections/sys.ts"
 import { will } from "./sections/will.ts"
 import { type ZoneSettings, zoneTables } from "./sections/zone.ts"
 import { defaultListener, listener, type ListenerSettings } from "./sections/listener.ts"
-import { defaultSettings, type Settings } from "./Settings.ts"
+import {
+  type BridgeSettings,
+  defaultSettings,
+  type MessageRuleSettings,
+  type PluginSettings,
+  type Settings,
+  type SinkSettings
+} from "./Settings.ts"
 import { keysOf, optionalTable, partialTable, table } from "./table.ts"
 
 /**
- * Which keys each table has; `listeners.*` stands for every listener. For "did you mean" and for the test of the
+ * The keys of each table; `listeners.*` stands for every listener. Used for "did you mean" and for the test of the
  * manual.
  */
 export const knownKeys: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
   ["node", keysOf(node)],
   ["admin", keysOf(admin)],
   ["log", keysOf(log)],
+  ["history", keysOf(history)],
   ["listeners.*", keysOf(listener)],
+  ["bridges.*", keysOf(bridge)],
+  ["bridges.*.topics", keysOf(bridgeTopic)],
+  ["message_rules.*", keysOf(messageRule)],
+  ["sinks.*", keysOf(sink)],
+  ["plugins", keysOf(plugins)],
+  ["plugin_settings.*", pluginSettingsKeys],
   ["access", keysOf(access)],
   ["overload", keysOf(overload)],
   ["authentication", keysOf(authentication)],
@@ -50,7 +72,8 @@ export const knownKeys: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
   ["auth_scram", keysOf(authScram)],
   ["auth_client_id_file", keysOf(authClientIdFile)],
   ["auth_password_file", keysOf(authPasswordFile)],
-  ...authDatabasesKeys,
+  ...databaseKeys,
+  ["auth_ldap", keysOf(authLdap)],
   ["authorization", keysOf(authorization)],
   ["limits", keysOf(limits)],
   ["bans", keysOf(bans)],
@@ -63,10 +86,12 @@ export const knownKeys: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
   ["will", keysOf(will)],
   ["store", keysOf(store)],
   ["cluster", keysOf(cluster)],
-  ["sys", keysOf(sys)]
+  ["sys", keysOf(sys)],
+  ["http", keysOf(http)],
+  ["http_listeners.*", keysOf(httpListener)]
 ])
 
-/** Tables with names of the operator's: a list of them here. */
+/** Tables whose names the operator chooses. In `Settings` they are a list. */
 const named = <A>(one: Schema.Codec<A, unknown>): Schema.Codec<ReadonlyArray<A & { readonly name: string }>, unknown> =>
   Schema.Record(Schema.String, one).pipe(Schema.decodeTo(
     Schema.declare((value): value is ReadonlyArray<A & { readonly name: string }> => Array.isArray(value)),
@@ -74,13 +99,27 @@ const named = <A>(one: Schema.Codec<A, unknown>): Schema.Codec<ReadonlyArray<A &
       decode: (tree): ReadonlyArray<A & { readonly name: string }> =>
         Object.entries(tree).map(([name, settings]) => ({ name, ...settings })),
       encode: (list: ReadonlyArray<A & { readonly name: string }>) =>
-        Object.fromEntries(list.map(({ name, ...settings }) => [name, settings as A])) // A has no name of its own
+        Object.fromEntries(list.map(({ name, ...settings }) => [name, settings as A])) // A has no field `name`
     })
   ))
 
-// Type and port go by the listener's name (listenerDefaults.ts).
+// The defaults of type and port depend on the listener's name (listenerDefaults.ts).
 const { name: _, port: __, type: ___, ...listenerDefaults } = defaultListener
 const listeners: Schema.Codec<ReadonlyArray<ListenerSettings>, unknown> = named(table(listener, listenerDefaults))
+
+const httpListeners: Schema.Codec<ReadonlyArray<NamedHttpListener>, unknown> = named(
+  table(httpListener, httpListenerDefaults)
+)
+
+const messageRules: Schema.Codec<ReadonlyArray<MessageRuleSettings>, unknown> = named(
+  table(messageRule, messageRuleDefaults)
+)
+const sinks: Schema.Codec<ReadonlyArray<SinkSettings>, unknown> = named(table(sink, sinkDefaults))
+const settingsOfPlugins: Schema.Codec<ReadonlyArray<PluginSettings>, unknown> = named(pluginSettings)
+
+const bridges: Schema.Codec<ReadonlyArray<BridgeSettings>, unknown> = named(
+  table(bridge, { addresses: [], ...bridgeDefaults })
+)
 
 const zoneTable = <A extends object>(codec: Schema.Codec<A, unknown>, none: A) =>
   codec.pipe(Schema.withDecodingDefaultType(Effect.succeed(none)))
@@ -95,9 +134,21 @@ const zones: Schema.Codec<ReadonlyArray<ZoneSettings>, unknown> = named(Schema.S
 export const SettingsSchema: Schema.Codec<Settings, unknown> = Schema.Struct({
   node: optionalTable(node, defaultSettings.node),
   admin: optionalTable(admin, defaultSettings.admin),
+  http: optionalTable(http, defaultSettings.http),
+  http_listeners: httpListeners.pipe(Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.http_listeners))),
   log: optionalTable(log, defaultSettings.log),
+  history: optionalTable(history, defaultSettings.history),
   listeners,
   zones: zones.pipe(Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.zones))),
+  message_rules: messageRules.pipe(
+    Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.message_rules))
+  ),
+  sinks: sinks.pipe(Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.sinks))),
+  plugins: optionalTable(plugins, defaultSettings.plugins),
+  plugin_settings: settingsOfPlugins.pipe(
+    Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.plugin_settings))
+  ),
+  bridges: bridges.pipe(Schema.withDecodingDefaultType(Effect.succeed(defaultSettings.bridges))),
   access: optionalTable(access, defaultSettings.access),
   overload: optionalTable(overload, defaultSettings.overload),
   authentication: optionalTable(authentication, defaultSettings.authentication),
@@ -108,7 +159,8 @@ export const SettingsSchema: Schema.Codec<Settings, unknown> = Schema.Struct({
   auth_scram: optionalTable(authScram, defaultSettings.auth_scram),
   auth_client_id_file: optionalTable(authClientIdFile, defaultSettings.auth_client_id_file),
   auth_password_file: optionalTable(authPasswordFile, defaultSettings.auth_password_file),
-  ...authDatabasesTables,
+  ...databaseTables,
+  auth_ldap: optionalTable(authLdap, defaultSettings.auth_ldap),
   authorization: optionalTable(authorization, defaultSettings.authorization),
   limits: optionalTable(limits, defaultSettings.limits),
   bans: optionalTable(bans, defaultSettings.bans),

@@ -1,5 +1,6 @@
-// One layer of settings: the file, the environment or the flags, each with the place of every key for the faults.
-// Pure. Invariant: a tree is made of null-prototype tables, since its keys come from outside.
+// One source of settings: the file, the environment or the flags. It knows where each key is set, for error messages.
+// Pure.
+// Invariant: all tables of a tree have a null prototype, because their keys come from outside.
 import { Predicate } from "effect"
 
 export interface Tree {
@@ -11,8 +12,8 @@ export type Path = ReadonlyArray<string>
 export interface SettingsSource {
   readonly tree: Tree
   /**
-   * "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port"; undefined when this source says nothing at that path or below
-   * it.
+   * Where a path is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined if this source sets nothing at
+   * the path or below it.
    */
   readonly originOf: (path: Path) => string | undefined
 }
@@ -23,13 +24,13 @@ export interface Assignment {
   readonly origin: string
 }
 
-/** A plain table: not a list, not a date. */
+/** True for a table, but not for a list or a date. */
 export const isTree = (value: unknown): value is Tree =>
   Predicate.isObject(value) && !Array.isArray(value) && !(value instanceof Date)
 
 const emptyTree = (): Tree => Object.create(null)
 
-/** `over` wins, table by table; neither is changed. */
+/** Merges two trees, table by table. Values of `over` take precedence. Neither tree is changed. */
 export const mergeTrees = (under: Tree, over: Tree): Tree => {
   const merged = emptyTree()
   for (const [key, value] of Object.entries(under)) merged[key] = isTree(value) ? mergeTrees(value, {}) : value
@@ -40,15 +41,26 @@ export const mergeTrees = (under: Tree, over: Tree): Tree => {
   return merged
 }
 
-/** Without the value at `path`; what is not there stays away. */
-export const withoutPath = (tree: Tree, [first, ...rest]: Path): Tree => {
-  const copy = mergeTrees(tree, {})
-  if (first === undefined || !(first in copy)) return copy
-  const below = copy[first]
-  if (rest.length === 0) delete copy[first]
-  else if (isTree(below)) copy[first] = withoutPath(below, rest)
+/** Returns a copy without the values at `paths`. A table in a list becomes empty, so the others keep their numbers. */
+export const withoutPaths = (tree: Tree, paths: ReadonlyArray<Path>): Tree => {
+  const copy = copyOf(tree)
+  for (const path of paths) {
+    const holder = valueAt(copy, path.slice(0, -1))
+    const key = path.at(-1)
+    if (key === undefined) continue
+    if (Array.isArray(holder)) holder[Number(key)] = emptyTree()
+    else if (isTree(holder)) delete holder[key]
+  }
   return copy
 }
+
+const copyOf = (tree: Tree): Tree => {
+  const copy = emptyTree()
+  for (const [key, value] of Object.entries(tree)) copy[key] = copyOfValue(value)
+  return copy
+}
+const copyOfValue = (value: unknown): unknown =>
+  Array.isArray(value) ? value.map(copyOfValue) : isTree(value) ? copyOf(value) : value
 
 export const valueAt = (tree: unknown, path: Path): unknown => {
   let at = tree
@@ -60,25 +72,19 @@ export const valueAt = (tree: unknown, path: Path): unknown => {
   return at
 }
 
-/** A parsed file; `positions` is asked for only when there is a fault. */
-export const fileSource = (
-  file: string,
-  tree: Tree,
-  positions: () => ReadonlyMap<string, number>
-): SettingsSource => {
-  let lines: ReadonlyMap<string, number> | undefined
-  return {
-    tree,
-    originOf: (path) => {
-      if (valueAt(tree, path) === undefined) return undefined
-      lines ??= positions()
-      const line = lines.get(path.join("."))
-      return line === undefined ? file : `${file}:${line}`
-    }
+/** The source for a parsed file. `positions` maps key paths to lines. */
+export const fileSource = (file: string, tree: Tree, positions: ReadonlyMap<string, number>): SettingsSource => ({
+  tree,
+  originOf: (path) => {
+    if (valueAt(tree, path) === undefined) return undefined
+    const line = positions.get(path.join("."))
+    return line === undefined ? file : `${file}:${line}`
   }
-}
+})
 
-/** The environment or the flags: one value a name, the last one wins. */
+const begins = (path: Path, start: Path): boolean => start.every((key, level) => path[level] === key)
+
+/** The source for the environment or the flags. Each name has one value, and the last one counts. */
 export const assignmentSource = (assignments: ReadonlyArray<Assignment>): SettingsSource => {
   const tree = emptyTree()
   for (const { path, value } of assignments) {
@@ -94,6 +100,7 @@ export const assignmentSource = (assignments: ReadonlyArray<Assignment>): Settin
   }
   return {
     tree,
-    originOf: (path) => assignments.findLast((one) => path.every((key, level) => one.path[level] === key))?.origin
+    // A list of tables is one value, so its name also sets what is in the list.
+    originOf: (path) => assignments.findLast((one) => begins(one.path, path) || begins(path, one.path))?.origin
   }
 }

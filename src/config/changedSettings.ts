@@ -1,12 +1,17 @@
-// What differs between the settings in force and those of a reload. Pure.
+// Compares the current settings with those of a reload. Pure.
 import { settingsTree } from "./renderSettings.ts"
 import type { Settings } from "./Settings.ts"
 import { isTree, type Tree } from "./SettingsSource.ts"
 
-/** Tables that hold for the next client once they are read again; the rest needs a restart. */
+/** Tables whose new values apply to new clients after a reload. Other tables need a restart. */
 const liveTables = [
   "listeners",
   "zones",
+  "bridges",
+  "message_rules",
+  "sinks",
+  "plugins",
+  "plugin_settings",
   "access",
   "authentication",
   "authorization",
@@ -14,15 +19,18 @@ const liveTables = [
   "bans",
   "connection",
   "session",
-  "queue"
+  "queue",
+  "http",
+  "http_listeners"
 ] as const
 
-/** Read again by the cluster itself. */
-const liveKeys: ReadonlySet<string> = new Set(
-  ["secret", "secret_file", "certificate", "key", "ca"].map((key) => `cluster.${key}`)
-)
+/** Keys of other tables that the cluster and the log read again after a reload. */
+const liveKeys: ReadonlySet<string> = new Set([
+  ...["secret", "secret_file", "allow_protocol_1", "certificate", "key", "ca"].map((key) => `cluster.${key}`),
+  "log.level"
+])
 
-/** Of those tables, what is asked for the node as a whole. */
+/** Keys of the live tables that apply to the whole node and need a restart. */
 const fixedKeys: ReadonlySet<string> = new Set(["session.max_sessions"])
 
 const leaves = (tree: Tree, path = ""): ReadonlyArray<readonly [key: string, value: string]> =>
@@ -31,12 +39,12 @@ const leaves = (tree: Tree, path = ""): ReadonlyArray<readonly [key: string, val
     return isTree(value) ? leaves(value, here) : [[here, JSON.stringify(value)] as const]
   })
 
-/** The tables of the links of the authentication chain are live, all of them: it is made anew. */
+/** All tables of authenticators are live, because a reload creates a new chain. */
 const isLive = (key: string): boolean =>
   liveKeys.has(key) || key.startsWith("auth_") || liveTables.some((table) => key.startsWith(`${table}.`))
 const linkTables = (next: Settings) => Object.entries(next).filter(([table]) => table.startsWith("auth_"))
 
-/** Keys of the file, as in "router.topic_cache", that are changed and whose new value is not taken before a restart. */
+/** Returns the changed keys, such as "router.topic_cache", whose new values need a restart. */
 export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyArray<string> => {
   const before = new Map(leaves(settingsTree(inForce)))
   return leaves(settingsTree(next))
@@ -45,7 +53,7 @@ export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyAr
     .filter((key) => fixedKeys.has(key) || !isLive(key))
 }
 
-/** The settings in force with the tables of `next` that can be taken while it runs. */
+/** The current settings, with the live tables of `next`. */
 export const withLiveTables = (inForce: Settings, next: Settings): Settings => ({
   ...inForce,
   ...Object.fromEntries([...liveTables.map((table) => [table, next[table]] as const), ...linkTables(next)]),

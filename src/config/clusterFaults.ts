@@ -1,36 +1,47 @@
-// What no single setting of `[cluster]` shows. Pure; used by decodeSettings alone.
+// Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
 import type { FaultAcross } from "./listenerFaults.ts"
 import { clusterListensOn, hasSecret, isLoopback } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"
 import type { Settings } from "./Settings.ts"
 
-/** What a message has around it in a frame between nodes, at most: topics, names of groups, properties that are added. */
+/** The most that a frame between nodes adds to a message: topics, group names and properties. */
 const aroundMessage = 256 * 1024
+
+/**
+ * The default of the packet size: the largest that other nodes also accept. A frame between nodes has less room than
+ * the default for a single node.
+ */
+export const fitPacketSize = (settings: Settings): Settings => {
+  const { cluster, connection, node } = settings
+  if (!isClustered(cluster) && node.workers === 1 && node.worker === 0) return settings
+  const maxPacketSize = Math.min(connection.maxPacketSize, Math.max(128, cluster.maxFrameBytes - aroundMessage))
+  return { ...settings, connection: { ...connection, maxPacketSize } }
+}
 
 export const clusterFaults = ({ cluster, connection }: Settings): ReadonlyArray<FaultAcross> => {
   const found: Array<FaultAcross> = []
   const fault = (key: string, message: string) => found.push({ paths: [["cluster", key], ["cluster"]], message })
   if (!isClustered(cluster)) return found
   if (cluster.secret !== "" && cluster.secretFile !== "") {
-    fault("secret_file", "there is a secret as well: take one of both")
+    fault("secret_file", "cluster.secret is set too: remove one of them")
   }
   const { host } = clusterListensOn(cluster)
   if (!hasSecret(cluster) && !isLoopback(host)) {
-    fault("listen", `${host} can be reached from other machines: that needs cluster.secret_file (or cluster.secret)`)
+    fault("listen", `other machines can reach ${host}: set cluster.secret_file (or cluster.secret)`)
   }
   const elsewhere = cluster.peers.map((peer) => nodeAddressOf(peer)?.host ?? "")
     .find((host) => isIP(host) !== 0 && !isLoopback(host))
   if (!hasSecret(cluster) && elsewhere !== undefined) {
-    fault("peers", `${elsewhere} is not loopback: nodes there want cluster.secret_file (or cluster.secret)`)
+    fault("peers", `${elsewhere} is not a loopback address: set cluster.secret_file (or cluster.secret)`)
   }
   if (cluster.tls) {
     for (const key of ["certificate", "key", "ca"] as const) {
-      if (cluster[key] === "") fault(key, "missing: cluster.tls needs it")
+      if (cluster[key] === "") fault(key, "missing: cluster.tls = true needs it")
     }
   }
   if (cluster.maxFrameBytes < connection.maxPacketSize + aroundMessage) {
-    fault("max_frame", "has to be 256 KiB above connection.max_packet_size at least")
+    fault("max_frame", "must be at least 256 KiB larger than connection.max_packet_size")
   }
   return found
 }

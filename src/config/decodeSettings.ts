@@ -1,25 +1,28 @@
-// From layers of settings to `Settings`, or to every fault there is, each with the place it comes from. Pure.
-// Invariant: no fault hides another: what is wrong is taken out and the rest is decoded again, up to the checks across
-// tables.
+// Decodes the sources into `Settings`, or into a list of all faults with their places. Pure.
+// Invariant: no fault hides another. Faulty values are removed and the rest is decoded again, including the checks
+// across tables.
 import { Result, Schema, SchemaIssue } from "effect"
-import { clusterFaults } from "./clusterFaults.ts"
+import { bridgeFaults } from "./bridgeFaults.ts"
+import { withBridgePresets } from "./bridgePresets.ts"
+import { clusterFaults, fitPacketSize } from "./clusterFaults.ts"
 import { namesListeners, withListenerDefaults } from "./listenerDefaults.ts"
+import { httpFaults } from "./httpFaults.ts"
 import { type FaultAcross, listenerFaults } from "./listenerFaults.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
-import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPath } from "./SettingsSource.ts"
+import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
 import { nearest } from "./suggest.ts"
 import { zonedSettings } from "./zonedSettings.ts"
 
 export interface SettingFault {
-  /** "emqttd.toml:12", "EMQTTD_NODE__NAME", "--port"; undefined when no layer says anything about it. */
+  /** Where the value is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined if no source sets it. */
   readonly origin: string | undefined
   readonly path: string
   readonly message: string
 }
 
-/** One line: `emqttd.toml:12: listeners.tcp.port: expected …`. */
+/** One line, such as `emqttd.toml:12: listeners.tcp.port: expected …`. */
 export const formatFault = ({ message, origin, path }: SettingFault): string =>
   [origin, path, message].filter((part) => part !== undefined && part !== "").join(": ")
 
@@ -34,27 +37,31 @@ const NO_TABLE = "no table"
 const issuesOf = SchemaIssue.makeFormatterStandardSchemaV1({
   leafHook: (issue) =>
     issue._tag === "UnexpectedKey" ? UNKNOWN : issue._tag === "InvalidValue"
-      ? SchemaIssue.defaultLeafHook(issue) // our codecs' own words
+      ? SchemaIssue.defaultLeafHook(issue) // the message of the codec
       : NO_TABLE
 })
 
 const keyText = (key: unknown): string =>
   typeof key === "object" && key !== null && "key" in key ? String(key.key) : String(key)
 
-/** Where an unknown key may have been meant to stand. */
+/** The place where an unknown key probably belongs. */
 export const suggestionFor = (path: Path): string | undefined => {
   const key = path.at(-1) ?? ""
-  const table = path[0] === "listeners" && path.length > 1
-    ? "listeners.*"
-    : path.slice(path[0] === "zones" ? 2 : 0, -1).join(".")
-  const here = table === "" ? [...knownKeys.keys()].map((name) => name.replace(".*", "")) : knownKeys.get(table) ?? []
+  const [first = "", name] = path
+  const isNamed = path.length > 1 && knownKeys.has(`${first}.*`)
+  // The number in a list of tables is no part of the name.
+  const table = isNamed
+    ? [first, "*", ...path.slice(2, -1).filter((level) => !/^\d+$/.test(level))].join(".")
+    : path.slice(first === "zones" ? 2 : 0, -1).join(".")
+  const here = table === "" ? [...knownKeys.keys()].map((one) => one.replace(/\..*/, "")) : knownKeys.get(table) ?? []
   const prefix = path.slice(0, -1).map((level) => `${level}.`).join("")
   const near = nearest(key, here)
   if (near !== undefined) return `${prefix}${near}`
-  for (const [other, keys] of knownKeys) {
-    if (keys.includes(key)) return `${other.replace("*", defaultListener.name)}.${key}`
-  }
-  return undefined
+  const others = [...knownKeys].filter(([, keys]) => keys.includes(key)).map(([other]) => other)
+  const relative = isNamed ? others.find((other) => other.startsWith(`${first}.`)) : undefined
+  if (relative !== undefined) return `${relative.replace("*", name ?? "")}.${key}`
+  const other = others[0]?.replace("*", others[0].startsWith("listeners.") ? defaultListener.name : "NAME")
+  return other === undefined ? undefined : `${other}.${key}`
 }
 
 interface FoundFault {
@@ -62,21 +69,32 @@ interface FoundFault {
   readonly message: string
 }
 
+/**
+ * Limit of suggestions, because each one compares the key with all known ones. A text with more faults is not a
+ * settings file.
+ */
+const mostSuggestions = 100
+
 const faultsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundFault> =>
-  issuesOf(error.issue).issues.map((issue) => {
+  issuesOf(error.issue).issues.map((issue, index) => {
     const path = (issue.path ?? []).map(keyText)
-    // Whatever is not the fault of a single value is a value where the schema wants a table.
+    // Any other issue means that there is a value where the schema expects a table.
     if (!/^(?:expected|unknown)/.test(issue.message)) {
       return { path, message: `expected a table, got ${describeValue(valueAt(tree, path))}` }
     }
     if (issue.message !== UNKNOWN) return { path, message: issue.message }
-    const suggestion = suggestionFor(path)
+    const suggestion = index < mostSuggestions ? suggestionFor(path) : undefined
     return { path, message: suggestion === undefined ? UNKNOWN : `${UNKNOWN}; did you mean ${suggestion}?` }
   })
 
-/** What no single value can show. */
+/** Faults that depend on several settings. */
 const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
-  const found = [...listenerFaults(settings), ...clusterFaults(settings)]
+  const found = [
+    ...listenerFaults(settings),
+    ...httpFaults(settings),
+    ...clusterFaults(settings),
+    ...bridgeFaults(settings)
+  ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {
     const { receiveMaximum } = zonedSettings(settings, zone).connection
     const { maxAwaitingPubrel } = zonedSettings(settings, zone).session
@@ -86,13 +104,15 @@ const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
     found.push({
       paths: zone === "" ? own : [...own, table],
       message:
-        `${receiveMaximum} is more than session.max_awaiting_pubrel (${maxAwaitingPubrel}): a client within the one could break the other`
+        `${receiveMaximum} is more than session.max_awaiting_pubrel (${maxAwaitingPubrel}): a client could respect the first limit and exceed the second`
     })
   }
   return found
 }
 
-/** Later sources win. Fails with all faults, those of the file first and by line. */
+/**
+ * Values of later sources take precedence. Fails with all faults, first those of the file in the order of their lines.
+ */
 export const decodeSettings = (
   sources: ReadonlyArray<SettingsSource>
 ): Result.Result<Settings, ReadonlyArray<SettingFault>> => {
@@ -113,30 +133,31 @@ export const decodeSettings = (
   }
 
   const given = sources.reduce((under, { tree }) => mergeTrees(under, tree), {} as Tree)
-  let tree = withListenerDefaults(given)
+  const completed = (incomplete: Tree): Tree => withListenerDefaults(withBridgePresets(incomplete))
+  let tree = completed(given)
   const faults: Array<SettingFault> = []
-  const faulty: Array<Path> = []
+  const faulty = new Set<string>()
   for (;;) {
-    const decoded = decode(tree)
+    const hasPacketSize = valueAt(given, ["connection", "max_packet_size"]) !== undefined
+    const decoded = hasPacketSize ? decode(tree) : Result.map(decode(tree), fitPacketSize)
     if (Result.isFailure(decoded)) {
       const found = faultsOf(decoded.failure, tree).filter(({ path }) => path.length > 0)
       if (found.length === 0) return Result.fail([{ origin: undefined, path: "", message: decoded.failure.message }])
       for (const { message, path } of found) {
         faults.push({ origin: nearestOrigin(path), path: path.join("."), message })
-        faulty.push(path)
-        tree = withoutPath(tree, path)
+        faulty.add(path.join("."))
       }
-      // Without its type or its port a listener would be a fault of our own making.
-      tree = withListenerDefaults(tree)
+      // Adds the defaults again: a listener without type or port would be a fault that the user did not make.
+      tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }
     for (const { message, paths } of faultsAcross(decoded.success)) {
-      if (paths.some((path) => faulty.some((other) => other.join(".") === path.join(".")))) continue
+      if (paths.some((path) => faulty.has(path.join("."))) || isMisspelt(paths[0] ?? [], faulty)) continue
       const blamed = paths.find((path) => originOf(path) !== undefined) ?? paths[0] ?? []
       faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })
     }
     if (faults.length === 0) {
-      // The very objects: who opens them can tell that nobody has asked for them.
+      // Returns the same objects as `defaultSettings`, so that Listeners.ts knows that the user did not ask for them.
       return Result.succeed(
         namesListeners(given) ? decoded.success : { ...decoded.success, listeners: defaultSettings.listeners }
       )
@@ -145,7 +166,19 @@ export const decodeSettings = (
   }
 }
 
-/** Lines of the file first, in their order; then the others as they were found. */
+/** Says whether the key is only missing because another one in its table has a typing error. */
+const isMisspelt = (path: Path, faulty: ReadonlySet<string>): boolean => {
+  const table = path.slice(0, -1).map((level) => `${level}.`).join("")
+  const wanted = path.at(-1) ?? ""
+  for (const other of faulty) {
+    if (!other.startsWith(table)) continue
+    const key = other.slice(table.length)
+    if (!key.includes(".") && nearest(key, [wanted]) !== undefined) return true
+  }
+  return false
+}
+
+/** Sorts faults of the file by line. The others follow in the order in which they were found. */
 const byOrigin = (a: SettingFault, b: SettingFault): number => {
   const [left, right] = [lineOf(a), lineOf(b)]
   return left === right ? 0 : left - right

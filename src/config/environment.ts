@@ -1,5 +1,6 @@
-// The environment as settings: EMQTTD_LISTENERS__TCP__PORT=1884 is listeners.tcp.port. Read by loadSettings alone.
-// Invariant: a name without `__` (EMQTTD_CONFIG) is no setting.
+// Turns environment variables into settings: EMQTTD_LISTENERS__TCP__PORT=1884 is listeners.tcp.port. Used by
+// loadSettings.
+// Invariant: a name without `__`, such as EMQTTD_CONFIG, is not a setting.
 import { type Assignment, assignmentSource, type SettingsSource } from "./SettingsSource.ts"
 
 export type Environment = { readonly [name: string]: string | undefined }
@@ -7,8 +8,8 @@ export type Environment = { readonly [name: string]: string | undefined }
 const PREFIX = "EMQTTD_"
 
 /**
- * Names in their order; `__` parts the levels, which are lower-cased. An empty level (`EMQTTD__X`) is left to be an
- * unknown key.
+ * `__` separates the levels, which are converted to lower case. An empty level, as in `EMQTTD__X`, becomes an unknown
+ * key.
  */
 export const environmentSource = (environment: Environment): SettingsSource =>
   assignmentSource(
@@ -19,31 +20,38 @@ export const environmentSource = (environment: Environment): SettingsSource =>
     )
   )
 
-/** The configuration file that the environment names, if any. */
+/** The configuration file in EMQTTD_CONFIG, if any. */
 export const environmentFile = (environment: Environment): string | undefined =>
   environment["EMQTTD_CONFIG"] === "" ? undefined : environment["EMQTTD_CONFIG"]
 
-/** The process's environment is read. */
+/** The variables of `emqttd ctl` for a node that it reaches over HTTP. */
+export const remoteEnvironment = (environment: Environment = process.env) => ({
+  url: environment["EMQTTD_CTL_URL"] || undefined,
+  key: environment["EMQTTD_CTL_KEY"] || undefined,
+  keyFile: environment["EMQTTD_CTL_KEY_FILE"] || undefined,
+  cacert: environment["EMQTTD_CTL_CACERT"] || undefined
+})
+
 export const processEnvironment = (): Environment => process.env
 
-/** https://no-color.org: set to anything but nothing. */
+/** True if NO_COLOR has any value (https://no-color.org). */
 export const noColour = (): boolean => (process.env["NO_COLOR"] ?? "") !== ""
 
-/** What systemd passes to a service of Type=notify (sd_notify(3), sd_watchdog_enabled(3)). */
+/** The variables that systemd sets for a service of Type=notify (sd_notify(3), sd_watchdog_enabled(3)). */
 export interface ServiceEnvironment {
   readonly notifySocket: string | undefined
-  /** Killed when it has not been heard of for this long. */
+  /** systemd kills the service after this time without a notification. */
   readonly watchdogMillis: number | undefined
 }
 
-/** Of a worker: the service manager hears of the node from its parent. */
+/** The environment of a worker. Only its parent notifies the service manager. */
 export const workerEnvironment = (environment: Environment = process.env): Environment => ({
   ...environment,
   NOTIFY_SOCKET: "",
   WATCHDOG_USEC: ""
 })
 
-/** A watchdog that names another process is not for us. */
+/** Ignores a watchdog that is meant for another process. */
 export const serviceEnvironment = (
   environment: Environment = process.env,
   pid: number = process.pid

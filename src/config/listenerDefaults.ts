@@ -1,5 +1,5 @@
-// What a listener is by its name alone: `[listeners.tls]` speaks TLS on 8883 unless it says otherwise. Pure; on the tree of keys, before
-// it is decoded, as one key's default here hangs on another key.
+// The defaults that depend on a listener's name: `[listeners.tls]` uses TLS on port 8883 unless it says otherwise.
+// Pure. It works on the tree before decoding, because these defaults depend on other keys.
 import { type ListenerType, listenerTypes, usualPorts } from "./sections/listener.ts"
 import { isTree, mergeTrees, type Tree } from "./SettingsSource.ts"
 
@@ -10,13 +10,15 @@ const completed = (name: string, listener: Tree): Tree => {
   return mergeTrees({ type, port: usualPorts[typeOf(type) ?? "tcp"] }, listener)
 }
 
-/** Whether anything is said about listeners; a table without a key says nothing. */
+/** True if the settings have a key of any listener. An empty table does not count. */
 export const namesListeners = (tree: Tree): boolean => {
   const listeners = tree["listeners"] ?? {}
   return !isTree(listeners) || Object.values(listeners).some((one) => !isTree(one) || Object.keys(one).length > 0)
 }
 
-/** Type and port of every listener that leaves them out; `tcp` is there without being named. */
+/**
+ * Adds the missing type and port of each listener. The listener `tcp` exists even if the settings do not mention it.
+ */
 export const withListenerDefaults = (tree: Tree): Tree => {
   const listeners = tree["listeners"] ?? {}
   if (!isTree(listeners)) return tree

@@ -1,17 +1,31 @@
-// What no single setting of a listener shows: two on one address, a zone that is not there, TLS without a certificate. Pure; used by
-// decodeSettings alone.
+// Checks of listeners that need several settings, such as two listeners on one address, an unknown zone, or TLS without
+// a certificate. Pure; used only by decodeSettings.
 import type { ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
 import { unixPathOf } from "./sections/listener.ts"
 
-/** The first path is the one to blame; the others have a part in it. */
+/** The first path is reported. The others also contribute to the fault. */
 export interface FaultAcross {
   readonly paths: ReadonlyArray<Path>
   readonly message: string
 }
 
-const isName = (name: string): boolean => /^[a-z0-9][a-z0-9_-]{0,63}$/.test(name) && !name.includes("__")
-const nameRule = "has 1 to 64 lower-case letters, digits, - and single _, and begins with no _ or -"
+export const isListenerName = (name: string): boolean => /^[a-z0-9][a-z0-9_-]{0,63}$/.test(name) && !name.includes("__")
+export const listenerNameRule =
+  "has 1 to 64 lower-case letters, digits, - or single _, and begins with a letter or digit"
+
+/**
+ * Adds a separator after each placeholder of a mount point that has none. Only "/" marks the end of a name, because
+ * names cannot contain it. With "t/%u", the topics of "ann" would begin like those of "an".
+ */
+const separated = (mountpoint: string): string => {
+  const [before = "", ...behind] = mountpoint.split(/%[cu]/)
+  const placeholders = mountpoint.match(/%[cu]/g) ?? []
+  return before + placeholders.map((placeholder, index) => {
+    const text = behind[index] ?? ""
+    return `${placeholder}${text.includes("/") ? "" : "/"}${text}`
+  }).join("")
+}
 
 const faultsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyArray<FaultAcross> => {
   const found: Array<FaultAcross> = []
@@ -20,12 +34,24 @@ const faultsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
   if (listener.zone !== "" && !settings.zones.some(({ name }) => name === listener.zone)) {
     fault("zone", `there is no table [zones.${listener.zone}]`)
   }
+  const mountpoint = separated(listener.mountpoint)
+  if (mountpoint !== listener.mountpoint) {
+    fault(
+      "mountpoint",
+      `${JSON.stringify(listener.mountpoint)} lets the client "an" read the topics of "ann": write ${
+        JSON.stringify(mountpoint)
+      }`
+    )
+  }
   if (listener.type === "tls" || listener.type === "wss") {
     if (listener.certificate === "") fault("certificate", `missing: a listener of type ${listener.type} needs one`)
     if (listener.key === "") fault("key", `missing: a listener of type ${listener.type} needs one`)
     if (listener.tlsVersions.length === 0) fault("tls_versions", "expected at least one version")
     if (listener.clientCertificate !== "off" && listener.ca === "") {
-      fault("ca", `missing: client_certificate = "${listener.clientCertificate}" needs authorities to judge by`)
+      fault(
+        "ca",
+        `missing: client_certificate = "${listener.clientCertificate}" needs the authorities that sign client certificates`
+      )
     }
   }
   if (listener.certificateAs !== "none" && listener.clientCertificate === "off") {
@@ -38,11 +64,13 @@ export const listenerFaults = (settings: Settings): ReadonlyArray<FaultAcross> =
   const found: Array<FaultAcross> = []
   const taken = new Map<string, string>()
   for (const { name } of settings.zones) {
-    if (!isName(name)) found.push({ paths: [["zones", name]], message: `a zone's name ${nameRule}` })
+    if (!isListenerName(name)) found.push({ paths: [["zones", name]], message: `a zone's name ${listenerNameRule}` })
   }
   for (const listener of settings.listeners) {
     const { address, enabled, name, port } = listener
-    if (!isName(name)) found.push({ paths: [["listeners", name]], message: `a listener's name ${nameRule}` })
+    if (!isListenerName(name)) {
+      found.push({ paths: [["listeners", name]], message: `a listener's name ${listenerNameRule}` })
+    }
     if (!enabled) continue
     found.push(...faultsOfOne(listener, settings))
     const isUnix = unixPathOf(address) !== undefined
@@ -56,7 +84,7 @@ export const listenerFaults = (settings: Settings): ReadonlyArray<FaultAcross> =
     found.push({
       paths: [["listeners", name, "port"], ["listeners", name], ["listeners", other, "port"]],
       message:
-        `${place} is taken by listeners.${other}; give one of them another port, or set listeners.${other}.enabled = false`
+        `${place} is in use by listeners.${other}; give one of them another port, or set listeners.${other}.enabled = false`
     })
   }
   return found

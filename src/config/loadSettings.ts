@@ -1,65 +1,112 @@
-// Finds the configuration file, lays environment and flags over it, and gives the settings or every fault. Used by
-// cli/. Invariant: defaults < file < environment < flags, each key by itself.
-import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
+// Finds the configuration file, applies environment and flags, and returns the settings or all faults. Used by cli/.
+// Invariant: flags take precedence over the environment, the environment over the file, and the file over the defaults,
+// for each key separately.
+import { Data, Effect, FileSystem, Result } from "effect"
 import { decodeSettings, formatFault } from "./decodeSettings.ts"
+import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
+import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
+import { readTextFile } from "./readTextFile.ts"
 import type { Settings } from "./Settings.ts"
-import { type Assignment, assignmentSource } from "./SettingsSource.ts"
+import { type Assignment, assignmentSource, type Path } from "./SettingsSource.ts"
 
 export interface LoadedSettings {
   readonly settings: Settings
-  /** The file they came from; undefined when there is none. */
+  /** The file of the settings. Undefined if there is none. */
   readonly file: string | undefined
+  /** False if the file is empty or has only comments. */
+  readonly hasContent: boolean
+  /** Where a setting is set: "emqttd.toml:12", "EMQTTD_NODE__NAME" or "--port". Undefined: it has its default. */
+  readonly originOf: (path: Path) => string | undefined
+  /** One line for each warning. */
+  readonly warnings: ReadonlyArray<string>
 }
 
-/** One line a fault, as they go to stderr. */
+/** Each fault is one line for stderr. */
 export class SettingsInvalid extends Data.TaggedError("SettingsInvalid")<{ readonly faults: ReadonlyArray<string> }> {
-  /** EX_CONFIG of sysexits.h. */
+  /** The code EX_CONFIG of sysexits.h. */
   readonly exitCode = 78
   override get message(): string {
     return this.faults.join("\n")
   }
 }
 
-/** Looked for in this order when neither --config nor EMQTTD_CONFIG names one; none of them is fine. */
+/** The files to try, in this order, if neither --config nor EMQTTD_CONFIG names one. It is fine if none exists. */
 export const usualFiles: ReadonlyArray<string> = ["emqttd.toml", "/etc/emqttd/emqttd.toml"]
 
+/** The name and text of the settings file. Undefined if there is none. */
+export const settingsFile = Effect.fnUntraced(function* (given: string | undefined, environment: Environment) {
+  const named = given ?? environmentFile(environment)
+  return named === undefined ? yield* firstUsualFile : yield* readFile(named)
+})
+
 export const loadSettings = Effect.fn("loadSettings")(function* (options: {
-  /** Given by --config: it has to be there. */
+  /** From --config. The file must exist. */
   readonly file?: string | undefined
   readonly flags?: ReadonlyArray<Assignment>
   readonly environment?: Environment
 }) {
   const environment = options.environment ?? processEnvironment()
-  const named = options.file ?? environmentFile(environment)
-  const file = named === undefined ? yield* firstUsualFile : yield* readFile(named)
+  const file = yield* settingsFile(options.file, environment)
   const parsed = file === undefined ? undefined : parseSettings(file.name, file.text)
-  // Nothing else is told then: without the file's keys the overlays cannot be judged.
+  // Without the keys of the file, environment and flags cannot be checked. So only this fault is reported.
   if (parsed !== undefined && Result.isFailure(parsed)) {
-    return yield* new SettingsInvalid({ faults: [formatFault(parsed.failure)] })
+    return yield* new SettingsInvalid({ faults: [foreignFault(file) ?? formatFault(parsed.failure)] })
   }
-  const decoded = decodeSettings([
+  // Later ones take precedence.
+  const sources = [
     ...(parsed === undefined ? [] : [parsed.success]),
     environmentSource(environment),
     assignmentSource(options.flags ?? [])
-  ])
-  if (Result.isFailure(decoded)) return yield* new SettingsInvalid({ faults: decoded.failure.map(formatFault) })
-  const loaded: LoadedSettings = { settings: decoded.success, file: file?.name }
+  ]
+  const decoded = decodeSettings(sources)
+  if (Result.isFailure(decoded)) {
+    const foreign = foreignFault(file)
+    return yield* new SettingsInvalid({ faults: foreign === undefined ? decoded.failure.map(formatFault) : [foreign] })
+  }
+  const loaded: LoadedSettings = {
+    settings: decoded.success,
+    file: file?.name,
+    hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
+    originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
+    warnings: doubtfulVariables(environment)
+  }
   return loaded
 })
 
-const readFile = Effect.fnUntraced(function* (name: string) {
-  const fs = yield* FileSystem.FileSystem
-  const text = yield* fs.readFileString(name).pipe(
-    Effect.mapError((error) => new SettingsInvalid({ faults: [`${name}: ${unreadable(error)}`] }))
-  )
-  return { name, text }
-})
+/** If a faulty file belongs to another broker, returns the command that converts it. */
+const foreignFault = (file: { readonly name: string; readonly text: string } | undefined): string | undefined => {
+  const kind = file === undefined ? undefined : otherBroker(file.text)
+  if (file === undefined || kind === undefined) return undefined
+  const { name } = file
+  const word = /^[\w./@%+,:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`
+  return `${name}: settings of ${otherBrokerNames[kind]}. Convert them: emqttd import ${word} --output emqttd.toml`
+}
 
 /**
- * A usual file that is not there is passed over; one that cannot be read is a fault, or a node would start with other
- * settings.
+ * Returns why a running broker must not apply the settings `next`: its file is gone or empty. The defaults would close
+ * its listeners and open port 1883 on all addresses.
+ */
+export const lostSettings = (inForce: LoadedSettings, next: LoadedSettings): string | undefined => {
+  const { file } = inForce
+  if (file === undefined || !inForce.hasContent) return undefined
+  const advice = "The broker keeps the settings in force; to get the defaults, restart it."
+  // A later file of the list is only read if the earlier ones do not exist.
+  const isGone = next.file === undefined || usualFiles.indexOf(next.file) > usualFiles.indexOf(file)
+  if (isGone) return `${file}: no such file any more. ${advice}`
+  return next.hasContent ? undefined : `${next.file}: empty, or only comments. ${advice}`
+}
+
+const readFile = (name: string) =>
+  readTextFile(name).pipe(
+    Effect.map((text) => ({ name, text })),
+    Effect.mapError(({ message }) => new SettingsInvalid({ faults: [message] }))
+  )
+
+/**
+ * Skips missing files. A file that exists but cannot be read is a fault, because otherwise the node would start with
+ * other settings.
  */
 const firstUsualFile = Effect.gen(function* () {
   const fs = yield* FileSystem.FileSystem
@@ -68,16 +115,3 @@ const firstUsualFile = Effect.gen(function* () {
   }
   return undefined
 })
-
-const unreadable = ({ reason }: PlatformError.PlatformError): string => {
-  switch (reason._tag) {
-    case "NotFound":
-      return "no such file"
-    case "PermissionDenied":
-      return "permission denied"
-    default: {
-      const code = reason.cause instanceof Error && "code" in reason.cause ? String(reason.cause.code) : undefined
-      return code === "EISDIR" ? "is a directory" : `cannot be read (${code ?? reason.message})`
-    }
-  }
-}

@@ -1,10 +1,10 @@
-// Networks of addresses, as settings write them: `10.0.0.0/8`, `fd00::/8`, or an address alone. Pure. Invariant: an IPv4 address that
-// came over an IPv6 socket is judged as the IPv4 address it is.
+// Networks as in the settings: `10.0.0.0/8`, `fd00::/8`, or a single address. Pure.
+// Invariant: an IPv4 address that arrives over an IPv6 socket is treated as IPv4.
 import { Result } from "effect"
 import * as IpNetwork from "effect/net/IpNetwork"
 import * as NetAddress from "effect/net/NetAddress"
 
-/** Undefined: it is no network. */
+/** Returns undefined if the text is not a network. */
 export const networkOf = (text: string): IpNetwork.IpNetwork | undefined => {
   const whole = text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`
   return Result.getOrUndefined(IpNetwork.fromString(whole))
@@ -12,7 +12,7 @@ export const networkOf = (text: string): IpNetwork.IpNetwork | undefined => {
 
 export type Networks = ReadonlyArray<IpNetwork.IpNetwork>
 
-/** What is no network is left out: the settings were checked. */
+/** Ignores texts that are not networks. The settings have been checked before. */
 export const networksOf = (texts: ReadonlyArray<string>): Networks => {
   const found: Array<IpNetwork.IpNetwork> = []
   for (const text of texts) {
@@ -22,10 +22,11 @@ export const networksOf = (texts: ReadonlyArray<string>): Networks => {
   return found
 }
 
-/** `address` as a socket gives it; what is no address is in no network. */
+/** `address` comes from a socket. A text that is not an address is in no network. */
 export const isWithin = (networks: Networks, address: string): boolean => {
   if (networks.length === 0) return false
   const plain = /^::ffff:\d+\.\d+\.\d+\.\d+$/i.test(address) ? address.slice("::ffff:".length) : address
-  const ip = Result.getOrUndefined(NetAddress.ipFromString(plain.replace(/%.*$/, "")))
+  // The zone, as in fe80::1%eth0, is not part of the network.
+  const ip = Result.getOrUndefined(NetAddress.ipFromString(plain.split("%", 1)[0] ?? ""))
   return ip !== undefined && networks.some((network) => IpNetwork.contains(network, ip))
 }

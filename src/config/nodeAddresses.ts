@@ -1,5 +1,6 @@
-// Where a node of a cluster listens, what it tells the others, and what it is called when nobody has said. Invariant: without a secret no
-// address is taken that another machine could reach.
+// The addresses of a cluster node: where it listens, which address it gives to other nodes, and the name derived from
+// it.
+// Invariant: without a secret the node only listens on addresses that other machines cannot reach.
 import { networkInterfaces } from "node:os"
 import { clusterPort, isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import { nodeDefaults } from "./sections/node.ts"
@@ -15,7 +16,9 @@ const isEverywhere = (host: string): boolean => host === "0.0.0.0" || host === "
 export const clusterListensOn = (settings: ClusterSettings): NodeAddress =>
   nodeAddressOf(settings.listen) ?? { host: hasSecret(settings) ? "0.0.0.0" : "127.0.0.1", port: clusterPort }
 
-/** Of this machine; a process that may not ask for it (a sandbox without AF_NETLINK) has only loopback. */
+/**
+ * The network interfaces of this machine. None if the process may not ask for them, as in a sandbox without AF_NETLINK.
+ */
 const interfaces = (): ReturnType<typeof networkInterfaces> => {
   try {
     return networkInterfaces()
@@ -32,7 +35,7 @@ const firstAddress = (): string => {
   return "127.0.0.1"
 }
 
-/** `port`: the one in use. */
+/** `port` is the port in use. */
 export const clusterAdvertises = (settings: ClusterSettings, port: number): NodeAddress => {
   const given = nodeAddressOf(settings.advertise)
   if (given !== undefined) return given
@@ -40,7 +43,9 @@ export const clusterAdvertises = (settings: ClusterSettings, port: number): Node
   return { host: isEverywhere(host) ? firstAddress() : host, port }
 }
 
-/** The name of `settings`; of a node of a cluster that has none, one made of its address, so that two of them differ. */
+/**
+ * The name in the settings. If a cluster node has none, its name is made from its address, so that two nodes differ.
+ */
 export const nodeNameOf = ({ cluster, node }: Pick<Settings, "cluster" | "node">): string => {
   if (!isClustered(cluster) || node.name !== nodeDefaults.name) return node.name
   const { host, port } = clusterAdvertises(cluster, clusterListensOn(cluster).port)

@@ -1,5 +1,5 @@
-// Settings as the text of a configuration file that would give them again, but for secrets, which are ********. Used by `emqttd config
-// dump`. Pure.
+// Writes settings as a configuration file that gives the same settings again, except secrets, which become ********.
+// Used by `emqttd config dump`. Pure.
 import { Schema } from "effect"
 import { withoutPassword } from "./Secret.ts"
 import type { Settings } from "./Settings.ts"
@@ -8,26 +8,40 @@ import { isTree, type Tree } from "./SettingsSource.ts"
 
 const encode = Schema.encodeUnknownSync(SettingsSchema)
 
-/** The tables and keys of the file, every one of them, with durations and sizes as texts. */
+/** All tables and keys of the file, with durations and sizes as texts. */
 export const settingsTree = (settings: Settings): Tree => {
   const tree = encode(settings)
   return isTree(tree) ? tree : {}
 }
 
-export const renderToml = (settings: Settings): string => {
+export const renderToml = (settings: Settings): string => treeToToml(settingsTree(settings))
+
+export const treeToToml = (tree: Tree): string => {
   const lines: Array<string> = []
-  const render = (name: string, table: Tree) => {
+  const render = (name: string, table: Tree, brackets: readonly [string, string] = ["[", "]"]) => {
     const entries = Object.entries(table)
-    const values = entries.filter(([, value]) => !isTree(value))
+    const lists = entries.filter(([, value]) => isLongList(value)).map(([key]) => key)
+    const values = entries.filter(([key, value]) => !isTree(value) && !lists.includes(key))
     if (values.length > 0) {
-      lines.push(...(lines.length === 0 ? [] : [""]), `[${name}]`)
+      lines.push(...(lines.length === 0 ? [] : [""]), brackets.join(name))
       for (const [key, value] of values) lines.push(`${tomlKey(key)} = ${tomlValue(value)}`)
     }
-    for (const [key, value] of entries) if (isTree(value)) render(`${name}.${tomlKey(key)}`, value)
+    for (const [key, value] of entries) {
+      const below = `${name}.${tomlKey(key)}`
+      if (isTree(value)) render(below, value)
+      else if (lists.includes(key) && Array.isArray(value)) {
+        for (const one of value) if (isTree(one)) render(below, one, ["[[", "]]"])
+      }
+    }
   }
-  for (const [name, table] of Object.entries(settingsTree(settings))) if (isTree(table)) render(name, table)
+  for (const [name, table] of Object.entries(tree)) if (isTree(table)) render(name, table)
   return lines.join("\n") + "\n"
 }
+
+/** True for tables that do not fit into one line. Each gets a header of its own, such as `[[bridges.cloud.topics]]`. */
+const isLongList = (value: unknown): boolean =>
+  Array.isArray(value) && value.every((one) => isTree(one) && Object.keys(one).length > 0) &&
+  tomlValue(value).length > 80
 
 export const renderJson = (settings: Settings): string =>
   JSON.stringify(settingsTree(settings), (_, value: unknown) => isText(value) ? withoutPassword(value) : value, 2) +
@@ -41,5 +55,5 @@ const tomlValue = (value: unknown): string =>
     ? `[${value.map(tomlValue).join(", ")}]`
     : isTree(value)
     ? `{ ${Object.entries(value).map(([key, below]) => `${tomlKey(key)} = ${tomlValue(below)}`).join(", ")} }`
-    // JSON's escapes are TOML's, but for DEL, which TOML wants escaped and JSON leaves as it is.
+    // JSON and TOML have the same escapes, except that TOML must escape DEL and JSON does not.
     : JSON.stringify(isText(value) ? withoutPassword(value) : value).replaceAll("\u007f", "\\u007f")

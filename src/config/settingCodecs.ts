@@ -1,14 +1,15 @@
-// The kinds of values a setting can have: each reads what TOML, YAML, an environment variable or a flag gives (a value
-// or its text) and writes what the file would say. Used by SettingsSchema alone. Invariant: a codec's fault says what
-// it expected, range included, and what it got; a secret's fault would say only the former.
+// The types of setting values. Each codec reads a value or its text from TOML, YAML, the environment or flags, and
+// writes it as in a file. Used by the tables in `sections/`.
+// Invariant: the error of a codec names the expected value with its range, and the actual value unless it is a secret.
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { networkOf } from "./network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
 import { isSecret, type Secret, shownSecret, withoutPassword } from "./Secret.ts"
+import { backslashAdvice } from "./syntaxAdvice.ts"
 
 export type SettingCodec<A> = Schema.Codec<A, unknown>
 
-/** How a wrong value is named in a fault: never longer than a line. */
+/** Describes a wrong value in an error, never longer than a line. */
 export const describeValue = (value: unknown): string => {
   if (value === null || value === undefined) return "nothing"
   if (value instanceof Date) return "a date"
@@ -19,7 +20,11 @@ export const describeValue = (value: unknown): string => {
   return text.length > 60 ? `${text.slice(0, 57)}...` : text
 }
 
-/** `expected` is what a fault says, and what it got, unless that is a secret; `decode` gives undefined for what it does not take. */
+/** Advice for a path such as "certs\new.pem", in which `\n` has become a line end. */
+const adviceFor = (value: unknown): string =>
+  typeof value === "string" && /[\b\f\n\r\t]/.test(value) ? ` (${backslashAdvice})` : ""
+
+/** `expected` is the text for errors. `decode` returns undefined for an invalid value. */
 export const codec = <A>(
   expected: string,
   is: (value: unknown) => value is A,
@@ -35,7 +40,9 @@ export const codec = <A>(
         return value === undefined
           ? Effect.fail(
             new SchemaIssue.InvalidValue({
-              message: `expected ${expected}, got ${isHidden ? "something else" : describeValue(input)}`
+              message: `expected ${expected}, got ${
+                isHidden ? "something else" : describeValue(input) + adviceFor(input)
+              }`
             })
           )
           : Effect.succeed(value)
@@ -97,24 +104,35 @@ export const text = (
     (value) => value
   )
 
-/** One of a few values; numbers may come as their text. */
+const choices = new Set<string>()
+
+/** True for a word among which some setting chooses, such as "drop_oldest". */
+export const isChoice = (text: string): boolean => choices.has(text)
+
+/** One of a few values. A number may be given as text. */
 export const choice = <const A extends string | number>(
   values: ReadonlyArray<A>,
   note = ""
-): SettingCodec<A> =>
-  codec(
+): SettingCodec<A> => {
+  for (const value of values) choices.add(String(value))
+  return codec(
     `${values.map((value) => JSON.stringify(value)).join(", ").replace(/, ([^,]*)$/, " or $1")}${note}`,
     (value): value is A => values.some((one) => one === value),
     (input) => values.find((one) => one === input || String(one) === input),
     (value) => value
   )
+}
+
+/** The path of a file or directory. "" is allowed unless `isNeeded` is true. */
+export const filePath = (expected: string, isNeeded = false): SettingCodec<string> =>
+  text(expected, (value) => !/\p{Cc}/u.test(value) && (value !== "" || !isNeeded))
 
 export interface DurationRange {
   readonly minimum: string
   readonly maximum: string
-  /** Whether "never" (Infinity) is allowed beside the range. */
+  /** True if "never" (Infinity) is allowed besides the range. */
   readonly never?: true
-  /** Whether 0 is allowed although it lies below the minimum. */
+  /** True if 0 is allowed although it is below the minimum. */
   readonly zero?: true
 }
 
@@ -161,7 +179,7 @@ export const size = (minimum: number, maximum: number): SettingCodec<number> =>
 const isTextList = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.every(Predicate.isString)
 
-/** A list of texts; from the environment and from flags: separated by commas. */
+/** A list of texts. In the environment and in flags they are separated by commas. */
 export const textList = (expected: string, accepts: (value: string) => boolean): SettingCodec<ReadonlyArray<string>> =>
   codec(
     `a list of ${expected}`,
@@ -175,18 +193,17 @@ export const textList = (expected: string, accepts: (value: string) => boolean):
     (value) => value
   )
 
-/** What fits into an MQTT string. */
+/** True if the text fits into an MQTT string. */
 const isMqttText = (value: string): boolean => Buffer.byteLength(value) <= 65_535 && !value.includes("\0")
 export const isTopicFilter = (value: string): boolean => value !== "" && isMqttText(value)
 export const mqttText = text("a text of at most 65,535 bytes", isMqttText)
 
-/** Networks as in 10.0.0.0/8, fd00::/8, or one address. */
 export const cidrList = textList(
   "networks, as in 10.0.0.0/8, fd00::/8 or one address",
   (value) => networkOf(value) !== undefined
 )
 
-/** A secret whose reader wants it as a text. Shown as little as `secret`. */
+/** A secret that its reader needs as plain text. It is hidden in the same way as `secret`. */
 export const hiddenText = (expected: string, accepts: (value: string) => boolean): SettingCodec<string> =>
   codec(
     expected,
@@ -197,8 +214,8 @@ export const hiddenText = (expected: string, accepts: (value: string) => boolean
   )
 
 /**
- * A secret, or `file://PATH` where it stands. Never shown: faults do not quote it, `config dump` and the log write ********, and so does
- * whoever prints the settings. `readSecret` (Secret.ts) opens it.
+ * A secret, or `file://PATH` for a file with it. Errors do not quote it; `config dump` and the log show ********. Call
+ * `readSecret` (Secret.ts) to get its value.
  */
 export const secret: SettingCodec<Secret> = codec(
   "a text or file://PATH",

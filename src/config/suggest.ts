@@ -1,6 +1,6 @@
-// "did you mean …": the known key that an unknown one was most likely meant to be. Pure.
+// Finds the known key that an unknown one was probably meant to be, for "did you mean …". Pure.
 
-/** Edits (insert, delete, replace, swap of neighbours) between two words. */
+/** The number of edits between two words: insert, delete, replace, or swap two neighbours. */
 const distance = (a: string, b: string): number => {
   let before: Array<number> = []
   let last = Array.from({ length: b.length + 1 }, (_, i) => i)
@@ -22,8 +22,15 @@ const distance = (a: string, b: string): number => {
 
 const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_. ]/g, "")
 
-/** The nearest of `known`, when it is near enough to be a slip: a third of its letters, or a part of it. */
+/** No key is this long. */
+const longestSlip = 64
+
+/**
+ * The most similar word of `known`, if it is close enough for a typing error: a third of its letters differ at most, or
+ * one word contains the other.
+ */
 export const nearest = (word: string, known: Iterable<string>): string | undefined => {
+  if (word.length > longestSlip) return undefined
   let best: string | undefined
   let least = Infinity
   for (const candidate of known) {

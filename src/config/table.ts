@@ -1,17 +1,15 @@
-// A table of the configuration file as data: which of our names stands under which key, and how its value is read. Each file of
-// `sections/` is one such table. Invariant: `Fields<S>` names every field of `S`; the compiler refuses one that is left out.
-import { Effect, Predicate, Schema, SchemaTransformation } from "effect"
-import type { SettingCodec } from "./settingCodecs.ts"
+// Describes a table of the configuration file: the key of each field and the codec of its value. Each file of
+// `sections/` has such a table.
+// Invariant: `Fields<S>` has every field of `S`. The compiler reports a missing one.
+import { Effect, Predicate, Schema, SchemaIssue, SchemaTransformation } from "effect"
+import { describeValue, type SettingCodec } from "./settingCodecs.ts"
 
 export type Fields<S> = { readonly [Name in keyof S]-?: readonly [key: string, codec: SettingCodec<S[Name]>] }
 
 export const keysOf = <S>(fields: Fields<S>): ReadonlyArray<string> => namesOf(fields).map((name) => fields[name][0])
 const namesOf = <S>(fields: Fields<S>): ReadonlyArray<keyof S> => Object.keys(fields) as Array<keyof S & string>
 
-/**
- * A table of the file: keys with defaults on one side, our names on the other. A field without a default must be
- * given.
- */
+/** Converts between the keys of the file and the fields of `S`. A field without a default is required. */
 export const table = <S extends object>(fields: Fields<S>, defaults: Partial<S>): Schema.Codec<S, unknown> => {
   const schemas: Record<string, Schema.Codec<unknown, unknown>> = {}
   for (const name of namesOf(fields)) {
@@ -24,7 +22,7 @@ export const table = <S extends object>(fields: Fields<S>, defaults: Partial<S>)
     SchemaTransformation.transform({
       decode: (tree: { readonly [key: string]: unknown }): S => {
         const value: unknown = Object.fromEntries(namesOf(fields).map((name) => [name, tree[fields[name][0]]]))
-        return value as S // each field went through the codec that `Fields<S>` demands for it
+        return value as S // each field was decoded by the codec in `Fields<S>`
       },
       encode: (value: S): { readonly [key: string]: unknown } =>
         Object.fromEntries(namesOf(fields).map((name) => [fields[name][0], value[name]]))
@@ -35,7 +33,7 @@ export const table = <S extends object>(fields: Fields<S>, defaults: Partial<S>)
 export const optionalTable = <S extends object>(fields: Fields<S>, defaults: S) =>
   table(fields, defaults).pipe(Schema.withDecodingDefaultType(Effect.succeed(defaults)))
 
-/** The same keys, any of which may be left out and then stays out. */
+/** The same keys, but all are optional, and missing ones get no default. */
 export const partialTable = <S extends object>(fields: Fields<S>): Schema.Codec<Partial<S>, unknown> => {
   const schemas = Object.fromEntries(
     namesOf(fields).map((
@@ -57,3 +55,20 @@ export const partialTable = <S extends object>(fields: Fields<S>): Schema.Codec<
     })
   ))
 }
+
+/** A list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
+export const tableList = <S extends object>(
+  expected: string,
+  fields: Fields<S>,
+  defaults: S
+): Schema.Codec<ReadonlyArray<S>, unknown> =>
+  Schema.Unknown.pipe(Schema.decodeTo(
+    Schema.Array(table(fields, defaults)),
+    SchemaTransformation.transformEffect({
+      decode: (input: unknown) =>
+        Array.isArray(input) ? Effect.succeed<ReadonlyArray<unknown>>(input) : Effect.fail(
+          new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${describeValue(input)}` })
+        ),
+      encode: (list: ReadonlyArray<unknown>) => Effect.succeed<unknown>(list)
+    })
+  ))

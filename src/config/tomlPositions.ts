@@ -1,152 +1,139 @@
-// Where each key of a TOML text stands: "listeners.tcp.port" → line 12. Pure; only run when there is a fault to
-// report. Expects text that the TOML parser has accepted, so it checks nothing; on other text it gives what it has
-// found so far.
+// Finds the line of each key in a TOML text: "listeners.tcp.port" → line 12. It runs before the parser and rejects
+// texts that are nested too deeply. Pure. For an invalid text it returns the lines found so far.
+import { joinPath, SettingsScan } from "./SettingsScan.ts"
 
-/**
- * Key path (joined by dots; list items by their index) → line, the first being 1. A table has the line of its header.
- */
-export const tomlPositions = (text: string): ReadonlyMap<string, number> => new Scanner(text).scan()
+/** The line of a table is the line of its header. */
+export const scanToml = (text: string): SettingsScan => {
+  const scanner = new TomlScanner(text)
+  scanner.scan()
+  return scanner
+}
 
-class Scanner {
-  readonly #text: string
-  #at = 0
-  #line = 1
-  readonly #found = new Map<string, number>()
-  readonly #arrays = new Map<string, number>()
+export const tomlPositions = (text: string): ReadonlyMap<string, number> => scanToml(text).positions
 
-  constructor(text: string) {
-    this.#text = text
-  }
+interface Place {
+  readonly path: string
+  readonly depth: number
+}
 
-  scan(): ReadonlyMap<string, number> {
-    let table: ReadonlyArray<string> = []
-    while (this.#skipBlank(), this.#at < this.#text.length) {
-      const before = this.#at
-      if (this.#peek() === "[") table = this.#header()
+const root: Place = { path: "", depth: 0 }
+
+class TomlScanner extends SettingsScan {
+  /** The number of tables in each list of tables so far. */
+  readonly #tables = new Map<string, number>()
+
+  scan(): void {
+    let table = root
+    while (this.#skipBlank(), !this.done) {
+      const before = this.at
+      if (this.peek() === "[") table = this.#header()
       else this.#assignment(table)
-      if (this.#at === before) break // never loops on text the parser would refuse
+      if (this.at === before) return // the parser will reject this text
     }
-    return this.#found
-  }
-
-  #peek(): string {
-    return this.#text[this.#at] ?? ""
-  }
-
-  #advance(count = 1): void {
-    for (let i = 0; i < count && this.#at < this.#text.length; i++, this.#at++) {
-      if (this.#text[this.#at] === "\n") this.#line++
-    }
-  }
-
-  #skipWhile(pattern: RegExp): void {
-    while (this.#at < this.#text.length && pattern.test(this.#peek())) this.#advance()
   }
 
   #skipBlank(): void {
     for (;;) {
-      this.#skipWhile(/[\s\uFEFF]/)
-      if (this.#peek() !== "#") return
-      this.#skipWhile(/[^\n]/)
+      this.skip(" \t\r\n\uFEFF")
+      if (this.peek() !== "#") return
+      this.skipLine()
     }
   }
 
-  /** Each prefix of a dotted key gets the line where it is seen first. */
-  #record(path: ReadonlyArray<string>, line: number): void {
-    for (let length = 1; length <= path.length; length++) {
-      const key = path.slice(0, length).join(".")
-      if (!this.#found.has(key)) this.#found.set(key, line)
+  #header(): Place {
+    const line = this.line
+    const isList = this.startsWith("[[")
+    this.advance(isList ? 2 : 1)
+    let table = this.#keyPath(root)
+    this.skip("]")
+    if (isList) {
+      const index = this.#tables.get(table.path) ?? 0
+      this.#tables.set(table.path, index + 1)
+      table = { path: joinPath(table.path, index), depth: table.depth + 1 }
     }
+    this.record(table.path, line)
+    // If a table was only part of longer names before, it gets the line of its own header.
+    if (this.positions.has(table.path)) this.positions.set(table.path, line)
+    return table
   }
 
-  #header(): ReadonlyArray<string> {
-    const line = this.#line
-    const isArray = this.#text.startsWith("[[", this.#at)
-    this.#advance(isArray ? 2 : 1)
-    let path = this.#keyPath()
-    this.#advance(isArray ? 2 : 1)
-    if (isArray) {
-      const key = path.join(".")
-      const index = this.#arrays.get(key) ?? 0
-      this.#arrays.set(key, index + 1)
-      path = [...path, String(index)]
-    }
-    this.#record(path, line)
-    this.#found.set(path.join("."), line)
-    return path
+  #assignment(table: Place): void {
+    const place = this.#keyPath(table)
+    if (this.peek() !== "=") return
+    this.advance()
+    this.#value(place)
   }
 
-  #assignment(table: ReadonlyArray<string>): void {
-    const line = this.#line
-    const path = [...table, ...this.#keyPath()]
-    this.#record(path, line)
-    this.#skipWhile(/[ \t]/)
-    if (this.#peek() !== "=") return
-    this.#advance()
-    this.#value(path)
-  }
-
-  #keyPath(): ReadonlyArray<string> {
-    const keys: Array<string> = []
+  /** Each part of a dotted key gets the line of its first occurrence. */
+  #keyPath(table: Place): Place {
+    const line = this.line
+    let place = table
     for (;;) {
-      this.#skipWhile(/[ \t]/)
-      const start = this.#at
-      if (this.#peek() === `"` || this.#peek() === "'") {
+      this.skip(" \t")
+      const start = this.at
+      let key = ""
+      if (this.peek() === `"` || this.peek() === "'") {
         this.#string()
-        keys.push(this.#text.slice(start + 1, this.#at - 1))
+        key = this.text.slice(start + 1, this.at - 1)
       } else {
-        this.#skipWhile(/[A-Za-z0-9_-]/)
-        keys.push(this.#text.slice(start, this.#at))
+        while (/[\w-]/.test(this.peek())) this.advance()
+        key = this.text.slice(start, this.at)
       }
-      this.#skipWhile(/[ \t]/)
-      if (this.#peek() !== ".") return keys
-      this.#advance()
+      place = { path: joinPath(place.path, key), depth: place.depth + 1 }
+      if (this.isTooDeep(place.depth)) return place
+      this.record(place.path, line)
+      this.skip(" \t")
+      if (this.peek() !== ".") return place
+      this.advance()
     }
   }
 
-  #value(path: ReadonlyArray<string>): void {
-    this.#skipWhile(/[ \t]/)
-    switch (this.#peek()) {
+  #value(place: Place): void {
+    this.skip(" \t")
+    switch (this.peek()) {
       case `"`:
       case "'":
         return this.#string()
       case "[":
-        return this.#collection(path, "]")
+        return this.#collection(place, "]")
       case "{":
-        return this.#collection(path, "}")
+        return this.#collection(place, "}")
       default:
-        return this.#skipWhile(/[^\n,#\]}]/) // a date may have a space in it
+        return this.skipUntil("\n,#]}") // a date may contain a space
     }
   }
 
   #string(): void {
-    const quote = this.#peek()
-    const isLong = this.#text.startsWith(quote.repeat(3), this.#at)
+    const start = this.at
+    const quote = this.peek()
+    const isLong = this.startsWith(quote.repeat(3))
     const end = isLong ? quote.repeat(3) : quote
-    this.#advance(end.length)
-    while (this.#at < this.#text.length && !this.#text.startsWith(end, this.#at)) {
-      this.#advance(quote === `"` && this.#peek() === "\\" ? 2 : 1)
+    this.advance(end.length)
+    while (!this.done && !this.startsWith(end)) {
+      if (!isLong && this.peek() === "\n") return // the parser will reject this text
+      this.advance(quote === `"` && this.peek() === "\\" ? 2 : 1)
     }
-    this.#advance(end.length)
-    if (isLong) { while (this.#peek() === quote) this.#advance() // `""""` closes too: one quote belongs to the text
-     }
+    this.advance(end.length)
+    if (isLong) this.skip(quote) // `""""` also ends the text, whose last character is then a quote
+    else this.refuseWindowsPath(start)
   }
 
-  #collection(path: ReadonlyArray<string>, end: "]" | "}"): void {
-    this.#advance()
-    for (let index = 0; this.#skipBlank(), this.#at < this.#text.length; index++) {
-      if (this.#peek() === end) return this.#advance()
-      const before = this.#at
+  #collection(place: Place, end: "]" | "}"): void {
+    this.advance()
+    for (let index = 0; this.#skipBlank(), !this.done; index++) {
+      if (this.peek() === end) return this.advance()
+      const before = this.at
       if (end === "}") {
-        this.#assignment(path)
+        this.#assignment(place)
       } else {
-        const item = [...path, String(index)]
-        this.#record(item, this.#line)
+        const item = { path: joinPath(place.path, index), depth: place.depth + 1 }
+        if (this.isTooDeep(item.depth)) return
+        this.record(item.path, this.line)
         this.#value(item)
       }
       this.#skipBlank()
-      if (this.#peek() === ",") this.#advance()
-      if (this.#at === before) return
+      if (this.peek() === ",") this.advance()
+      if (this.at === before) return
     }
   }
 }

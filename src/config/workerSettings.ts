@@ -1,42 +1,50 @@
-// What one of several processes on this machine is told: the settings of all, with a name, a data directory and a place among the others of its own. Plain
-// functions. Invariants: the first worker has the data directory itself, so that a node that is given workers keeps what it has; the others
-// are found by each without asking.
+// Derives the settings of one worker process from those of the node. Each worker has its own name, data directory and
+// cluster address. Plain functions.
+// Invariants: the first worker uses the data directory itself, so a node keeps its data when it gets workers. Each
+// worker can compute the addresses of the others.
 import * as path from "node:path"
 import { clusterListensOn, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
 
-/** Where a worker keeps its state. `worker`: from 1 on. */
+/** The data directory of a worker. `worker` begins at 1. */
 export const workerDirectory = (dataDir: string, worker: number): string =>
   worker === 1 ? dataDir : path.join(dataDir, `worker-${worker}`)
 
-/** Names how many there are, for `emqttd ctl`; it is there while they run. */
+/** The file with the number of workers, for `emqttd ctl`. It exists while they run. */
 export const workersFile = (dataDir: string): string => path.join(dataDir, "workers")
 
 const nameOf = (name: string, worker: number): string => name.replace("@", `-${worker}@`)
 
-/** The node whose worker has this name; undefined: no worker has such a one. */
+/** The name of the node to which a worker belongs. Undefined if no worker can have this name. */
 export const nodeOfWorker = (name: string): string | undefined => {
   const [, before, after] = /^(.+)-\d+@(.*)$/.exec(name) ?? []
   return before === undefined || after === undefined ? undefined : `${before}@${after}`
 }
 
+/** The names of the other workers, from the settings of one worker. None without workers. */
+export const otherWorkers = ({ node: { name, worker, workers } }: Pick<Settings, "node">): ReadonlyArray<string> => {
+  const node = worker === 0 ? undefined : nodeOfWorker(name)
+  if (node === undefined) return []
+  return Array.from({ length: workers }, (_, index) => nameOf(node, index + 1)).filter((one) => one !== name)
+}
+
 const isOnNetwork = ({ advertise, discovery, listen, peers }: ClusterSettings): boolean =>
   advertise !== "" || discovery !== "" || peers.length > 0 || (listen !== "" && !listen.startsWith("unix:"))
 
-/** Worker n is n - 1 ports above the first, or has a socket file of its own beside it. */
+/** Worker n uses the port of the first worker plus n - 1, or its own socket file next to the first one. */
 const placeOf = ({ host, port }: NodeAddress, worker: number): string => {
   if (host.startsWith("unix:")) return worker === 1 ? host : `${host}-${worker}`
   return `${host.includes(":") ? `[${host}]` : host}:${port + worker - 1}`
 }
 
-/** On the network a port of its own; else a socket in its data directory. */
+/** If the cluster uses the network, each worker has its own port. Otherwise it uses a socket in its data directory. */
 const listenOf = ({ cluster, node }: Settings, worker: number): string => {
   if (!isOnNetwork(cluster)) return `unix:${path.join(workerDirectory(node.dataDir, worker), "cluster.sock")}`
   return placeOf(clusterListensOn(cluster), worker)
 }
 
-/** Where this machine reaches it: a peer of the node's other workers. */
+/** The address at which other workers of this machine reach this one. */
 const peerOf = (settings: Settings, worker: number): string => {
   const listen = listenOf(settings, worker)
   const { host, port } = nodeAddressOf(listen) ?? { host: "", port: 0 }
@@ -48,11 +56,11 @@ const advertiseOf = ({ advertise }: ClusterSettings, worker: number): string => 
   return given === undefined ? "" : placeOf(given, worker)
 }
 
-/** A text: why there cannot be workers. */
+/** Returns why the node cannot have workers, or undefined if it can. */
 export const workersFault = ({ cluster, listeners, node }: Settings): string | undefined => {
   const anyPort = listeners.find(({ address, enabled, port }) => enabled && port === 0 && !address.startsWith("unix:"))
   if (anyPort !== undefined) {
-    return `node.workers: listeners.${anyPort.name}.port = 0 cannot be shared by several processes; give it a port`
+    return `node.workers: listeners.${anyPort.name}.port = 0 does not work with several processes; choose a port`
   }
   if (!isOnNetwork(cluster)) return undefined
   for (
@@ -63,13 +71,13 @@ export const workersFault = ({ cluster, listeners, node }: Settings): string | u
   ) {
     if (address === undefined || address.host.startsWith("unix:")) continue
     if (address.port === 0 || address.port + node.workers - 1 > 65_535) {
-      return `node.workers: each worker has the port after the one before, and cluster.${key} begins at ${address.port}`
+      return `node.workers: the workers need consecutive ports, which is not possible from cluster.${key} port ${address.port}`
     }
   }
   return undefined
 }
 
-/** Of the worker that `settings.node.worker` names. */
+/** The settings of the worker with the number `settings.node.worker`. */
 export const workerSettings = (settings: Settings): Settings => {
   const { cluster, listeners, node } = settings
   const { worker, workers } = node
@@ -77,7 +85,7 @@ export const workerSettings = (settings: Settings): Settings => {
   const others = Array.from({ length: workers }, (_, index) => index + 1).filter((one) => one !== worker)
   return {
     ...settings,
-    // On the network the name comes of the address, as without workers: so it differs from machine to machine.
+    // In a cluster on the network the name comes from the address, as without workers. So it differs between machines.
     node: { ...node, name: nameOf(nodeNameOf(settings), worker), dataDir: workerDirectory(node.dataDir, worker) },
     cluster: {
       ...cluster,
@@ -85,7 +93,7 @@ export const workerSettings = (settings: Settings): Settings => {
       advertise: advertiseOf(cluster, worker),
       peers: [...cluster.peers, ...others.map((other) => peerOf(settings, other))]
     },
-    // A Unix socket has one owner.
+    // Only one process can listen on a Unix socket.
     listeners: listeners.map((one) => worker > 1 && one.address.startsWith("unix:") ? { ...one, enabled: false } : one)
   }
 }

@@ -1,128 +1,285 @@
-// Where each key of a YAML text stands: "listeners.tcp.port" → line 12. Pure; only run when there is a fault to
-// report. Expects text that the YAML parser has accepted: mappings and sequences in block and in flow style; what
-// anchors merge in has no line.
+// Finds the line of each key in a YAML text, in block and in flow style: "listeners.tcp.port" → line 12. It runs before
+// the parser and rejects texts that would take the parser too long. Pure. For an invalid text it returns the lines
+// found so far. Keys merged from anchors have no line.
+import { joinPath, SettingsScan } from "./SettingsScan.ts"
 
-/** Key path (joined by dots; list items by their index) → line, the first being 1. */
-export const yamlPositions = (text: string): ReadonlyMap<string, number> => {
-  const found = new Map<string, number>()
-  const record = (path: ReadonlyArray<string>, line: number) => {
-    const key = path.join(".")
-    if (!found.has(key)) found.set(key, line)
-  }
-  const open: Array<Level> = [{ indent: -1, path: [], items: 0 }]
-  const lines = text.replace(/^\uFEFF/, "").split(/\r?\n/)
-  for (let i = 0; i < lines.length; i++) {
-    let rest = lines[i] ?? ""
-    if (/^\s*(?:#|$)/.test(rest) || /^(?:---|\.\.\.|%)/.test(rest)) continue
-    let indent = rest.length - rest.trimStart().length
-    rest = rest.slice(indent)
-    for (;;) {
-      const isItem = /^-(?:\s|$)/.test(rest)
-      const parent = levelOf(open, indent, isItem)
-      if (isItem) {
-        const path = [...parent.path, String(parent.items++)]
-        record(path, i + 1)
-        open.push({ indent, path, items: 0, isItem })
-        const skipped = rest.length - rest.slice(1).trimStart().length
-        rest = rest.slice(skipped)
-        indent += skipped
-        if (rest === "") break
-        if (/^[[{]/.test(rest)) i = flow(lines, i, indent, path, record)
-        else if (KEY.test(rest) || /^-(?:\s|$)/.test(rest)) continue
-        break
-      }
-      const key = KEY.exec(rest)
-      if (key === null) break // the next line of a text
-      const path = [...parent.path, unquote(key[1] ?? "")]
-      record(path, i + 1)
-      open.push({ indent, path, items: 0 })
-      const value = rest.slice(key[0].length).trimStart()
-      if (/^[|>]/.test(value)) {
-        while (i + 1 < lines.length && /^\s*$|^\s/.test(lines[i + 1] ?? "") && deeper(lines[i + 1] ?? "", indent)) i++
-      } else if (/^[[{]/.test(value)) {
-        i = flow(lines, i, (lines[i] ?? "").length - value.length, path, record)
-      }
-      break
-    }
-  }
-  return found
+/** Each alias can stand for many values. A file with hundreds of listeners may need one for each of them. */
+const maxAliases = 500
+
+/**
+ * Limit of blanks, backslashes or digits in a row. The parser compares each character of such a row with the rest of
+ * it.
+ */
+const longestRow = 200
+
+const rows: ReadonlyMap<string, string> = new Map(
+  [" \t", "\\", "0123456789_"].flatMap((set) => [...set].map((character) => [character, set] as const))
+)
+
+export const scanYaml = (text: string): YamlScan => {
+  const scanner = new YamlScan(text)
+  scanner.scan()
+  return scanner
 }
 
 interface Level {
   readonly indent: number
-  readonly path: ReadonlyArray<string>
-  readonly isItem?: boolean
+  readonly path: string
+  readonly isItem: boolean
   items: number
 }
 
-const KEY = /^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s#"'[{&*!|>%@`-][^:#]*?|-[^\s:][^:]*?)\s*:(?=\s|$)/
+const root: Level = { indent: -1, path: "", isItem: true, items: 0 }
 
-const unquote = (key: string): string => /^["']/.test(key) ? key.slice(1, -1) : key.trim()
-const deeper = (line: string, indent: number): boolean =>
-  line.trim() === "" || line.length - line.trimStart().length > indent
-
-/**
- * The mapping or sequence that a line of this indentation belongs to; the deeper ones are over. A list may stand at
- * its key's own indentation.
- */
-const levelOf = (open: Array<Level>, indent: number, isItem: boolean): Level => {
-  for (;;) {
-    const last = open.at(-1)
-    if (last === undefined) return { indent: -1, path: [], items: 0 }
-    if (last.indent < indent || (isItem && last.indent === indent && last.isItem !== true)) return last
-    open.pop()
-  }
+interface FlowLevel {
+  readonly path: string
+  readonly isList: boolean
+  index: number
 }
 
-/** Walks a flow collection that begins at `column` of line `i`; returns the line where it ends. */
-const flow = (
-  lines: ReadonlyArray<string>,
-  i: number,
-  column: number,
-  path: ReadonlyArray<string>,
-  record: (path: ReadonlyArray<string>, line: number) => void
-): number => {
-  const open: Array<{ path: ReadonlyArray<string>; list: boolean; index: number }> = []
-  let current = path
-  let expectsKey = false
-  for (let at = column; i < lines.length; i++, at = 0) {
-    const line = lines[i] ?? ""
-    while (at < line.length) {
-      const rest = line.slice(at)
-      const inner = open.at(-1)
-      const begin = /^[[{]/.exec(rest)
-      const key = expectsKey && inner?.list === false
-        ? /^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,{}[\]:"'#][^,{}[\]:]*?)\s*:/.exec(rest)
-        : null
-      if (inner?.list === true && expectsKey && !/^[\s,\]]/.test(rest)) {
-        current = [...inner.path, String(inner.index)]
-        record(current, i + 1)
-        expectsKey = false
+class YamlScan extends SettingsScan {
+  /** The lines on which a key or a list item begins, outside of brackets. */
+  readonly entries: Array<number> = []
+  aliases = 0
+  /** The text up to `#copied`, with each collection in brackets on one line. */
+  #joined = ""
+  #copied = 0
+  /** Number of lines that `#joined` has lost since the last line end. */
+  #missing = 0
+  readonly #open: Array<Level> = [{ ...root }]
+
+  scan(): void {
+    this.#refuseLongRow()
+    this.skip("\uFEFF")
+    while (!this.done) {
+      const indent = this.skip(" ")
+      const isMarker = indent === 0 && (this.startsWith("---") || this.startsWith("...") || this.peek() === "%")
+      if (!isMarker && !"#\r\n".includes(this.peek())) this.#node(indent)
+      this.skipLine()
+      this.#padLines()
+      this.advance()
+    }
+  }
+
+  /**
+   * The text for the parser, with the same line numbers. Collections in brackets are on one line, because the parser
+   * copies what it has read of a collection at each of its lines. That makes long ones slow.
+   */
+  get joined(): string {
+    return this.#joined + this.text.slice(this.#copied)
+  }
+
+  /** Adds empty lines at the end of a line, as many as its brackets had, to keep the line numbers. */
+  #padLines(): void {
+    if (this.#missing === 0 || this.done) return
+    this.#joined += this.text.slice(this.#copied, this.at) + "\n".repeat(this.#missing)
+    this.#copied = this.at
+    this.#missing = 0
+  }
+
+  #refuseLongRow(): void {
+    let row: string | undefined
+    let length = 0
+    for (let at = 0; at < this.text.length; at++, this.steps++) {
+      const next = rows.get(this.text[at] ?? "")
+      length = next !== undefined && next === row ? length + 1 : 1
+      row = next
+      if (row === undefined || length <= longestRow) continue
+      const line = this.text.slice(0, at).split("\n").length
+      return this.refuse(`more than ${longestRow} blanks, backslashes or digits in a row`, line)
+    }
+  }
+
+  #isBlank(ahead: number): boolean {
+    return " \t\r\n".includes(this.peek(ahead)) // also true at the end of the text
+  }
+
+  /** Reads a line: list items, then a key, then its value. */
+  #node(indent: number): void {
+    const line = this.line
+    let column = indent
+    let item: Level | undefined
+    for (;;) {
+      const isItem = this.peek() === "-" && this.#isBlank(1)
+      const key = isItem ? undefined : this.#key()
+      if (!isItem && key === undefined) {
+        if (item !== undefined) this.#value(item)
+        return // otherwise this is a further line of a text
       }
-      if (begin !== null) {
-        open.push({ path: current, list: begin[0] === "[", index: 0 })
-        expectsKey = true
-        at++
-      } else if (/^[\]}]/.test(rest)) {
+      if (item === undefined) this.entries.push(line)
+      const parent = this.#parent(column, isItem)
+      const path = joinPath(parent.path, key ?? parent.items)
+      if (isItem) parent.items++
+      const level: Level = { indent: column, path, isItem, items: 0 }
+      this.#open.push(level)
+      if (this.isTooDeep(this.#open.length - 1)) return
+      this.record(path, line)
+      if (!isItem) return this.#value(level)
+      item = level
+      column += 1
+      this.advance()
+      column += this.skip(" \t")
+      if (this.#isBlank(0)) return
+    }
+  }
+
+  /**
+   * The table or list to which a line with this indentation belongs. A list may have the same indentation as its key.
+   */
+  #parent(indent: number, isItem: boolean): Level {
+    for (;;) {
+      const last = this.#open.at(-1) ?? root
+      if (last.indent < indent || (isItem && last.indent === indent && !last.isItem)) return last
+      this.#open.pop()
+    }
+  }
+
+  /** Skips a key and its colon. Returns undefined and skips nothing if there is no key here. */
+  #key(): string | undefined {
+    const { at, line } = this
+    const quote = this.peek()
+    if (quote === `"` || quote === "'") {
+      this.#quoted("\n")
+      const key = this.text.slice(at + 1, this.at - 1)
+      this.skip(" \t")
+      if (this.peek() === ":" && this.#isBlank(1)) {
+        this.advance()
+        return key
+      }
+    } else if (!"[{".includes(quote)) {
+      for (; !this.done && this.peek() !== "\n"; this.advance()) {
+        if (this.peek() === "#" && this.#isBlank(-1)) break
+        if (this.peek() !== ":" || !this.#isBlank(1)) continue
+        const key = this.text.slice(at, this.at).trimEnd()
+        this.advance()
+        return key
+      }
+    }
+    this.at = at
+    this.line = line
+    return undefined
+  }
+
+  /** Skips to the closing quote, or to `stop`, which cannot occur before it. */
+  #quoted(stop?: string): void {
+    this.refuseWindowsPath(this.at)
+    const quote = this.peek()
+    this.advance()
+    while (!this.done && this.peek() !== stop) {
+      const isPair = quote === `"` ? this.peek() === "\\" : this.startsWith("''")
+      const isEnd = !isPair && this.peek() === quote
+      this.advance(isPair ? 2 : 1)
+      if (isEnd) return
+    }
+  }
+
+  #value({ indent, path }: Level): void {
+    this.skip(" \t")
+    if (this.peek() === "&") {
+      this.skipUntil(" \t\r\n")
+      this.skip(" \t")
+    }
+    switch (this.peek()) {
+      case "|":
+      case ">":
+        return this.#blockText(indent)
+      case `"`:
+      case "'":
+        return this.#quoted()
+      case "[":
+      case "{":
+        return this.#flow(path)
+      case "*":
+        return this.#alias()
+    }
+  }
+
+  #alias(): void {
+    this.aliases++
+    if (this.aliases > maxAliases) this.refuse(`more than ${maxAliases} aliases`)
+  }
+
+  /** Skips all lines that are empty or indented more than the key. */
+  #blockText(indent: number): void {
+    for (;;) {
+      this.skipLine()
+      const { at, line } = this
+      this.advance()
+      const isPart = this.skip(" ") > indent || "\r\n".includes(this.peek())
+      if (isPart && !this.done) continue
+      this.at = at
+      this.line = line
+      return
+    }
+  }
+
+  /** Reads a list or a table in brackets and puts it on one line. */
+  #flow(path: string): void {
+    const { line } = this
+    this.#joined += this.text.slice(this.#copied, this.at)
+    this.#copied = this.at
+    this.#collection(path)
+    this.#joinLines()
+    this.#missing += this.line - line
+  }
+
+  #joinLines(): void {
+    this.#joined += this.text.slice(this.#copied, this.at).replace(/\r?\n[ \t\r\n]*/g, " ")
+    this.#copied = this.at
+  }
+
+  /** Reads to the closing bracket, or to the end of the text. */
+  #collection(path: string): void {
+    const open: Array<FlowLevel> = []
+    let current = path
+    let isNext = false // true if a key or an item begins here
+    while (!this.done) {
+      this.skip(" \t\r\n")
+      const inner = open.at(-1)
+      const c = this.peek()
+      if (c === "#" && this.#isBlank(-1)) {
+        this.#joinLines()
+        this.skipLine()
+        this.#copied = this.at
+      } else if (c === "]" || c === "}") {
+        this.advance()
         open.pop()
-        expectsKey = false
-        at++
-        if (open.length === 0) return i
-      } else if (rest[0] === ",") {
+        if (open.length === 0) return
+        isNext = false
+      } else if (c === ",") {
+        this.advance()
         if (inner !== undefined) inner.index++
-        expectsKey = true
-        at++
-      } else if (key !== null && inner !== undefined) {
-        current = [...inner.path, unquote(key[1] ?? "")]
-        record(current, i + 1)
-        expectsKey = false
-        at += key[0].length
-      } else if (/^(?:\s#|#)/.test(rest)) {
-        break
+        isNext = true
+      } else if (isNext && inner !== undefined) {
+        const line = this.line
+        const key = inner.isList ? inner.index : this.#flowKey()
+        current = joinPath(inner.path, key)
+        this.record(current, line)
+        isNext = false
+      } else if (c === "[" || c === "{") {
+        this.advance()
+        open.push({ path: current, isList: c === "[", index: 0 })
+        if (this.isTooDeep(this.#open.length - 1 + open.length)) return
+        isNext = true
+      } else if (c === `"` || c === "'") {
+        this.#quoted()
       } else {
-        at += /^(?:"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,{}[\]]+|\s)/.exec(rest)?.[0].length ?? 1
+        if (c === "*") this.#alias()
+        this.advance()
+        this.skipUntil(",]}\n#")
       }
     }
   }
-  return i
+
+  /** Skips a key and its colon. */
+  #flowKey(): string {
+    const start = this.at
+    const isQuoted = `"'`.includes(this.peek())
+    if (isQuoted) this.#quoted()
+    const end = this.at
+    this.skipUntil(isQuoted ? ":,{}[]" : ":,{}[]\n")
+    const key = isQuoted ? this.text.slice(start + 1, end - 1) : this.text.slice(start, this.at).trimEnd()
+    if (this.peek() === ":") this.advance()
+    return key
+  }
 }

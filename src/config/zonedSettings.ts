@@ -1,10 +1,48 @@
-// The settings of one zone: the node's own with what [zones.<name>] says instead. Pure.
+// The settings of one zone: those of the node, except values that [zones.<name>] changes. Pure.
+import { bridgeZone, isBridgeZone } from "./bridgeNames.ts"
+import { ruleZone } from "./ruleNames.ts"
+import { bridgeDefaults } from "./sections/bridges.ts"
 import type { Settings } from "./Settings.ts"
 
-/** The settings as they hold for clients of this zone; "" is none. */
+/**
+ * A peer is often far away, and throughput is at most this many messages per round trip. The peer's own Receive Maximum
+ * applies too.
+ */
+const bridgeInflight = 1_000
+
+/** A bridge connects as the settings say, and keeps as much as they allow. Nobody may disconnect it by its messages. */
+const bridgeSettings = (settings: Settings, zone: string): Settings => {
+  const found = settings.bridges.find(({ name }) => bridgeZone(name) === zone)
+  if (found === undefined && !isBridgeZone(zone)) return settings
+  // A bridge that is not in the settings any more keeps its messages for a while.
+  const bridge = found ?? bridgeDefaults
+  const { queueBytes: maxBytes, queueMessages: capacity, whenFull } = bridge
+  return {
+    ...settings,
+    session: { ...settings.session, maxInflight: Math.max(bridgeInflight, settings.session.maxInflight) },
+    queue: { ...settings.queue, capacity, maxBytes, whenFull },
+    authentication: { ...settings.authentication, takeover: "anyone" },
+    authorization: { ...settings.authorization, denyAction: "ignore" }
+  }
+}
+
+/** The reader of a rule takes many results at a time, because a sink writes them in batches. */
+const ruleSettings = (settings: Settings, zone: string): Settings => {
+  const rule = settings.message_rules.find(({ name }) => ruleZone(name) === zone)
+  if (rule === undefined) return bridgeSettings(settings, zone)
+  const { queueBytes: maxBytes, queueMessages: capacity, whenFull } = rule
+  return {
+    ...settings,
+    session: { ...settings.session, maxInflight: 65_535 },
+    queue: { ...settings.queue, capacity, maxBytes, whenFull },
+    authentication: { ...settings.authentication, takeover: "anyone" }
+  }
+}
+
+/** The settings for clients of this zone. "" = no zone. */
 export const zonedSettings = (settings: Settings, name: string): Settings => {
   const zone = settings.zones.find((one) => one.name === name)
-  if (zone === undefined) return settings
+  if (zone === undefined) return name === "" ? settings : ruleSettings(settings, name)
   return {
     ...settings,
     limits: { ...settings.limits, ...zone.limits },

@@ -1,8 +1,9 @@
-// The bytes that the platform has read for one connection and that it has not worked on yet. Invariant: from its capacity on the
-// socket is not read until all of it has been worked off, so it never holds more than the capacity and one read (512 KiB on Bun).
+// The bytes that the platform has read for one connection and that the connection has not handled yet. Invariant: a
+// full mailbox stops reading from the socket until all bytes are handled. So it never holds more than its capacity and
+// one read (512 KiB on Bun).
 import type { TcpSocket } from "../platform/Tcp.ts"
 
-/** Never pushed to: what an empty mailbox stands on. */
+/** Shared by all empty mailboxes, so nothing is ever pushed to it. */
 const noChunks: Array<Buffer> = []
 
 export class ChunkMailbox {
@@ -10,11 +11,11 @@ export class ChunkMailbox {
   private readonly capacity: number
   private chunks: Array<Buffer> = noChunks
   private next = 0
-  /** Taken or not: what has not been worked off. */
+  /** Bytes that are not handled yet, whether they were taken or not. */
   private bytes = 0
   private paused = false
 
-  /** `capacity`: bytes. */
+  /** `capacity` is in bytes. */
   constructor(socket: TcpSocket, capacity: number) {
     this.socket = socket
     this.capacity = capacity
@@ -33,7 +34,7 @@ export class ChunkMailbox {
     this.socket.pause()
   }
 
-  /** The oldest one, to be worked on; undefined: there is none. */
+  /** Returns the oldest chunk, or undefined if there is none. */
   take(): Buffer | undefined {
     const { chunks } = this
     const chunk = chunks[this.next++]
@@ -44,14 +45,17 @@ export class ChunkMailbox {
     return chunk
   }
 
-  /** Nothing of it is wanted any more; the socket is read on, so that its end is seen. */
+  /**
+   * Drops all chunks. The socket is still read, because otherwise the broker would not notice that the client has
+   * closed it.
+   */
   discard(): void {
     this.chunks = noChunks
     this.next = 0
     this.workedOff()
   }
 
-  /** What was taken is done with; when nothing is left reading goes on. */
+  /** The chunks that were taken are handled. If none is left, the socket is read again. */
   workedOff(): void {
     if (!this.isEmpty) return
     this.bytes = 0

@@ -1,112 +1,154 @@
-// One client socket: bytes in, packets checked and handed on, answers and deliveries out, keep alive. The platform pushes
-// chunks and wakes it, its session posts events; everything it does happens in its own turn.
-// Invariants: frames are handled in the order in which they came; nothing is handled before CONNECT is answered.
+// One client socket: it reads packets, passes them on, and writes answers and deliveries. The platform pushes chunks of
+// bytes and wakes the connection, its session posts events, and the connection handles all of it in its own turn. Its
+// parts are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
+// Invariants: packets are handled in the order in which they came, and none before CONNECT is answered.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import type { LimitsSettings } from "../config/Settings.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeControl } from "../mqtt/decodeControl.ts"
 import { type Connack, pingresp } from "../mqtt/encodeControl.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
-import { type Connect, type ControlPacket, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
+import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { Actor } from "../otp/Actor.ts"
+import type { Timed } from "../otp/TimerWheel.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
-import type { ClientLink, LinkEvent, SessionHandle } from "../session/ClientLink.ts"
-import type { Outlet } from "../session/Outlet.ts"
-import { OutgoingAliases } from "../session/OutgoingAliases.ts"
-import { outletFor, type Services } from "../session/Services.ts"
-import type { Sessions } from "../session/Sessions.ts"
-import { mountUnsubscribe } from "../session/mountpoint.ts"
-import type { Verdict } from "../access/authentication/Authentication.ts"
-import { admit, applicantOf } from "./admission.ts"
-import { Arrival } from "./Arrival.ts"
+import { whenAnswered } from "../publish/publish.ts"
+import type { Source } from "../publish/Source.ts"
+import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
+import type { FollowedClient, PacketFollower } from "../session/PacketFollower.ts"
+import type { Outlet } from "../session/outgoing/Outlet.ts"
+import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
+import type { Translation } from "../session/Translation.ts"
+import { acceptance, answerableVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./answers.ts"
+import { BridgeClientTranslation } from "./BridgeClientTranslation.ts"
 import { ChunkMailbox } from "./ChunkMailbox.ts"
-import { answerableVersion, fittingConnack, fittingDisconnect, refusalConnack, requestAnswer } from "./answers.ts"
+import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
+import { type EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from "./connect/EnhancedAuth.ts"
+import { type ConnectingClient, goOnConnecting } from "./connect/goOnConnecting.ts"
+import { judgeFirstByte } from "./connect/judgeFirstByte.ts"
 import { connectionLog } from "./connectionLog.ts"
-import type { ConnectionOwner } from "./ConnectionOwner.ts"
-import { EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from "./EnhancedAuth.ts"
-import { acceptance, idleMillisOf, judgeFirstByte, type Refusal, registryOverloaded } from "./handshake.ts"
-import { Incoming } from "./Incoming.ts"
-import { permitted } from "./permitted.ts"
-import { endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
+import type { ListenerHandle } from "./ListenerHandle.ts"
+import { type ConnectionServices, outletFor } from "./ConnectionServices.ts"
+import { IdleTimer } from "./IdleTimer.ts"
+import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
+import { Incoming } from "./publish/Incoming.ts"
+import type { Refusal } from "./Refusal.ts"
 import { RuleAsking } from "./RuleAsking.ts"
-import { TimedConnection } from "./TimedConnection.ts"
+import { FilterRequest } from "./subscribe/FilterRequest.ts"
 
-/** Packets handled in one turn of one connection, so that a busy client leaves others their turn. */
+/** Packets handled in one turn of one connection at most, so that a busy client leaves others their turn. */
 const framesPerTurn = 512
+/** The cost of a small packet, for `Scheduler.spend`. The router adds the cost of matching and delivering. */
+const stepsPerFrame = 8
 /** A client that does not take its last bytes is cut off after this time, ms. */
 const lingerMillis = 5_000
 
 const noSubject = nobodyKnown("")
 
-/** Never pushed to: what an empty lane stands on. */
-const noEvents: Array<LinkEvent> = []
+/** Shared by all connections without an event, so nothing is ever pushed to it. */
+const noEvents: Array<ConnectionEvent> = []
 
 const pingrespBuffer = Buffer.from(pingresp)
 
-export class Connection extends TimedConnection implements ClientLink {
+export class Connection extends Actor implements ConnectingClient, FollowedClient, Timed {
+  readonly services: ConnectionServices
+  readonly socket: TcpSocket
   version: ProtocolVersion = 4
   readonly outlet: Outlet
   accepting = false
   receiveMaximum = 65_535
   maximumPacketSize = 268_435_460
   aliases: OutgoingAliases | undefined = undefined
-  clientId = ""
   mountpoint = ""
+  translation: Translation | undefined = undefined
+  unfollowed = 0
   subject: Subject = noSubject
-  private readonly socket: TcpSocket
-  private readonly sessions: Sessions
+  connectedAt = 0
+  keepAliveSeconds = 0
+  cleanStart = false
+  /** Set if the listener refuses this client. The client gets the reason in its CONNACK. */
+  readonly refusal: Refusal | undefined
+  private readonly listener: ListenerHandle<Connection>
   private readonly reader: FrameReader
   private readonly chunks: ChunkMailbox
-  /** Made by the first PUBLISH: most connections of a large broker only listen. */
-  private incoming: Incoming | null = null
-  /** Made by its first PUBLISH, or where it has to wait for its access rules. */
-  private ruleAsking: RuleAsking | null = null
-  /** Set when the door is closed to this one: answered at its CONNECT. */
-  readonly refusal: Refusal | undefined
-  private readonly owner: ConnectionOwner<Connection>
-  private phase: Phase = Phase.AwaitingConnect
+  private readonly idle: IdleTimer
+  phase: Phase = Phase.AwaitingConnect
+  /** The CONNECT, until its CONNACK. */
+  private attempt: ConnectAttempt | null = null
   private session: SessionHandle | null = null
-  /** Until its CONNACK. */
-  private arrival: Arrival | null = null
-  /** Of a client that has named a method in CONNECT. */
+  /** Set for a client that has named an authentication method in CONNECT. */
   private enhanced: EnhancedAuth | null = null
-  /** The session was to end with this connection (section 3.14.2.2.2). */
+  /** The first PUBLISH makes it, because most connections of a large broker only subscribe. */
+  private incoming: Incoming | null = null
+  /** A SUBSCRIBE or UNSUBSCRIBE that is not answered yet. */
+  private request: FilterRequest | null = null
+  /** Made when the connection first waits for an answer of the access rules. */
+  private ruleAsking: RuleAsking | null = null
+  private events: Array<ConnectionEvent> = noEvents
+  /** PINGREQ packets that are not answered yet. */
+  private pings = 0
+  private drained = false
+  private socketGone = false
+  /** Bytes of a packet whose end has not come yet. */
+  private begunBytes = 0
+  /** CONNECT asked for a session that ends with this connection (section 3.14.2.2.2). */
   private endsWithSession = false
   private ending: Ending = withoutDisconnect
-  private socketGone = false
-  private drained = false
-  private pings = 0
-  /** The turn's budget ended before the frames did. */
-  private moreFrames = false
-  private events: Array<LinkEvent> = noEvents
 
   constructor(
     socket: TcpSocket,
-    services: Services,
-    sessions: Sessions,
+    services: ConnectionServices,
     refusal: Refusal | undefined,
-    owner: ConnectionOwner<Connection>
+    listener: ListenerHandle<Connection>
   ) {
-    const { connection } = services.settings
-    super(services, owner.settings.connectTimeoutMillis || connection.connectTimeoutMillis)
+    const { scheduler, settings: { connection }, wheel } = services
+    super("connection", scheduler)
+    this.services = services
     this.socket = socket
-    this.sessions = sessions
+    this.outlet = outletFor(socket, services)
+    this.outlet.client = this
     this.refusal = refusal
-    this.owner = owner
+    this.listener = listener
     this.reader = new FrameReader(Math.min(connection.maxConnectSize, connection.maxPacketSize))
     this.chunks = new ChunkMailbox(socket, connection.mailboxBytes)
-    this.outlet = outletFor(socket, services)
+    const connectTimeout = listener.settings.connectTimeoutMillis || connection.connectTimeoutMillis
+    this.idle = new IdleTimer(wheel, this, scheduler.refresh(), connectTimeout)
+  }
+
+  get connected(): boolean {
+    return this.session !== null
+  }
+
+  /** While the client connects, this is the client id that the checks have found so far. */
+  get clientId(): string {
+    return this.attempt?.clientId ?? this.subject.clientId
+  }
+
+  /** Part of `ClientConnection`. */
+  get asksMore(): boolean {
+    return this.request?.asksMore === true
+  }
+
+  get peer(): string {
+    return `${this.socket.remoteAddress}:${this.socket.remotePort}`
+  }
+
+  /** Bytes that the socket has not taken yet. */
+  get bufferedBytes(): number {
+    return this.socket.bufferedBytes
   }
 
   // --- the mailbox -------------------------------------------------------------------------------------------------
 
-  /** Bytes of the client. A full mailbox stops the reading of the socket, which stops the client. */
+  /** The client has sent bytes. While the mailbox is full the socket is not read, and the client has to wait. */
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
     this.chunks.push(chunk)
     this.wake()
-    this.lastReceivedAt = this.scheduler.now
+    const times = this.services.counters.times.publish
+    if (this.scheduler.now >= times.dueAt) times.arrived(this.scheduler)
   }
 
   onDrain(): void {
@@ -116,12 +158,18 @@ export class Connection extends TimedConnection implements ClientLink {
 
   onSocketClosed(): void {
     this.socketGone = true
-    if (this.phase !== Phase.Closed) return this.wake()
-    this.setTimer(undefined)
-    this.owner.closed(this)
+    if (this.phase === Phase.Closed) {
+      this.idle.stop()
+      if (this.ended) this.listener.closed(this)
+    } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
+      // No DISCONNECT can be waiting here. When thousands of clients go at once, the broker serves those that stay
+      // first.
+      this.detach()
+      this.wakeLast()
+    } else this.wake()
   }
 
-  /** A reload has changed how fast it may publish. */
+  /** A reload has changed how fast the client may publish. */
   limit(limits: LimitsSettings): void {
     this.incoming?.limit(limits)
   }
@@ -131,7 +179,7 @@ export class Connection extends TimedConnection implements ClientLink {
     else this.wake()
   }
 
-  post(event: LinkEvent): void {
+  post(event: ConnectionEvent): void {
     if (this.phase === Phase.Closed) return this.decline(event)
     if (this.events === noEvents) this.events = [event]
     else this.events.push(event)
@@ -141,68 +189,108 @@ export class Connection extends TimedConnection implements ClientLink {
   // --- one turn ----------------------------------------------------------------------------------------------------
 
   protected receive(): void {
-    if (this.phase === Phase.Closed) return
+    if (this.phase === Phase.Closed) return this.stop()
     if (this.events.length > 0) this.takeEvents()
-    if (this.arrival !== null && this.arrival.isUnknown) this.awaitVerdict(this.arrival)
+    if (this.attempt !== null) this.awaitAuthentication(this.attempt)
     for (; this.pings > 0; this.pings--) this.outlet.appendBytes(pingrespBuffer)
     if (this.drained) {
       this.drained = false
       this.outlet.drained()
       this.session?.wake()
     }
-    // Who is not read is not silent.
-    if (this.isHeld) this.lastReceivedAt = this.scheduler.now
+    // While the broker reads nothing from a client, the client does not count as silent.
+    if (this.isHeld) this.idle.lastReceivedAt = this.scheduler.now
     if (this.incoming?.release() === false) {
       return this.disconnect(ReasonCode.QuotaExceeded, "the store takes no changes")
     }
+    let isAllRead: boolean
     try {
       this.ruleAsking?.goOn()
-      this.takeChunks()
+      this.request?.goOn()
+      isAllRead = this.takeChunks()
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       return this.onProtocolError(error)
     }
-    // What the client sent before it went counts, a DISCONNECT above all.
-    if (this.socketGone && !this.busy && !this.moreFrames) return this.finish()
-    if (this.timer !== undefined && !this.timer.active) this.onDeadline()
+    // All that the client sent before it closed its socket is handled first. A DISCONNECT may be among it.
+    if (this.socketGone && !this.busy && isAllRead) return this.finish()
+    if (this.idle.hasFired) this.onDeadline()
   }
 
-  /** Nothing is read on: an answer is awaited, or the connection is over. */
+  /** True while no packet is handled, because the connection waits for an answer or has ended. */
   private get busy(): boolean {
     const { phase } = this
     return phase !== Phase.Connected && phase !== Phase.AwaitingConnect && phase !== Phase.Authenticating
   }
 
-  /** It is not read until the store has taken what it waits for, or as it publishes too fast. */
+  /**
+   * True while the broker reads nothing from the client: it publishes too fast, or too many of its packets wait for the
+   * store.
+   */
   private get isHeld(): boolean {
     return this.incoming?.isFull === true || this.session?.isBehind === true
   }
 
-  // [MQTT-7.1.1-1] [MQTT5-4.2-1] the stream of bytes, in order and whole
-  private takeChunks(): void {
-    this.moreFrames = false
+  /**
+   * Reads the stream of bytes in its order [MQTT-7.1.1-1] [MQTT5-4.2-1]. Returns false if the turn ended before all
+   * packets were handled.
+   */
+  private takeChunks(): boolean {
     let budget = framesPerTurn
-    // [MQTT-4.6.0-2] [MQTT-4.6.0-3] one after the other, so their answers too; [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6] none
-    // after the end. A client that does not take its answers is not read either.
+    // Packets are handled one after the other, so their answers have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. None
+    // is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. A client that does not take its answers
+    // is not read either.
     while (!this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
       if (this.reader.next()) {
         this.services.counters.packetReceived(this.reader.header >> 4)
+        if (this.services.arena.follower !== null) this.follow(this.services.arena.follower)
         this.onFrame()
-        if (--budget > 0) continue
-        this.moreFrames = true
-        return this.wake()
+        if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
+        this.wake()
+        return false
       }
+      this.keepBegun(this.reader.pendingBytes)
       const chunk = this.chunks.take()
-      if (chunk === undefined) return this.chunks.workedOff()
+      if (chunk === undefined) {
+        this.chunks.workedOff()
+        return true
+      }
+      this.idle.lastReceivedAt = this.scheduler.now
       this.services.counters.bytes_received_total += chunk.length
       if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) judgeFirstByte(chunk)
       this.reader.push(chunk)
     }
+    return true
+  }
+
+  private follow(follower: PacketFollower): void {
+    const { buffer, end, start } = this.reader
+    follower.received(this, buffer, start, end)
+  }
+
+  /** Part of `FollowedClient`. */
+  topicOfAlias(alias: number, isSent: boolean): string | undefined {
+    return isSent ? this.aliases?.topicOf(alias) : this.incoming?.topicOf(alias)
+  }
+
+  /** Throws ProtocolError if the begun packets of all clients together take too much memory. */
+  private keepBegun(bytes: number): void {
+    if (bytes === this.begunBytes) return
+    const { memory } = this.services
+    memory.begunChanged(bytes - this.begunBytes)
+    this.begunBytes = bytes
+    if (bytes === 0 || memory.mayBegin(bytes)) return
+    throw new ProtocolError(
+      ReasonCode.QuotaExceeded,
+      "MQTT5-4.13.1",
+      "large packets of all clients take more memory than queue.max_memory allows"
+    )
   }
 
   private onFrame(): void {
     const type = this.reader.header >> 4
-    // [MQTT5-3.1.2-30] [MQTT-7.0.0-2] a CONNECT is all it takes, and nothing else counts before it is accepted
+    // [MQTT5-3.1.2-30] [MQTT-7.0.0-2] Only a CONNECT, and the AUTH packets that belong to it, are handled before the
+    // client is accepted.
     const session = this.session
     if (this.phase === Phase.Authenticating) return this.onControl(onlyAuth(decodeControl(this.reader, this.version)))
     if (this.phase === Phase.AwaitingConnect || session === null) {
@@ -214,43 +302,38 @@ export class Connection extends TimedConnection implements ClientLink {
       case PacketType.Puback:
       case PacketType.Pubrec:
       case PacketType.Pubcomp:
-        // [MQTT5-3.3.4-10] [MQTT5-4.9.0-3] whatever is in flight
+        // [MQTT5-3.3.4-10] [MQTT5-4.9.0-3] also while the client's receive maximum is reached
         return session.acknowledge(decodeAcknowledgement(this.reader, this.version) | type << 24)
       case PacketType.Pubrel:
         return this.publishing(session).onPubrel(decodeAcknowledgement(this.reader, this.version))
+      case PacketType.Subscribe:
+      case PacketType.Unsubscribe:
+        this.phase = Phase.Waiting
+        this.request = new FilterRequest(this, session, this.incoming, this.reader)
+        return this.request.goOn()
       default:
         return this.onControl(decodeControl(this.reader, this.version))
     }
   }
 
   private publishing(session: SessionHandle): Incoming {
-    return this.incoming ??= new Incoming(this.services, session, this, this.owner.limits)
+    return this.incoming ??= new Incoming(this.services, session, this, this.listener.limits)
   }
 
   private onControl(packet: ControlPacket): void {
     switch (packet._tag) {
       case "Connect":
         return this.onConnect(packet)
-      case "Subscribe": {
-        const allowed = permitted(packet, this, this.incoming)
-        if (allowed === undefined) return this.awaitAnswers()
-        this.phase = Phase.Waiting
-        return this.session?.command({ _tag: "Subscribe", link: this, packet: allowed })
-      }
-      case "Unsubscribe":
-        this.phase = Phase.Waiting
-        packet = mountUnsubscribe(this.services.settings, this.mountpoint, packet)
-        return this.session?.command({ _tag: "Unsubscribe", link: this, packet })
       case "Pingreq":
-        // [MQTT-3.12.4-1] [MQTT5-3.12.4-1] answered after what earlier packets have caused: sessions that they woke run first
+        // [MQTT-3.12.4-1] [MQTT5-3.12.4-1] The answer comes in the next turn, after the deliveries that earlier packets
+        // have caused.
         this.pings++
         return this.wake()
       case "Disconnect":
         this.ending = endingOf(this.services.settings, packet, this.endsWithSession)
         return this.finish()
       case "Auth":
-        if (this.enhanced === null) throw withoutMethod()
-        return this.follow(this.enhanced.onAuth(packet))
+        return this.onAuth(packet)
     }
   }
 
@@ -258,67 +341,99 @@ export class Connection extends TimedConnection implements ClientLink {
     return this.ruleAsking ??= new RuleAsking(this)
   }
 
-  /** The frame that was read last is handled again when the access rules have answered; nothing is read on meanwhile. */
-  awaitAnswers(): void {
+  /** Handles the last packet again when access rules and plugins have answered. Until then no other packet is read. */
+  awaitAnswers(source: Source): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
       this.phase = Phase.Connected
       this.onFrame()
-    })
+    }, (done) => whenAnswered(this.services.publish, source, done))
   }
 
-  // --- CONNECT and DISCONNECT --------------------------------------------------------------------------------------
+  // --- CONNECT -----------------------------------------------------------------------------------------------------
 
   private onConnect(packet: Connect): void {
     if (this.phase !== Phase.AwaitingConnect) throw secondConnect()
     this.version = packet.protocolVersion
     this.maximumPacketSize = packet.maximumPacketSize
-    const applicant = this.refusal ?? applicantOf(this.services, this.owner.settings, packet, this.socket)
-    if ("reasonCode" in applicant) return this.refuse(applicant, packet.clientId, packet.username)
-    this.clientId = applicant.credentials.clientId
     this.phase = Phase.Opening
-    const arrival = this.arrival = new Arrival(applicant)
-    this.enhanced = EnhancedAuth.of(this.services, applicant)
-    if (this.enhanced !== null) return this.follow(this.enhanced.begin())
-    const verdict = arrival.ask(this.services.authentication.chain, () => this.wake())
-    if (verdict !== undefined) this.onVerdict(arrival, verdict)
+    this.attempt = new ConnectAttempt(packet, this.listener.settings, this)
+    goOnConnecting(this, this.attempt, this.listener.sessions)
   }
 
-  /** What enhanced authentication says, at CONNECT and while it is connected. */
-  private follow(step: EnhancedStep): void {
-    if (step._tag === "Known") {
-      this.phase = Phase.Opening
-      if (this.arrival !== null) this.onVerdict(this.arrival, step.verdict)
-    } else if (step._tag === "Send") {
-      if (this.session === null) this.phase = Phase.Authenticating
-      this.outlet.appendBytes(step.bytes)
-      this.setTimer(this.dueAt)
-    } else if (this.session === null) this.refuse(step, this.clientId)
-    else this.disconnect(step.reasonCode, step.reason)
+  private awaitAuthentication(attempt: ConnectAttempt): void {
+    if (attempt.isAnswered) goOnConnecting(this, attempt, this.listener.sessions)
+    else if (attempt.isAwaited && this.socketGone) this.finish()
   }
 
-  private awaitVerdict(arrival: Arrival): void {
-    const verdict = arrival.takeVerdict(this.services.authentication.chain)
-    if (verdict !== undefined) this.onVerdict(arrival, verdict)
-    // Nobody is kept waiting for who has gone.
-    else if (this.socketGone) this.finish()
+  private onAttached(session: SessionHandle, sessionPresent: boolean): void {
+    const { attempt, services: { settings } } = this
+    if (attempt === null) return
+    this.session = session
+    this.phase = Phase.Connected
+    this.enhanced = attempt.enhanced
+    this.reader.maximumPacketSize = settings.connection.maxPacketSize
+    // [MQTT-3.1.4-4] [MQTT5-3.1.4-5] [MQTT5-3.2.0-2] the only CONNACK of this connection
+    if (!this.sendConnack(acceptance(settings, attempt, sessionPresent))) return this.finish()
+    this.listener.admitted(this)
+    if (session.isForBridge) this.recogniseBridge()
+    this.accepting = true
+    this.connectedAt = this.scheduler.now
+    this.keepAliveSeconds = attempt.keepAliveSeconds
+    this.cleanStart = attempt.connect.cleanStart
+    session.wake()
+    this.endsWithSession = attempt.expiryMillis === 0
+    this.attempt = null
+    connectionLog.connected(this, sessionPresent, attempt)
+    // [MQTT-3.1.2-24] [MQTT5-3.1.2-22] One and a half times the Keep Alive. With 0 the client may be silent for ever.
+    this.idle.idleMillis = attempt.keepAliveSeconds * 1000 * settings.connection.keepAliveMultiplier || Infinity
+    this.idle.endsAt = this.scheduler.clock.fromSystemTime(attempt.allowed?.expiresAt ?? Infinity)
+    this.idle.set(this.dueAt)
   }
 
-  /** Who it is, or that it has to go. */
-  private onVerdict(arrival: Arrival, verdict: Verdict): void {
-    const admission = admit(this.services, this.owner.settings, arrival.applicant, verdict)
-    if ("reasonCode" in admission) return this.refuse(admission, this.clientId)
-    const { connect, mountpoint, subject, terms } = arrival.admission = admission
-    this.clientId = terms.clientId
-    this.mountpoint = mountpoint
-    this.subject = subject
-    connectionLog.authenticated(this, subject.userName, verdict)
-    this.receiveMaximum = connect.receiveMaximum
-    this.aliases = OutgoingAliases.within(connect.topicAliasMaximum, this.services.settings.connection)
-    const { clientId, expiryMillis } = terms
-    const opened = this.sessions.request({ _tag: "Open", clientId, link: this, connect, expiryMillis })
-    if (!opened) this.refuse(registryOverloaded, this.clientId)
+  /** MQTT 5 clients that are bridges get the marks of messages. The older versions have no properties. */
+  recogniseBridge(): void {
+    if (this.version !== 5 || this.translation instanceof BridgeClientTranslation) return
+    this.translation = new BridgeClientTranslation(this.translation)
   }
+
+  /** Returns false if CONNACK is larger than the client takes. Then it is not sent. */
+  private sendConnack(connack: Connack): boolean {
+    const bytes = fittingConnack(connack, this.maximumPacketSize)
+    if (bytes !== undefined) this.outlet.appendBytes(bytes)
+    return bytes !== undefined
+  }
+
+  /** Sends a CONNACK with the reason and closes the connection [MQTT-3.2.2-5] [MQTT5-3.2.2-7]. */
+  refuse(refusal: Refusal): void {
+    connectionLog.refused(this, refusal, this.attempt?.names ?? this.subject)
+    this.ending = endedFor(refusal.reasonCode, refusal.reason)
+    this.sendConnack(refusalConnack(this.version, refusal, this.services.settings))
+    this.finish()
+  }
+
+  // --- AUTH --------------------------------------------------------------------------------------------------------
+
+  private onAuth(packet: Auth): void {
+    if (this.attempt !== null) {
+      this.attempt.onAuth(packet)
+      return goOnConnecting(this, this.attempt, this.listener.sessions)
+    }
+    if (this.enhanced === null) throw withoutMethod()
+    this.reauthenticate(this.enhanced.onAuth(packet))
+  }
+
+  private reauthenticate(step: EnhancedStep): void {
+    if (step._tag === "Send") this.sendAuth(step.bytes)
+    else if (step._tag !== "Allow") this.disconnect(step.reasonCode, step.reason)
+  }
+
+  sendAuth(bytes: Uint8Array): void {
+    this.outlet.appendBytes(bytes)
+    this.idle.set(this.dueAt)
+  }
+
+  // --- events of the session ---------------------------------------------------------------------------------------
 
   private takeEvents(): void {
     const events = this.events
@@ -329,169 +444,145 @@ export class Connection extends TimedConnection implements ClientLink {
           this.onAttached(event.session, event.sessionPresent)
           break
         case "Refused":
-          this.refuse(event, this.clientId)
+          this.refuse(event)
           break
         case "Subscribed":
         case "Unsubscribed":
-          this.answer(requestAnswer(event, this.version))
+          this.answer(this.request?.take(event))
           break
         case "Close":
-          this.disconnect(event.reasonCode, event.reason)
+          this.disconnect(event.reasonCode, event.reason, event.detail)
           break
       }
-      // It is over; who still wanted to attach must hear of it.
+      // The connection has ended. If a session has attached to it in the meantime, that session must be told.
       if (this.phase === Phase.Closed) return events.slice(index + 1).forEach((late) => this.decline(late))
     }
   }
 
-  /** SUBACK or UNSUBACK: reading goes on. One that is larger than the client takes is not sent [MQTT5-3.1.2-24]. */
-  private answer(bytes: Uint8Array): void {
+  /**
+   * Sends SUBACK or UNSUBACK, and reads on. An answer that is larger than the client takes is not sent
+   * [MQTT5-3.1.2-24].
+   */
+  private answer(bytes: Uint8Array | undefined): void {
+    if (bytes === undefined) return
+    this.request = null
     if (bytes.length > this.maximumPacketSize) {
       return this.disconnect(ReasonCode.PacketTooLarge, "the answer is larger than the client takes")
     }
     this.outlet.appendBytes(bytes)
     this.phase = Phase.Connected
-    this.lastReceivedAt = this.scheduler.now
+    this.idle.lastReceivedAt = this.scheduler.now
   }
 
-  private onAttached(session: SessionHandle, sessionPresent: boolean): void {
-    const admission = this.arrival?.admission
-    if (admission === undefined) return
-    const { connect, terms } = admission
-    this.session = session
-    this.phase = Phase.Connected
-    this.reader.maximumPacketSize = this.services.settings.connection.maxPacketSize
-    // [MQTT-3.1.4-4] [MQTT5-3.1.4-5] [MQTT5-3.2.0-2] the one CONNACK of this connection
-    if (!this.sendConnack(acceptance(this.services.settings, connect, terms, sessionPresent, this.enhanced))) {
-      return this.finish()
-    }
-    this.owner.admitted(this)
-    this.accepting = true
-    session.wake()
-    this.endsWithSession = terms.expiryMillis === 0
-    this.endsAt = terms.endsAt
-    this.arrival = null
-    connectionLog.connected(this, sessionPresent, admission)
-    this.idleMillis = idleMillisOf(this.services.settings, terms)
-    this.setTimer(this.dueAt)
-  }
-
-  /** False: it is larger than the client takes and was not sent. */
-  private sendConnack(connack: Connack): boolean {
-    const bytes = fittingConnack(connack, this.maximumPacketSize)
-    if (bytes !== undefined) this.outlet.appendBytes(bytes)
-    return bytes !== undefined
-  }
-
-  /** CONNACK with the reason, and close [MQTT-3.2.2-5] [MQTT5-3.2.2-7]. */
-  private refuse(refusal: Refusal, clientId: string, userName = this.arrival?.applicant.connect.username): void {
-    connectionLog.refused(this, refusal, clientId, userName)
-    this.sendConnack(refusalConnack(this.version, refusal, this.services.settings))
-    this.finish()
-  }
+  // --- the end -----------------------------------------------------------------------------------------------------
 
   private onProtocolError(error: ProtocolError): void {
-    const { message: reason, reasonCode } = error
-    connectionLog.protocolError(this, error)
-    if (this.phase === Phase.Authenticating) return this.refuse({ reasonCode, reason }, this.clientId)
+    const { reasonCode } = error
+    const reason = connectionLog.protocolError(this, error)
+    if (this.phase === Phase.Authenticating) return this.refuse({ reasonCode, reason })
     if (this.phase !== Phase.AwaitingConnect) return this.disconnect(reasonCode, reason)
-    // [MQTT-3.1.2-2] [MQTT-3.2.2-6] [MQTT5-3.1.2-2] [MQTT5-4.13.1-1] a CONNECT that says enough is told why; anything else is closed
+    // [MQTT-3.1.2-2] [MQTT-3.2.2-6] [MQTT5-3.1.2-2] [MQTT5-4.13.1-1] A CONNECT gets an answer if its protocol version
+    // can be read.
     const version = answerableVersion(this.reader, error)
     if (version !== undefined) {
       this.version = version
       this.sendConnack(refusalConnack(version, { reasonCode, reason }))
     }
+    this.ending = endedFor(reasonCode, reason)
     this.finish()
   }
 
-  /** MQTT 5 clients are told why, once CONNACK was sent [MQTT5-3.14.0-1], and without an expiry [MQTT5-3.14.2-2]. */
-  private disconnect(reasonCode: number, reason: string): void {
-    this.ending = endedFor(reasonCode)
+  /**
+   * After CONNACK an MQTT 5 client gets a DISCONNECT with the reason [MQTT5-3.14.0-1] and without a session expiry
+   * [MQTT5-3.14.2-2].
+   */
+  private disconnect(reasonCode: number, reason: string, logged = reason): void {
+    this.ending = endedFor(reasonCode, logged)
     if (this.version === 5 && this.session !== null) {
       const bytes = fittingDisconnect(this.services.settings, { reasonCode, reason }, this.maximumPacketSize)
       if (bytes !== undefined) this.outlet.appendBytes(bytes)
     } else if (this.phase === Phase.Opening || this.phase === Phase.Authenticating) {
-      // Superseded or too late before its session was there: none of these reasons is one of CONNACK's.
+      // Another connection took over, or the session was not there in time. CONNACK has no reason code for that.
       this.sendConnack(refusalConnack(this.version, { reasonCode: ReasonCode.ServerUnavailable, reason }))
     }
     this.finish()
   }
 
   /**
-   * What was said is written, then the socket is closed and the actor ends, so nothing follows a DISCONNECT or a CONNACK that refuses
-   * [MQTT-4.8.0-1] [MQTT-4.8.0-2] [MQTT5-4.13.2-1] [MQTT5-3.14.4-1] [MQTT5-3.14.4-2].
+   * Writes what is left, closes the socket and ends the actor. So no packet follows a DISCONNECT or a CONNACK that
+   * refuses [MQTT-4.8.0-1] [MQTT-4.8.0-2] [MQTT5-4.13.2-1] [MQTT5-3.14.4-1] [MQTT5-3.14.4-2].
    */
   private finish(): void {
+    if (this.phase !== Phase.Closed) connectionLog.ending(this, this.ending, this.attempt?.claimedId ?? "")
     this.phase = Phase.Closed
-    this.setTimer(undefined)
+    this.listener.left(this)
+    this.idle.stop()
     if (!this.socketGone) {
       this.outlet.flush()
       this.chunks.discard()
-      // Half closed: the client can still read why, and what it sends meanwhile is not answered by a reset that would eat the reason.
+      // The socket is only half closed. After a full close, bytes that the client still sends would cause a reset, and
+      // the client could lose the reason.
       this.socket.end()
-      this.setTimer(this.scheduler.now + lingerMillis)
+      this.idle.set(this.scheduler.now + lingerMillis)
     }
-    this.stop()
+    this.detach()
+    this.wakeLast()
   }
 
-  /** However it ended: the session is told, nothing is left behind. */
+  /**
+   * Tells the session at once, so that it knows before the client's next connection comes. A second call does nothing.
+   */
+  private detach(): void {
+    const { expiryMillis, publishWill } = this.ending
+    this.session?.command({ _tag: "Detach", connection: this, publishWill, expiryMillis })
+  }
+
+  /** Runs after a normal end and after a crash. */
   protected override closed(): void {
     const crashed = this.phase !== Phase.Closed
     this.phase = Phase.Closed
     this.outlet.close()
     this.incoming?.close()
+    this.keepBegun(0)
     if (crashed) {
-      this.setTimer(undefined)
+      connectionLog.ending(this, crashedEnding, this.attempt?.claimedId ?? "")
+      this.idle.stop()
       this.socket.destroy()
     }
-    this.arrival?.cancel()
+    this.attempt?.cancel()
     this.ruleAsking?.close()
-    const { because, expiryMillis, publishWill } = this.ending
-    connectionLog.closed(this, this.session !== null, crashed ? "internal_error" : because)
-    this.session?.command({ _tag: "Detach", link: this, publishWill, expiryMillis })
+    connectionLog.closed(this, this.session !== null, crashed ? undefined : this.ending)
+    if (crashed) this.detach()
     this.session = null
     for (const event of this.events) this.decline(event)
     this.events = noEvents
-    if (this.socketGone) this.owner.closed(this)
+    if (this.socketGone) this.listener.closed(this)
   }
 
-  /** The client went while its session was being opened: the session is told. */
-  private decline(event: LinkEvent): void {
-    if (event._tag === "Attached") event.session.command({ _tag: "Detach", link: this, ...withoutDisconnect })
+  /** The client has gone while its session was being opened. The session has to know. */
+  private decline(event: ConnectionEvent): void {
+    if (event._tag === "Attached") event.session.command({ _tag: "Detach", connection: this, ...withoutDisconnect })
   }
 
   // --- time --------------------------------------------------------------------------------------------------------
 
   private onDeadline(): void {
-    if (this.isHeld || this.phase === Phase.Waiting) this.lastReceivedAt = this.scheduler.now
-    const comingIn = this.phase !== Phase.Connected && this.phase !== Phase.Waiting
-    if (this.scheduler.now < this.dueAt && !comingIn) return this.setTimer(this.dueAt)
-    if (this.scheduler.now >= this.endsAt) {
-      connectionLog.expired(this)
+    const { now } = this.scheduler
+    const isAccepted = this.phase === Phase.Connected || this.phase === Phase.Waiting
+    if (this.isHeld || this.phase === Phase.Waiting) this.idle.lastReceivedAt = now
+    if (now < this.dueAt && isAccepted) return this.idle.set(this.dueAt)
+    if (now >= this.idle.endsAt) {
       return this.disconnect(ReasonCode.MaximumConnectTime, "the authentication has expired")
     }
-    if (this.enhanced !== null && this.scheduler.now >= this.enhanced.dueAt) return this.follow(this.enhanced.late())
-    connectionLog.timedOut(this, this.phase, this.idleMillis)
-    const heldPlace = this.phase === Phase.AwaitingConnect
-    this.disconnect(ReasonCode.KeepAliveTimeout, "")
-    // It was told nothing that it would have to read first: its place is free with the next tick.
-    if (heldPlace && this.timer !== undefined) this.setTimer(this.scheduler.now)
+    if (this.enhanced !== null && now >= this.enhanced.dueAt) return this.reauthenticate(this.enhanced.late())
+    const late = connectionLog.timedOut(this, this.phase, this.idle.idleMillis)
+    const isWithoutConnect = this.phase === Phase.AwaitingConnect
+    this.disconnect(ReasonCode.KeepAliveTimeout, "", late)
+    // A client that has sent no CONNECT gets no answer, so its socket is closed at the next tick.
+    if (isWithoutConnect && !this.socketGone) this.idle.set(now)
   }
 
   private get dueAt(): number {
-    return Math.min(this.lastReceivedAt + this.idleMillis, this.endsAt, this.enhanced?.dueAt ?? Infinity)
-  }
-
-  /** What the socket could not take yet. */
-  get bufferedBytes(): number {
-    return this.socket.bufferedBytes
-  }
-
-  get connected(): boolean {
-    return this.session !== null
-  }
-
-  get peer(): string {
-    return `${this.socket.remoteAddress}:${this.socket.remotePort}`
+    return Math.min(this.idle.dueAt, this.enhanced?.dueAt ?? Infinity)
   }
 }

@@ -1,34 +1,53 @@
-// Where a connection stands between accept and close, and how it may end.
+// The phases of a connection from the accepted socket to its end, and the ways in which it can end.
 import type { Settings } from "../config/Settings.ts"
 import type { Disconnect } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
-import { expiryOfInterval } from "./handshake.ts"
+import { expiryOfInterval } from "./sessionExpiry.ts"
 
-/** Frames are read in AwaitingConnect, Authenticating and Connected; in Opening and Waiting somebody's answer is awaited. */
+/**
+ * AwaitingConnect: the client has sent no CONNECT. Authenticating: it answers in an exchange of AUTH packets. Opening:
+ * authentication or the session has to answer before CONNACK. Waiting: the session or the access rules have to answer.
+ * The connection reads no packets in Opening and Waiting.
+ */
 export const Phase = { AwaitingConnect: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4, Authenticating: 5 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]
 
-/** [MQTT-3.1.0-2] [MQTT5-3.1.0-2] a second CONNECT is a protocol error */
+/** [MQTT-3.1.0-2] [MQTT5-3.1.0-2] */
 export const secondConnect = (): ProtocolError =>
   new ProtocolError(ReasonCode.ProtocolError, "MQTT-3.1.0-2", "a second CONNECT")
 
 /** How a connection ended, for its log line and its session. */
 export interface Ending {
   readonly publishWill: boolean
-  /** Changed by DISCONNECT; undefined: as CONNECT said. */
+  /** The session expiry that DISCONNECT asks for. Undefined: the one of CONNECT holds. */
   readonly expiryMillis: number | undefined
-  /** One word (session/Presence.ts). */
+  /** The reason as one word, for `$SYS` (session/Presence.ts). */
   readonly because: string
+  /** For the log. Undefined: the client has sent DISCONNECT. */
+  readonly reason: string | undefined
+  /** The reason code of the DISCONNECT that the client has sent. */
+  readonly reasonCode?: number
 }
 
-/** The socket went. */
-export const withoutDisconnect: Ending = { publishWill: true, expiryMillis: undefined, because: "closed" }
+/** The client or the network has closed the socket. */
+export const withoutDisconnect: Ending = {
+  publishWill: true,
+  expiryMillis: undefined,
+  because: "closed",
+  reason: "the client or the network closed the connection"
+}
 
-/** The server ends it. The original's words where it has one, else the name of the reason code. */
-export const endedFor = (reasonCode: number): Ending => {
+export const crashedEnding: Ending = {
+  ...withoutDisconnect,
+  because: "internal_error",
+  reason: "an error in the broker"
+}
+
+/** The server ends the connection. The reason is the word that EMQX uses, or else the name of the reason code. */
+export const endedFor = (reasonCode: number, reason: string): Ending => {
   const because = words.get(reasonCode) ?? reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")
-  return { ...withoutDisconnect, because }
+  return { ...withoutDisconnect, because, reason }
 }
 
 const words: ReadonlyMap<number, string> = new Map([
@@ -37,16 +56,21 @@ const words: ReadonlyMap<number, string> = new Map([
   [ReasonCode.AdministrativeAction, "kick"]
 ])
 
-/** What DISCONNECT says. `endsWithSession`: the session was to end with this connection. Throws ProtocolError. */
+/**
+ * The client ends the connection. `endsWithSession`: CONNECT asked for a session that ends with it. Throws
+ * ProtocolError.
+ */
 export const endingOf = (settings: Settings, packet: Disconnect, endsWithSession: boolean): Ending => {
   const interval = packet.sessionExpiryInterval
   if (interval !== undefined && interval > 0 && endsWithSession) {
-    // Section 3.14.2.2.2: a session that was to end with its connection cannot be kept now
+    // Section 3.14.2.2.2: DISCONNECT cannot keep a session that CONNECT wanted to end with the connection.
     throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-3.14.2.2.2", "session expiry above 0 after 0 in CONNECT")
   }
   return {
     publishWill: packet.reasonCode !== ReasonCode.NormalDisconnection, // [MQTT-3.14.4-3] [MQTT5-3.14.4-3]
     expiryMillis: interval === undefined ? undefined : expiryOfInterval(settings, interval),
-    because: "normal"
+    because: "normal",
+    reason: undefined,
+    reasonCode: packet.reasonCode
   }
 }

@@ -1,13 +1,14 @@
-// What one connection may do, where some of the answers have to be fetched: its Permissions, and the step that waits for them (the packet that
-// was read last, or its CONNECT). Made when first needed, owned by the connection. Invariants: one step waits at a time, and nothing is read
-// meanwhile, so packets stay in order; a step goes on in the connection's turn, once, and never after the connection is over.
+// Asks the access rules for one connection. Some answers have to be fetched, for example from an HTTP service. It has
+// the Permissions and the packet that waits for them. Owned by the connection. Invariants: only one packet waits, and
+// the connection reads nothing until then, so packets stay in order. The packet is handled in a turn of the connection,
+// and never after the connection has ended.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
-import type { Services } from "../session/Services.ts"
-import { permissionsOf } from "./permitted.ts"
+import type { SessionServices } from "../session/SessionServices.ts"
+import { permissionsOf } from "./subscribe/permitted.ts"
 
 interface Asker {
-  readonly services: Services
+  readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
   readonly subject: Subject
   wake(): void
 }
@@ -24,18 +25,22 @@ export class RuleAsking {
     this.permissions = permissionsOf(asker)
   }
 
-  /** `next` is called in a turn of the connection, once the answers are there; it asks again, and may wait again. */
-  wait(next: () => void): void {
+  /**
+   * Calls `next` in a later turn of the connection, when the answers are there. `next` asks the rules again, and may
+   * wait again. If there is nothing to fetch, the next turn calls it. `fetch` is for other answers than those of the
+   * rules.
+   */
+  wait(next: () => void, fetch = (done: () => void): () => void => this.permissions.fetch(done)): void {
     this.next = next
     this.answered = false
-    this.asker.services.counters.rule_answers_awaited_total++
-    this.stop = this.permissions.fetch(() => {
+    if (this.permissions.wanting) this.asker.services.counters.rule_answers_awaited_total++
+    this.stop = fetch(() => {
       this.answered = true
       this.asker.wake()
     })
   }
 
-  /** In each turn. */
+  /** The connection calls it in each of its turns. */
   goOn(): void {
     const { answered, next } = this
     if (next === null || !answered) return

@@ -1,7 +1,11 @@
-// A rate with a burst: tokens come in evenly up to a bound, whoever does something takes them. Plain numbers, no timer of its own.
-// Invariant: over any time no more is taken than the bound and what has come in meanwhile, but for the debt of one taking.
+// Limits a rate but allows bursts. The bucket fills evenly up to its capacity, and each action takes tokens from it.
+// Plain numbers without a timer. Invariant: in any period, at most the capacity plus the new tokens of that period are
+// taken, plus the debt of one call.
 
-/** The clock tick after which whoever waits is woken again, at most, as a share of a second: what comes in within it must fit. */
+/**
+ * The longest clock tick, in seconds. A waiting client is woken at a tick, so the bucket must have room for the tokens
+ * of one tick.
+ */
 const leastSeconds = 0.2
 
 export class TokenBucket {
@@ -11,7 +15,10 @@ export class TokenBucket {
   private tokens: number
   private at: number
 
-  /** `burst`: what may be taken at once after a rest; 0: as much as comes in within a second. At least a fifth of a second's worth. */
+  /**
+   * `burst` is the number of tokens that may be taken at once after a pause. 0: the tokens of one second. The capacity
+   * is at least the tokens of a fifth of a second.
+   */
   constructor(perSecond: number, burst: number, now: number) {
     this.perSecond = perSecond
     this.burst = burst
@@ -20,34 +27,37 @@ export class TokenBucket {
     this.at = now
   }
 
-  /** Takes them if there is one at all; what is not there is owed. False: none was there, none was taken. */
+  /**
+   * Takes `count` tokens if there is at least one. The balance may become negative. Returns false if there was none,
+   * and takes nothing then.
+   */
   take(count: number, now: number): boolean {
     this.fill(now)
-    // Several readings of a clock add up to a little less than they say.
+    // Rounding makes the sum of many short periods a little too small.
     if (this.tokens < 1 - 1e-9) return false
     this.tokens -= count
     return true
   }
 
-  /** Takes them whether or not they are there. */
+  /** Takes the tokens even if there are none. The balance becomes negative. */
   owe(count: number, now: number): void {
     this.fill(now)
     this.tokens -= count
   }
 
-  /** Until there is one again; 0: there is. */
+  /** Returns the time until there is a token again, in ms. 0: there is one. */
   waitMillis(now: number): number {
     this.fill(now)
     return this.tokens >= 1 - 1e-9 ? 0 : (1 - this.tokens) / this.perSecond * 1000
   }
 
-  /** Made of these numbers. */
+  /** Returns true if the bucket was made with these numbers. */
   sets(perSecond: number, burst: number): boolean {
     return this.perSecond === perSecond && this.burst === burst
   }
 
   private fill(now: number): void {
-    // A clock that was set back gives nothing and takes nothing.
+    // If the clock was set back, no tokens are added or removed.
     if (now > this.at) this.tokens = Math.min(this.capacity, this.tokens + (now - this.at) / 1000 * this.perSecond)
     this.at = now
   }

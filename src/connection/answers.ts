@@ -1,18 +1,61 @@
-// The answers to a client; the last words cut to what it takes: CONNACK and DISCONNECT within its Maximum Packet Size. Plain functions.
+// The answers to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts where they
+// would be larger than the client takes. Plain functions.
 import type { Settings } from "../config/Settings.ts"
 import { connectVersion } from "../mqtt/decodeConnect.ts"
 import { type Connack, encodeConnack, encodeDisconnect, encodeSuback, encodeUnsuback } from "../mqtt/encodeControl.ts"
 import type { FrameReader } from "../mqtt/FrameReader.ts"
-import { PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
+import { type Connect, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { LinkEvent } from "../session/ClientLink.ts"
-import type { Refusal } from "./handshake.ts"
+import type { ConnectionEvent } from "../session/ClientConnection.ts"
+import type { EnhancedAuth } from "./connect/EnhancedAuth.ts"
+import type { Refusal } from "./Refusal.ts"
+import { expiryAsked } from "./sessionExpiry.ts"
+
+/** The results of the checks of CONNECT (connect/checks.ts). */
+interface Accepted {
+  readonly connect: Connect
+  readonly clientId: string
+  readonly expiryMillis: number
+  readonly keepAliveSeconds: number
+  readonly enhanced: Pick<EnhancedAuth, "method" | "lastData"> | null
+}
+
+/** The CONNACK that accepts a client. It says what differs from what the client has asked for or would assume. */
+export const acceptance = (
+  { connection }: Settings,
+  { clientId, connect, enhanced, expiryMillis, keepAliveSeconds }: Accepted,
+  sessionPresent: boolean
+): Connack => ({
+  version: connect.protocolVersion,
+  sessionPresent,
+  reasonCode: ReasonCode.Success,
+  sessionExpiryInterval: expiryMillis < expiryAsked(connect) ? Math.ceil(expiryMillis / 1000) : undefined,
+  receiveMaximum: connection.receiveMaximum < 65_535 ? connection.receiveMaximum : undefined,
+  // [MQTT5-3.2.2-9]
+  maximumQoS: connection.maximumQoS < 2 ? connection.maximumQoS : undefined,
+  retainAvailable: connection.retainAvailable ? undefined : false,
+  maximumPacketSize: connection.maxPacketSize,
+  // [MQTT5-3.2.2-16] only where the server has chosen it
+  assignedClientIdentifier: connect.clientId === "" ? clientId : undefined,
+  topicAliasMaximum: connection.topicAliasMaximum > 0 ? connection.topicAliasMaximum : undefined,
+  wildcardSubscriptionAvailable: connection.wildcardAvailable ? undefined : false,
+  sharedSubscriptionAvailable: connection.sharedAvailable ? undefined : false,
+  // [MQTT5-3.2.2-21]
+  serverKeepAlive: keepAliveSeconds === connect.keepAliveSeconds ? undefined : keepAliveSeconds,
+  // [MQTT5-3.1.2-28] only for clients that ask for it
+  responseInformation: connect.requestResponseInformation && connection.responseInformation !== ""
+    ? connection.responseInformation
+    : undefined,
+  // [MQTT5-4.12.0-5] [MQTT5-4.12.0-6] the method of CONNECT, if there is one
+  authenticationMethod: enhanced?.method,
+  authenticationData: enhanced?.lastData
+})
 
 export const refusalConnack = (
   version: ProtocolVersion,
   { reason, reasonCode, told }: Refusal,
-  /** For a server to go to instead. */
+  /** With these reason codes the client may be told another server. */
   settings?: Settings
 ): Connack => ({
   version,
@@ -25,14 +68,17 @@ export const refusalConnack = (
 
 /** SUBACK or UNSUBACK. */
 export const requestAnswer = (
-  { _tag, packetIdentifier, reasonCodes }: Extract<LinkEvent, { _tag: "Subscribed" | "Unsubscribed" }>,
+  { _tag, packetIdentifier, reasonCodes }: Extract<ConnectionEvent, { _tag: "Subscribed" | "Unsubscribed" }>,
   version: ProtocolVersion
 ): Uint8Array =>
   _tag === "Subscribed"
     ? encodeSuback(packetIdentifier, reasonCodes, version)
     : encodeUnsuback(packetIdentifier, reasonCodes, version)
 
-/** Without its texts where they make it too large [MQTT5-3.2.2-19] [MQTT5-3.2.2-20]; undefined: even so [MQTT5-3.1.2-24]. */
+/**
+ * Leaves the reason text out if it makes the packet too large [MQTT5-3.2.2-19] [MQTT5-3.2.2-20]. Returns undefined if
+ * it is still too large [MQTT5-3.1.2-24].
+ */
 export const fittingConnack = (connack: Connack, maximumPacketSize: number): Uint8Array | undefined => {
   const full = encodeConnack(connack)
   if (full.length <= maximumPacketSize) return full
@@ -40,7 +86,10 @@ export const fittingConnack = (connack: Connack, maximumPacketSize: number): Uin
   return bare.length <= maximumPacketSize ? bare : undefined
 }
 
-/** Without its texts where they make it too large [MQTT5-3.14.2-3] [MQTT5-3.14.2-4]; undefined: even so. */
+/**
+ * Leaves the texts out if they make the packet too large [MQTT5-3.14.2-3] [MQTT5-3.14.2-4]. Returns undefined if it is
+ * still too large.
+ */
 export const fittingDisconnect = (
   settings: Settings,
   { reason, reasonCode }: Refusal,
@@ -55,7 +104,10 @@ export const fittingDisconnect = (
   return bare.length <= maximumPacketSize ? bare : undefined
 }
 
-/** Where a client that is sent away for want of room or time may go instead; undefined: nowhere in particular. */
+/**
+ * `connection.server_reference` for a client that this server has no room or time for. Undefined: the client is told no
+ * other server.
+ */
 export const serverReferenceOf = ({ connection }: Settings, reasonCode: number): string | undefined =>
   sentElsewhere.has(reasonCode) && connection.serverReference !== "" ? connection.serverReference : undefined
 
@@ -68,8 +120,9 @@ const sentElsewhere: ReadonlySet<number> = new Set([
 ])
 
 /**
- * The version in which a CONNECT that cannot be accepted is answered; undefined: not at all. 3.1.1 knows no answer for a
- * malformed one, but one for a level that is not supported [MQTT-3.1.2-2]; whoever names another protocol gets none in any.
+ * The protocol version of the CONNACK that refuses a malformed CONNECT. Undefined: the client gets no answer. MQTT
+ * 3.1.1 has an answer only for a protocol level that is not supported [MQTT-3.1.2-2]. A client that names another
+ * protocol gets none.
  */
 export const answerableVersion = (reader: FrameReader, error: ProtocolError): ProtocolVersion | undefined => {
   if (reader.header >> 4 !== PacketType.Connect || error.clause === "MQTT-3.1.2-1") return undefined

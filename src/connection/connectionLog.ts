@@ -1,69 +1,88 @@
-// What the operator hears of one connection, and what is counted with it. Plain functions; names and addresses are put together only when a
-// line is written, for in a flood most are only counted. Invariant: never a password, nor anything else that would let somebody in.
-import type { Verdict } from "../access/authentication/Authentication.ts"
+// The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
+// flood most lines are only counted. Invariant: no password and no token gets into the log.
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { PresentClient } from "../session/Presence.ts"
-import type { Services } from "../session/Services.ts"
-import type { Admission } from "./admission.ts"
-import type { Refusal } from "./handshake.ts"
-import { Phase } from "./Phase.ts"
+import type { ConnectionServices } from "./ConnectionServices.ts"
+import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import type { Refusal } from "./Refusal.ts"
+import { crashedEnding, endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
 
 interface Logged {
-  readonly services: Services
+  readonly services: ConnectionServices
   readonly clientId: string
   readonly version: ProtocolVersion
   readonly peer: string
   readonly subject: Subject
-  /** It had its CONNACK. */
+  /** The client has got its CONNACK. */
   readonly accepting: boolean
 }
 
-/** `userName`: as it said, whoever it is. */
+/** The names are those that the client claims, until authentication has checked them. */
 const refused = (
-  link: Logged,
+  connection: Logged,
   { reason, reasonCode }: Refusal,
-  clientId: string,
-  userName: string | undefined
+  { clientId, userName }: Pick<Subject, "clientId" | "userName">
 ): void => {
-  const { counters, log } = link.services
+  const { counters, log } = connection.services
   counters.connections_refused_total++
   log.warning("connection refused", () => ({
     client_id: clientId,
     user_name: shownName(userName),
-    peer: link.peer,
+    peer: connection.peer,
     reason_code: reasonCode,
     reason
   }))
 }
 
-/** Whoever hands over a token as a user name has it in no log, good or not. */
+/** Some clients send a token as their user name. It must not get into the log, whether it is valid or not. */
 const shownName = (userName: string | undefined): string | undefined =>
   userName !== undefined && /^ey[\w-]*\.[\w-]*\.[\w-]*$/.test(userName) ? "(a token)" : userName
 
-const authenticated = (link: Logged, userName: string | undefined, verdict: Verdict): void => {
-  if (verdict._tag !== "Allow") return
-  const { by, superuser } = verdict
-  link.services.log.debug("client authenticated", () => ({
-    client_id: link.clientId,
+/** `claimed` is the user name that the client or its certificate gives. */
+const authenticated = (connection: Logged, claimed: string | undefined): void => {
+  const { by, superuser, userName } = connection.subject
+  if (claimed !== undefined && userName === undefined) {
+    connection.services.log.info("user name ignored: nothing has checked it", () => ({
+      client_id: connection.clientId,
+      claimed_user_name: shownName(claimed),
+      peer: connection.peer,
+      by
+    }))
+  }
+  connection.services.log.debug("client authenticated", () => ({
+    client_id: connection.clientId,
     user_name: userName,
-    peer: link.peer,
+    peer: connection.peer,
     by,
     superuser: superuser ? true : undefined
   }))
 }
 
-const connected = (link: Logged, sessionPresent: boolean, { connect, terms }: Admission): void => {
-  const { counters, log, presence } = link.services
+const connected = (
+  connection: Logged,
+  sessionPresent: boolean,
+  { connect, expiryMillis, keepAliveSeconds }: Pick<ConnectAttempt, "connect" | "expiryMillis" | "keepAliveSeconds">
+): void => {
+  const { counters, log, presence } = connection.services
   counters.clients_connected_total++
+  log.history.record(connection.clientId, {
+    event: "connected",
+    peer: connection.peer,
+    listener: connection.subject.listener,
+    protocol: connection.version,
+    sessionPresent
+  })
   log.debug("client connected", () => {
-    const { clientId, peer, version } = link
+    const { clientId, peer, version } = connection
     return { client_id: clientId, peer, version, session_present: sessionPresent }
   })
+  const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
+  counters.follower?.connected(presentClient(connection), terms)
   if (presence === null || !presence.isWanted) return
-  const { expiryMillis, keepAliveSeconds } = terms
-  presence.connected(presentClient(link), { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis })
+  presence.connected(presentClient(connection), terms)
 }
 
 const presentClient = ({ clientId, peer, subject, version }: Logged): PresentClient => ({
@@ -73,38 +92,82 @@ const presentClient = ({ clientId, peer, subject, version }: Logged): PresentCli
   version
 })
 
-const protocolError = (link: Logged, { clause, message, reasonCode }: ProtocolError): void => {
-  const { counters, log } = link.services
+/**
+ * Returns the reason, with the name of the setting if a limit was reached. After CONNACK `closed` writes the reason
+ * into its line.
+ */
+const protocolError = (connection: Logged, { clause, message, reasonCode }: ProtocolError): string => {
+  const { counters, log } = connection.services
   counters.protocol_errors_total++
-  log.warning("protocol error", () => {
-    const { clientId, peer } = link
-    return { client_id: clientId, peer, reason_code: reasonCode, clause, reason: message }
-  })
+  const setting = limitOf(reasonCode, clause, connection.accepting)
+  const reason = setting === undefined || message.includes(setting) ? message : `${message}: ${setting}`
+  if (!connection.accepting) {
+    log.warning("protocol error", () => {
+      const { clientId, peer } = connection
+      return { client_id: clientId, peer, reason_code: reasonCode, clause, reason }
+    })
+  }
+  return reason
 }
 
-const timedOut = (link: Logged, phase: Phase, idleMillis: number): void => {
-  const what = phase === Phase.AwaitingConnect
-    ? "no CONNECT in time"
-    : phase === Phase.Opening
-    ? "CONNECT not answered in time"
-    : "keep alive timeout"
-  const { counters, log } = link.services
+/** The codec cannot name the setting, because it does not know which one its limit comes from. */
+const limitOf = (reasonCode: number, clause: string, accepting: boolean): string | undefined => {
+  if (reasonCode === ReasonCode.PacketTooLarge && clause === "MQTT5-3.2.2.3.6") {
+    return accepting ? "connection.max_packet_size" : "connection.max_connect_size"
+  }
+  return undefined
+}
+
+/** Returns the reason. After CONNACK `closed` writes it into its line. */
+const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string => {
+  const { counters, log } = connection.services
   counters.connections_timed_out_total++
-  log.info(what, () => ({ client_id: link.clientId, peer: link.peer, seconds: idleMillis / 1000 }))
+  const seconds = idleMillis / 1000
+  if (connection.accepting) return `keep alive timeout: no packet for ${seconds} s`
+  const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not answered in time"
+  log.info(
+    what,
+    () => ({ client_id: connection.clientId, peer: connection.peer, seconds, limit: "connection.connect_timeout" })
+  )
+  return what
 }
 
-/** Who let it in said until when. */
-const expired = (link: Logged): void =>
-  link.services.log.info("authentication expired", () => ({ client_id: link.clientId, peer: link.peer }))
+/**
+ * Records how the connection ends, for `emqttd ctl events`. `claimedId` is the client id of a CONNECT that has no
+ * CONNACK yet; "" = none.
+ */
+const ending = (connection: Logged, ending: Ending, claimedId: string): void => {
+  const { accepting, clientId, peer, services: { log: { history } } } = connection
+  const { reason, reasonCode } = ending
+  if (accepting) return void history.record(clientId, { event: "disconnected", peer, reason, reasonCode })
+  const address = peer.slice(0, peer.lastIndexOf(":"))
+  if (ending !== withoutDisconnect) return history.recordPeer(claimedId, address, { event: "refused", peer, reason })
+  history.recordPeer(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
+}
 
-/** `wasIn`: it had its CONNACK. */
-const closed = (link: Logged, wasIn: boolean, because: string): void => {
-  const { bans, counters, presence } = link.services
+const goneEarly = "the client or the network closed the connection before the broker accepted the client"
+
+/** `wasIn`: the connection had a session. `ending` is undefined after a crash. */
+const closed = (connection: Logged, wasIn: boolean, ending: Ending | undefined): void => {
+  const { because, reason } = ending ?? crashedEnding
+  const { bans, counters, presence } = connection.services
   counters.connections_closed_total++
-  if (wasIn) bans.disconnected(link.clientId)
-  if (!link.accepting) return
+  if (wasIn) bans.disconnected(connection.clientId)
+  if (!connection.accepting) return
   counters.clients_disconnected_total++
-  if (presence?.isWanted === true) presence.disconnected(presentClient(link), because)
+  if (reason !== undefined && because !== stopping) {
+    connection.services.log.about(connection.clientId, "info", "client disconnected", () => ({
+      client_id: connection.clientId,
+      user_name: shownName(connection.subject.userName),
+      peer: connection.peer,
+      reason
+    }))
+  }
+  counters.follower?.disconnected(presentClient(connection), because)
+  if (presence?.isWanted === true) presence.disconnected(presentClient(connection), because)
 }
 
-export const connectionLog = { closed, refused, authenticated, connected, protocolError, timedOut, expired } as const
+/** When the broker stops, its own log line is enough. Lines for all clients would add nothing. */
+const { because: stopping } = endedFor(ReasonCode.ServerShuttingDown, "")
+
+export const connectionLog = { closed, ending, refused, authenticated, connected, protocolError, timedOut } as const

@@ -1,5 +1,7 @@
-// How fast each network opens connections: a token bucket for each of those seen lately. Plain; the overload judge asks at each new socket.
-// Invariants: never more networks than the bound; the one that has been quiet the longest is forgotten first, which lets it start anew.
+// Limits how fast each network opens connections, with a token bucket for each recently seen network. Plain.
+// Overload.ts asks it for each new socket.
+// Invariant: the number of networks never exceeds the bound. The network that was inactive longest is forgotten first,
+// and starts again with a full bucket.
 import { TokenBucket } from "../connection/TokenBucket.ts"
 
 export class AddressRates {
@@ -8,7 +10,7 @@ export class AddressRates {
   private burst = 0
   private bound = 1
 
-  /** 0 a second: nobody is limited. Those who are known start anew where the rate has changed. */
+  /** 0 per second = no limit. If the rate changes, all networks start again with a full bucket. */
   change(perSecond: number, burst: number, bound: number): void {
     if (perSecond !== this.perSecond || burst !== this.burst) this.buckets = new Map()
     this.perSecond = perSecond
@@ -25,11 +27,11 @@ export class AddressRates {
     return this.buckets.size
   }
 
-  /** One more connection of this network (`networkKey`). False: it is too fast. */
+  /** Counts a connection of this network (`networkKey`). Returns false if the network is too fast. */
   admits(network: string, now: number): boolean {
     const known = this.buckets.get(network)
     const bucket = known ?? new TokenBucket(this.perSecond, this.burst, now)
-    // The order of the map is that of the last call.
+    // The map keeps the networks in the order of their last connection.
     if (known !== undefined) this.buckets.delete(network)
     this.buckets.set(network, bucket)
     this.shrink()

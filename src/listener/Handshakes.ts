@@ -1,5 +1,6 @@
-// Who has come to a door and is not in yet: connections before the CONNACK that accepts them, counted in all and by network. Plain;
-// the overload judge asks, the listeners tell. Invariant: the numbers are those of the connections that `begin` named and `end` did not.
+// Counts connections that have not got a successful CONNACK yet, in all and by network. Plain. The listeners update it,
+// and Overload.ts reads it.
+// Invariant: the counts include exactly the connections that `begin` added and `end` has not removed.
 
 export class Handshakes {
   private readonly networks = new Map<object, string>()
@@ -9,13 +10,13 @@ export class Handshakes {
     return this.networks.size
   }
 
-  /** `network`: of `networkKey`; "" is not counted by network. */
+  /** `network` comes from `networkKey`. "" is not counted by network. */
   begin(connection: object, network: string): void {
     this.networks.set(connection, network)
     if (network !== "") this.counts.set(network, this.from(network) + 1)
   }
 
-  /** Accepted, or gone; the second time nothing. */
+  /** Call this when the connection was accepted or closed. A second call does nothing. */
   end(connection: object): void {
     const network = this.networks.get(connection)
     if (network === undefined) return

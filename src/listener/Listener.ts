@@ -1,46 +1,57 @@
-// One address on which clients are accepted: it looks at each new socket once (limits at the door) and starts a supervised
-// connection for it. Invariant: never more connections than its limit; those above it are told why at their CONNECT.
+// Accepts clients on one address. It checks the limits for each new socket and starts a supervised connection for it.
+// Invariant: there are never more connections than `maxConnections`. Further clients get the reason as an answer to
+// their CONNECT.
 import { Effect } from "effect"
-import type { LimitsSettings, ListenerSettings } from "../config/Settings.ts"
+import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { isWithin, type Networks, networksOf } from "../config/network.ts"
 import { TokenBucket } from "../connection/TokenBucket.ts"
 import { Connection } from "../connection/Connection.ts"
-import type { ConnectionOwner } from "../connection/ConnectionOwner.ts"
-import type { Refusal } from "../connection/handshake.ts"
+import type { ListenerHandle } from "../connection/ListenerHandle.ts"
+import type { Refusal } from "../connection/Refusal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { collectYoung } from "../platform/collectYoung.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
+import { Newcomers, type SocketOwner } from "./Newcomer.ts"
+import { refusalsAtATime } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import type { Services } from "../session/Services.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Sessions } from "../session/Sessions.ts"
 
-/** Sockets above a limit that may wait to be told so at their CONNECT; those beyond are closed at once. */
-export const refusalsAtATime = 256
-
-/** So many more connections than at the last time, and young garbage is collected: some 4 ms for every 512 clients. */
+/** Young garbage is collected after each increase by this number of connections. That takes about 4 ms. */
 const connectionsPerCollection = 512
 
 export interface ListenerOptions {
   readonly settings: ListenerSettings
-  readonly services: Services
+  readonly services: ConnectionServices
   readonly sessions: Sessions
-  /** Of this listener's connections. */
+  /** Supervises the connections of this listener. */
   readonly supervisor: Supervisor
-  /** Of all listeners. */
+  /** Shared by all listeners. */
   readonly overload: Overload
-  /** Why nobody may come in at present; undefined: they may. */
+  /** The reason if no client may connect at present, otherwise undefined. */
   readonly closedBecause: () => Refusal | undefined
 }
 
-export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner<Connection> {
+/** The broker closes the socket of a disconnected client if the client has not done so after this time, in ms. */
+const closingMillis = 500
+
+export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle<Connection> {
   settings: ListenerSettings
   readonly connections = new Set<Connection>()
+  /** Connections that have ended but whose sockets may still be open. Their places are free. */
+  private readonly leaving = new Set<Connection>()
+  /** Number of places in use, at most `maxConnections`. */
+  private places = 0
+  private readonly newcomers = new Newcomers(
+    () => !this.isFull,
+    (newcomer) => newcomer.enter(() => this.begin(newcomer.socket))
+  )
   private onEmpty: ReadonlyArray<() => void> = []
-  private services: Services
+  private services: ConnectionServices
   private allow: Networks = []
   private deny: Networks = []
-  /** Some addresses are let in and others are not: only then is the address asked for. */
+  /** True if `allow` or `deny` is set. Only then is the address of each socket read. */
   private guarded = false
   private readonly options: ListenerOptions
   private serial = 0
@@ -55,8 +66,8 @@ export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner
     this.change(options.settings, options.services)
   }
 
-  /** From the next client on. */
-  change(settings: ListenerSettings, services: Services): void {
+  /** Takes effect for new clients. */
+  change(settings: ListenerSettings, services: ConnectionServices): void {
     this.settings = settings
     this.services = services
     this.allow = networksOf(settings.allow)
@@ -71,9 +82,22 @@ export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner
     this.guarded = this.allow.length > 0 || this.deny.length > 0
   }
 
-  /** Of its zone, for clients that are there too. */
+  /** The current settings of the listener's zone. */
+  get currentSettings(): Settings {
+    return this.services.settings
+  }
+
+  /** The current limits of the listener's zone. They also apply to connected clients. */
   get limits(): LimitsSettings {
     return this.services.settings.limits
+  }
+
+  get sessions(): Sessions {
+    return this.options.sessions
+  }
+
+  private setting(key: string): string {
+    return `listeners.${this.settings.name}.${key}`
   }
 
   admits(address: string): boolean {
@@ -82,69 +106,112 @@ export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner
 
   onPrefaceFailed(reason: string, peer: string): void {
     this.services.counters.proxy_headers_failed_total++
-    this.services.log.warning("connection closed: no good PROXY header", { listener: this.settings.name, peer, reason })
+    this.services.log.warning("connection closed: no valid PROXY header", {
+      listener: this.settings.name,
+      peer,
+      reason
+    })
+    this.services.log.history.turnedAway(peer, `no valid PROXY header: ${reason}`, this.setting("proxy_protocol"))
   }
 
-  /** Done when there is no connection (any more). */
+  /**
+   * Finishes when there are no connections left. If a disconnected client does not close its socket, the broker closes
+   * it.
+   */
   get emptied(): Effect.Effect<void> {
-    return Effect.callback<void>((resume) => {
+    const isEmpty = Effect.callback<void>((resume) => {
       if (this.connections.size === 0) return resume(Effect.void)
       this.onEmpty = [...this.onEmpty, () => resume(Effect.void)]
     })
+    const closeLeaving = Effect.sync(() => {
+      // A client that is still receiving its last bytes is left alone. Its connection has its own time limit.
+      for (const { socket } of [...this.leaving]) if (socket.bufferedBytes === 0) socket.destroy()
+    })
+    return Effect.raceFirst(isEmpty, Effect.forever(Effect.andThen(Effect.sleep(closingMillis), closeLeaving)))
   }
 
-  open(socket: TcpSocket): Connection | null {
-    const { overload, sessions, supervisor } = this.options
+  open(socket: TcpSocket): SocketOwner | null {
     const { services } = this
     if (this.guarded && !this.admits(socket.remoteAddress)) {
       services.counters.connections_denied_total++
       const { remoteAddress: peer } = socket
-      services.log.warning("connection closed unanswered: its address is not let in", {
+      services.log.warning("connection closed: its address is not allowed", {
         listener: this.settings.name,
         peer
       })
+      services.log.history.turnedAway(peer, "its address is not allowed", this.setting("allow and deny"))
       socket.destroy()
       return null
     }
     if (services.bans.keepsOut(socket)) {
       const { remoteAddress: peer } = socket
-      services.log.warning("connection closed unanswered: its address is banned", {
+      services.log.warning("connection closed: its address is banned", {
         listener: this.settings.name,
         peer
       })
+      services.log.history.turnedAway(peer, "its address is banned")
       socket.destroy()
       return null
     }
+    if (this.isFull && !this.refusesNoMore) return this.newcomers.add(socket)
+    return this.begin(socket) ?? null
+  }
+
+  /** Returns undefined if the socket was closed without an answer. */
+  private begin(socket: TcpSocket): Connection | undefined {
+    const { overload, supervisor } = this.options
+    const { services } = this
     const network = overload.networkOf(socket)
     const refusal = this.judge(network)
-    if (refusal !== undefined && this.refusing >= refusalsAtATime) {
+    if (refusal !== undefined && this.refusesNoMore) {
       services.counters.connections_refused_total++
-      services.log.warning("connection closed unanswered: too many are being refused", { listener: this.settings.name })
+      services.log.warning("connection closed: too many connections are being refused", {
+        listener: this.settings.name
+      })
+      services.log.history.turnedAway(socket.remoteAddress, "too many connections are being refused")
       socket.destroy()
-      return null
+      return undefined
     }
     services.counters.connections_opened_total++
-    const connection = new Connection(socket, services, sessions, refusal, this)
+    const connection = new Connection(socket, services, refusal, this)
     if (refusal === undefined) {
+      this.places++
+      overload.places++
       overload.connections++
       overload.handshakes.begin(connection, network)
-    } else this.refusing++
+    } else {
+      this.refusing++
+      overload.refusing++
+    }
     this.connections.add(connection)
     this.tidyUp()
     supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "temporary", start: connection })
     return connection
   }
 
-  data(connection: Connection | null, chunk: Buffer): void {
-    connection?.onChunk(chunk)
+  data(owner: SocketOwner | null, chunk: Buffer): void {
+    owner?.onChunk(chunk)
   }
 
-  drain(connection: Connection | null): void {
-    connection?.onDrain()
+  drain(owner: SocketOwner | null): void {
+    owner?.onDrain()
   }
 
-  close(connection: Connection | null): void {
-    connection?.onSocketClosed()
+  close(owner: SocketOwner | null): void {
+    // The connection may handle this event only later, so its place is freed here.
+    if (owner instanceof Connection) this.left(owner)
+    owner?.onSocketClosed()
+  }
+
+  left(connection: Connection): void {
+    if (this.leaving.has(connection)) return
+    this.leaving.add(connection)
+    if (connection.refusal !== undefined) return
+    this.places--
+    this.options.overload.places--
+    if (this.leaving.size <= this.settings.maxConnections) return
+    // Freed places must not let open sockets pile up, so the oldest ended connection is closed.
+    for (const { socket } of this.leaving) return socket.destroy()
   }
 
   admitted(connection: Connection): void {
@@ -153,23 +220,32 @@ export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner
 
   closed(connection: Connection): void {
     const { overload } = this.options
+    this.left(connection)
+    this.leaving.delete(connection)
     this.connections.delete(connection)
     if (connection.refusal === undefined) {
       overload.connections--
       overload.handshakes.end(connection)
-    } else this.refusing--
+    } else {
+      this.refusing--
+      overload.refusing--
+    }
     if (this.connections.size > 0 || this.onEmpty.length === 0) return
     const waiting = this.onEmpty
     this.onEmpty = []
     for (const tell of waiting) tell()
   }
 
-  /** Asks every client to go, MQTT 5 clients with this reason. */
+  /** Disconnects all clients. MQTT 5 clients get the reason. */
   disconnectAll(reasonCode: number, reason: string): void {
+    this.newcomers.destroyAll()
     for (const connection of this.connections) connection.post({ _tag: "Close", reasonCode, reason })
   }
 
-  /** A rush of clients must not leave the heap larger than those who stay need. Churn alone, in and out, does not count. */
+  /**
+   * Collects garbage after many clients have connected, so that the heap does not stay larger than they need. Clients
+   * that only replace others do not count.
+   */
   private tidyUp(): void {
     const count = this.connections.size
     this.tidyAt = Math.min(this.tidyAt, count + connectionsPerCollection)
@@ -178,16 +254,31 @@ export class Listener implements TcpHandlers<Connection | null>, ConnectionOwner
     collectYoung()
   }
 
+  /** True if all places of this listener or of the node are in use. */
+  private get isFull(): boolean {
+    return this.hasNoPlace || this.options.overload.isFull
+  }
+
+  private get hasNoPlace(): boolean {
+    return this.places >= this.settings.maxConnections
+  }
+
+  /** True if no further socket may wait for its refusal. */
+  private get refusesNoMore(): boolean {
+    const { openFiles, refusing } = this.options.overload
+    return this.refusing + this.newcomers.size >= refusalsAtATime || refusing >= openFiles.refusals
+  }
+
   private judge(network: string): Refusal | undefined {
     const { closedBecause, overload } = this.options
-    const { maxConnections, name, type } = this.settings
+    const { name, type } = this.settings
     const now = this.services.scheduler.refresh()
     const closed = closedBecause()
     if (closed !== undefined) return closed
-    if (this.connections.size - this.refusing >= maxConnections) {
+    if (this.hasNoPlace) {
       return overload.refuse(now, `listeners.${name}.max_connections`, ReasonCode.QuotaExceeded)
     }
-    // Where TLS is spoken it was asked before the handshake.
+    // For TLS the rate was checked before the handshake.
     const tooFast = type === "tls" || type === "wss" ? undefined : overload.judgeRate(now, network)
     if (tooFast !== undefined) return tooFast
     if (this.rate?.take(1, now) === false) {

@@ -1,32 +1,38 @@
-// All listeners of the node by name: started, stopped and changed one by one at run time. Used by the app at the start, on a signal to
-// reload, and by whoever administers the node. Invariant: one change at a time, and a change of one listener touches no client of
-// another; what fails to change stays as it was.
+// Manages all listeners of the node by name: starts, stops and changes them at run time. Used by the app at the start
+// and on a reload, and by the admin API.
+// Invariant: only one change runs at a time. A change of one listener does not affect clients of another, and a failed
+// change leaves the listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
-import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
-import type { Refusal } from "../connection/handshake.ts"
+import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
+import type { Refusal } from "../connection/Refusal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { CrashReport } from "../otp/ChildSpec.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
-import type { Preface, TcpListener } from "../platform/Tcp.ts"
-import { type Services, zonedServices } from "../session/Services.ts"
+import type { TcpListener } from "../platform/Tcp.ts"
+import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Sessions } from "../session/Sessions.ts"
+import { bind } from "./bind.ts"
+import type { TableExpiry } from "./expiring.ts"
 import { Listener } from "./Listener.ts"
+import { dropRevoked } from "./dropRevoked.ts"
+import { shareOpenFiles, withinShares } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import { readProxyHeader } from "./proxyHeader.ts"
 import { ListenerFailed, type Transport, transportOf } from "./transport.ts"
-import { sameAddress, sameDoor } from "./sameSettings.ts"
+import { sameAddress, sameSettings } from "./sameSettings.ts"
 
 export interface ListenersOptions {
-  readonly services: Services
+  readonly services: ConnectionServices
   readonly sessions: Sessions
-  /** Under it each listener has a supervisor of its own. */
+  /** Each listener has its own supervisor below this one. */
   readonly root: Supervisor
-  /** Why nobody may come in at present; undefined: they may. */
+  /** The reason if no client may connect at present, otherwise undefined. */
   readonly closedBecause: () => Refusal | undefined
   readonly overload: Overload
   readonly onCrash: (report: CrashReport) => void
-  /** Bounds what a listener is asked to hold, by what the system allows. */
-  readonly within: (listeners: ReadonlyArray<ListenerSettings>) => ReadonlyArray<ListenerSettings>
+  /** The number of files that this process may have open. */
+  readonly openFileLimit: number
+  /** How many of them the HTTP API may use. */
+  readonly filesForHttp: number
 }
 
 export interface ListenerStatus {
@@ -39,19 +45,22 @@ export interface ListenerStatus {
   readonly maxConnections: number
 }
 
-/** How often the files of certificates are looked at, ms. */
+/** How often the certificate files are checked, in ms. */
 const watchMillis = 5_000
-/** A client that was told to go and does not is cut off by its connection within this time, ms. */
+/**
+ * Time limit for the end of all connections of a closed listener, in ms. Each connection closes its client within this
+ * time.
+ */
 const emptyMillis = 6_000
 
 interface Running {
   readonly listener: Listener
   readonly supervisor: Supervisor
-  /** Of the supervisor: the end of all connections. */
+  /** The scope of the supervisor. Its end closes all connections. */
   readonly scope: Scope.Closeable
   transport: Transport
   bound: TcpListener
-  /** Of the socket that is listened on. */
+  /** The scope of the listening socket. */
   boundScope: Scope.Closeable
 }
 
@@ -60,7 +69,7 @@ export class Listeners {
   private readonly oneAtATime = Semaphore.makeUnsafe(1)
   private settings: Settings
   private readonly running = new Map<string, Running>()
-  /** By hand. */
+  /** Listeners that the operator has stopped. */
   private readonly stopped = new Set<string>()
 
   private constructor(options: ListenersOptions) {
@@ -68,7 +77,7 @@ export class Listeners {
     this.settings = options.services.settings
   }
 
-  /** None is open yet; the end of the scope closes those that are. */
+  /** Opens no listener yet. The end of the scope closes all listeners. */
   static make(options: ListenersOptions): Effect.Effect<Listeners, never, Scope.Scope> {
     return Effect.acquireRelease(Effect.sync(() => new Listeners(options)), (listeners) => listeners.closeAll).pipe(
       Effect.tap((listeners) => Effect.forkScoped(listeners.watchCertificates))
@@ -79,7 +88,7 @@ export class Listeners {
     return this.settings.node.worker > 0
   }
 
-  /** A poll and no watch: it also sees files behind links that were exchanged, as in a container. */
+  /** Polls the files instead of watching them. A poll also notices replaced links, which containers use. */
   private get watchCertificates(): Effect.Effect<never> {
     const look = Effect.suspend(() =>
       Effect.forEach([...this.running.values()], (running) => this.reloadOf(running, running.transport.reloadChanged), {
@@ -89,7 +98,7 @@ export class Listeners {
     return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.exclusively(look)))
   }
 
-  /** Every listener of the settings, open or not. */
+  /** All listeners of the settings, open or not. */
   list(): ReadonlyArray<ListenerStatus> {
     return this.configured.map(({ address, maxConnections, name, port, type }) => {
       const running = this.running.get(name)
@@ -100,17 +109,27 @@ export class Listeners {
         port: running?.bound.port ?? port,
         status: running === undefined ? "stopped" : "running",
         connections: running?.listener.connections.size ?? 0,
-        maxConnections: running?.listener.settings.maxConnections ?? maxConnections
+        maxConnections: Math.min(
+          running?.listener.settings.maxConnections ?? maxConnections,
+          this.options.overload.openFiles.connections
+        )
       }
     })
   }
 
-  /** Those that are open. */
+  /** When the certificates and revocation lists of the open listeners expire. */
+  get expiries(): ReadonlyArray<TableExpiry> {
+    return [...this.running].flatMap(([name, { transport }]) =>
+      transport.expiries().map((one) => ({ ...one, table: `listeners.${name}` }))
+    )
+  }
+
+  /** The open listeners. */
   get open(): ReadonlyArray<Listener> {
     return [...this.running.values()].map(({ listener }) => listener)
   }
 
-  /** Opens all that are enabled; the first that fails is the failure of it. */
+  /** Opens all enabled listeners. Stops at the first failure. */
   get startAll(): Effect.Effect<void, ListenerFailed> {
     return this.exclusively(
       Effect.forEach(
@@ -121,18 +140,18 @@ export class Listeners {
     )
   }
 
-  /** Nothing is said about listeners in the settings, and this is not the one that everybody expects. */
+  /** True for the default WebSocket listener, if the settings do not mention it. */
   private isUnasked(name: string): boolean {
     return this.settings.listeners.some((one) => one === defaultWebSocketListener && one.name === name)
   }
 
-  /** A port that is in use does not keep the broker from starting for want of what nobody has asked for. */
+  /** If the port of an unrequested listener is in use, the broker starts without that listener. */
   private beginUnasked(settings: ListenerSettings): Effect.Effect<void> {
     return Effect.catch(
       this.begin(settings),
       ({ detail }) =>
         Effect.sync(() =>
-          this.options.services.log.warning("no WebSocket: the default listener could not be opened", {
+          this.options.services.log.warning("default WebSocket listener not opened", {
             listener: settings.name,
             reason: detail,
             remedy: "set listeners.ws.port, or listeners.ws.enabled = false"
@@ -141,7 +160,7 @@ export class Listeners {
     )
   }
 
-  /** Opens one by its name, also one that is not enabled. False: it is open. */
+  /** Opens a listener by name, even if it is not enabled. Returns false if it is open already. */
   start(name: string): Effect.Effect<boolean, ListenerFailed> {
     return this.exclusively(Effect.suspend(() => {
       if (this.running.has(name)) return Effect.succeed(false)
@@ -152,7 +171,7 @@ export class Listeners {
     }))
   }
 
-  /** Closes one by its name; its clients are told 0x98 Administrative action. False: it is not open. */
+  /** Closes a listener by name. Its clients get 0x98 Administrative action. Returns false if it is not open. */
   stop(name: string): Effect.Effect<boolean, ListenerFailed> {
     return this.exclusively(Effect.suspend(() => {
       if (this.running.has(name)) {
@@ -166,8 +185,8 @@ export class Listeners {
   }
 
   /**
-   * Takes new settings: listeners that are new, gone or changed are started, stopped or changed. What fails is logged and stays as it
-   * was; the names of those that failed are given back.
+   * Applies new settings: starts, stops or changes the listeners that differ. A failed change is logged and leaves the
+   * listener as it was. Returns the names of the listeners that failed.
    */
   apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
@@ -181,8 +200,8 @@ export class Listeners {
       for (const one of wanted) {
         const [former, now] = [before, settings].map(({ listeners }) => listeners.find(({ name }) => name === one.name))
         const running = this.running.get(one.name)
-        // One that was stopped by hand stays stopped until something of it is changed.
-        if (this.stopped.has(one.name) && sameDoor(former, now)) continue
+        // A listener that the operator stopped stays stopped until its settings change.
+        if (this.stopped.has(one.name) && sameSettings(former, now)) continue
         this.stopped.delete(one.name)
         const change = running === undefined ? this.openOne(one) : this.change(running, one)
         yield* Effect.catch(change, (failure) =>
@@ -195,7 +214,7 @@ export class Listeners {
     }))
   }
 
-  /** Reads the certificates of all listeners again; a pair that is not good leaves the former in force. */
+  /** Reads the certificates of all listeners again. If a new pair is invalid, the old one stays in force. */
   get reloadCertificates(): Effect.Effect<void> {
     return this.exclusively(
       Effect.suspend(() =>
@@ -206,7 +225,7 @@ export class Listeners {
     )
   }
 
-  /** No new client anywhere; those that are there stay. */
+  /** Accepts no new clients on any listener. Connected clients stay. */
   get stopAccepting(): Effect.Effect<void> {
     return Effect.suspend(() =>
       Effect.forEach([...this.running.values()], ({ bound }) => bound.stop, { discard: true })
@@ -221,27 +240,51 @@ export class Listeners {
     return this.settings.listeners
   }
 
-  private bounded(settings: Settings): ReadonlyArray<ListenerSettings> {
-    return this.options.within(settings.listeners)
+  /** Distributes the open files that the system allows among all listeners. */
+  private bounded({ listeners }: Settings): ReadonlyArray<ListenerSettings> {
+    const { filesForHttp, openFileLimit, overload, services: { log } } = this.options
+    const shares = shareOpenFiles(openFileLimit - filesForHttp, listeners)
+    const { connections, isLow } = shares
+    if (connections !== overload.openFiles.connections) {
+      const fields = { open_files: openFileLimit, clients: connections }
+      const remedy = "raise it with ulimit -n, or LimitNOFILE= in a systemd unit"
+      if (isLow) log.warning("the limit of open files leaves room for few clients", { ...fields, remedy })
+      for (const { enabled, maxConnections, name } of listeners) {
+        // The default is higher than any system limit. So only operators who chose a number get a warning.
+        if (!enabled || maxConnections === defaultListener.maxConnections || maxConnections <= connections) continue
+        log.warning("max_connections is more than the limit of open files allows", {
+          listener: name,
+          ...fields,
+          remedy
+        })
+      }
+    }
+    overload.openFiles = shares
+    return listeners.map((listener) => withinShares(listener, shares))
   }
 
   private exclusively<A, E>(effect: Effect.Effect<A, E>): Effect.Effect<A, E> {
     return Effect.uninterruptible(this.oneAtATime.withPermit(effect))
   }
 
-  private servicesFor(settings: ListenerSettings): Services {
-    return zonedServices(this.options.services, this.settings, settings.zone)
+  private servicesFor(settings: ListenerSettings): ConnectionServices {
+    return zonedConnectionServices(this.options.services, this.settings, settings.zone)
+  }
+
+  private transportFor(settings: ListenerSettings): Effect.Effect<Transport, ListenerFailed> {
+    const { overload, services } = this.options
+    return transportOf(settings, services, overload, () => this.settings.access)
   }
 
   private readonly begin = Effect.fnUntraced({ self: this }, function* (this: Listeners, settings: ListenerSettings) {
     const { closedBecause, onCrash, overload, root, services, sessions } = this.options
-    const transport = yield* transportOf(settings, services, overload)
+    const transport = yield* this.transportFor(settings)
     const scope = yield* Scope.make()
     const supervisor = yield* Scope.provide(
       Supervisor.make({
         name: `listener ${settings.name}`,
         strategy: "one-for-one",
-        // A connection that crashes is gone; it is no fault of its neighbours.
+        // A crashed connection is not restarted, and it must not affect the other connections.
         intensity: { times: 100_000, withinMillis: 10_000 },
         shutdown: "together",
         onCrash: (report) => {
@@ -259,16 +302,11 @@ export class Listeners {
       overload,
       closedBecause
     })
-    const { bound, boundScope } = yield* bind(transport, listener, settings, this.isShared).pipe(
-      Effect.onError(() => Scope.close(scope, Exit.void))
-    )
-    root.startChild({
-      id: supervisor.name,
-      kind: "supervisor",
-      restart: "permanent",
-      start: supervisor.run,
-      inspect: (limit) => supervisor.tree(limit, limit)
-    })
+    const { bound, boundScope } = yield* bind(transport, listener, settings, this.isShared, this.options.services.log)
+      .pipe(
+        Effect.onError(() => Scope.close(scope, Exit.void))
+      )
+    root.startChild(supervisor.asChild)
     this.running.set(settings.name, { listener, supervisor, scope, transport, bound, boundScope })
   })
 
@@ -297,20 +335,20 @@ export class Listeners {
     this.options.services.log.info("listener closed", { listener: name })
   })
 
-  /** Clients that are there stay, whatever changes; a new address is opened before they notice. */
+  /** Connected clients stay connected. A new address is opened at once. */
   private readonly change = Effect.fnUntraced(
     { self: this },
     function* (this: Listeners, running: Running, settings: ListenerSettings) {
       const { listener } = running
       const former = listener.settings
       if (!sameAddress(former, settings)) {
-        const transport = yield* transportOf(settings, this.options.services, this.options.overload)
+        const transport = yield* this.transportFor(settings)
         yield* Scope.close(running.boundScope, Exit.void)
-        const again = bind(transport, listener, settings, this.isShared).pipe(
+        const again = bind(transport, listener, settings, this.isShared, this.options.services.log).pipe(
           Effect.catch((failure) =>
-            // Back to the address that was there a moment ago.
+            // Opens the old address again.
             Effect.andThen(
-              Effect.matchEffect(bind(running.transport, listener, former, this.isShared), {
+              Effect.matchEffect(bind(running.transport, listener, former, this.isShared, this.options.services.log), {
                 onFailure: () => Effect.sync(() => void this.running.delete(settings.name)),
                 onSuccess: (back) => Effect.sync(() => void Object.assign(running, back))
               }),
@@ -330,16 +368,20 @@ export class Listeners {
     }
   )
 
-  private reloadOf({ listener }: Running, reload: Transport["reload"]): Effect.Effect<void> {
+  private reloadOf({ listener, transport }: Running, reload: Transport["reload"]): Effect.Effect<void> {
     const { log } = this.options.services
-    return Effect.match(reload, {
+    return Effect.matchEffect(reload, {
       onFailure: ({ detail }) =>
-        log.error("certificate not changed: the former stays in force", {
-          listener: listener.settings.name,
-          reason: detail
-        }),
+        Effect.sync(() =>
+          log.error("certificate not changed: the old one stays in force", {
+            listener: listener.settings.name,
+            reason: detail
+          })
+        ),
       onSuccess: (changed) => {
         if (changed) log.info("certificate changed", { listener: listener.settings.name })
+        const isLookedAt = changed || reload === transport.reload
+        return isLookedAt ? dropRevoked(listener, transport.revoked()) : Effect.void
       }
     })
   }
@@ -357,35 +399,5 @@ export class Listeners {
   }
 }
 
-/** `reusePort`: other processes of this node's listen there too. */
-const bind = Effect.fnUntraced(function* (
-  transport: Transport,
-  listener: Listener,
-  settings: ListenerSettings,
-  reusePort: boolean
-) {
-  const { address, backlog, name, port, unixMode } = settings
-  const boundScope = yield* Scope.make()
-  const preface: Preface | undefined = settings.proxyProtocol
-    ? {
-      read: readProxyHeader,
-      timeoutMillis: settings.proxyProtocolTimeoutMillis,
-      maxWaiting: settings.maxHandshakes,
-      onFailed: (reason, peer) => listener.onPrefaceFailed(reason, peer)
-    }
-    : undefined
-  const bound = yield* Scope.provide(
-    transport.tcp.listen(
-      { address, port, backlog, unixMode: Number.parseInt(unixMode, 8), preface, reusePort },
-      listener
-    ),
-    boundScope
-  ).pipe(
-    Effect.mapError((failure) => new ListenerFailed({ listener: name, detail: failure.message, exitCode: 69 })),
-    Effect.onError(() => Scope.close(boundScope, Exit.void))
-  )
-  return { bound, boundScope }
-})
-
 const unknownListener = (name: string) =>
-  new ListenerFailed({ listener: name, detail: "there is no table [listeners.<name>] for it", exitCode: 78 })
+  new ListenerFailed({ listener: name, detail: "the settings have no listener of this name", exitCode: 78 })

@@ -1,24 +1,26 @@
-// The judge at all doors: whether the node can take one more client, and which mark is in the way. Plain numbers in, a refusal out; the
-// listeners ask at each new socket, the clock tells the time and how late the event loop is. Those who are in are never touched.
-// Invariant: a mark is entered once and left once, with one line in the log each time, however many are refused in between.
+// Decides whether the node can accept another client, and which limit prevents it. The listeners ask it for each new
+// socket. The clock reports the time and the delay of the event loop. Connected clients are not affected.
+// Invariant: the log gets one line when a limit is reached and one when the overload ends, however many clients are
+// refused.
 import type { LimitsSettings, Settings } from "../config/Settings.ts"
-import type { Refusal } from "../connection/handshake.ts"
+import type { Refusal } from "../connection/Refusal.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { AddressRates } from "./AddressRates.ts"
-import { networkKey } from "../access/Access.ts"
+import { networkKey } from "../access/addresses.ts"
 import { Handshakes } from "./Handshakes.ts"
+import type { OpenFileShares } from "./openFiles.ts"
 
 export interface OverloadOptions {
   readonly settings: Settings
   readonly counters: Counters
   readonly log: EventLog
-  /** Whether the process has more memory than node.memory_high_watermark grants. */
+  /** True if the process uses more memory than node.memory_high_watermark allows. */
   readonly memoryIsHigh: (now: number) => boolean
 }
 
-/** A mark that keeps new clients out at present. */
+/** A limit that currently keeps new clients out. */
 export interface Mark {
   readonly setting: string
   readonly since: number
@@ -27,26 +29,48 @@ export interface Mark {
 
 interface Entered {
   readonly since: number
-  /** When the limit was last seen to be reached. */
+  /** The last time at which the limit was reached. */
   reachedAt: number
   refused: number
 }
 
-/** A limit on a count is left when it has not been reached for this time: one client that tries again and again is one state. */
+/**
+ * If the limit is a count, the overload ends after this time below it, in ms. So a client that keeps trying causes only
+ * one overload.
+ */
 const calmMillis = 10_000
-/** Memory and the event loop refuse everybody while they are entered, so they are left sooner. */
+/** For memory and the event loop the time is shorter, because these limits refuse all new clients. */
 const conditionCalmMillis = 1_000
 
 const memoryMark = "node.memory_high_watermark"
 const lagMark = "overload.max_event_loop_lag"
+/** This is a limit of the system and not a setting. The operator raises it in the shell or the systemd unit. */
+const openFileMark = "limit of open files (ulimit -n)"
+/** The limits of the whole node. Listeners have more. */
+export const nodeLimits: ReadonlyArray<string> = [
+  memoryMark,
+  lagMark,
+  openFileMark,
+  "overload.max_connections",
+  "overload.max_handshakes"
+]
 const conditions: ReadonlySet<string> = new Set([memoryMark, lagMark])
 
 export class Overload {
-  /** Of all listeners, without those that are being refused; the listeners count. */
+  /** Open connections of all listeners, without refused ones. The listeners count them. */
   connections = 0
+  /**
+   * Connections that have not ended. An ended connection keeps its socket until the client closes it. The listeners
+   * count them.
+   */
+  places = 0
+  /** Connections that wait for their refusal. The listeners count them. */
+  refusing = 0
+  /** How many files the system limit leaves for `connections` and `refusing`. */
+  openFiles: Pick<OpenFileShares, "connections" | "refusals"> = { connections: Infinity, refusals: Infinity }
   readonly handshakes = new Handshakes()
   readonly addressRates = new AddressRates()
-  /** Smoothed, ms. */
+  /** The smoothed delay of the event loop, in ms. */
   eventLoopLagMillis = 0
   private readonly options: OverloadOptions
   private readonly entered = new Map<string, Entered>()
@@ -56,31 +80,34 @@ export class Overload {
     this.limit(options.settings.limits)
   }
 
-  /** From the next socket on. */
+  /** Takes effect for new sockets. */
   limit({ connectionBurstPerAddress, connectionRatePerAddress, trackedAddresses }: LimitsSettings): void {
     this.addressRates.change(connectionRatePerAddress, connectionBurstPerAddress, trackedAddresses)
   }
 
-  /** Does this network (`networkOf`) open connections too fast? Counts this one. */
+  /** Counts a connection of this network (`networkOf`), and refuses it if the network opens connections too fast. */
   judgeRate(now: number, network: string): Refusal | undefined {
     if (this.addressRates.isOff || this.addressRates.admits(network, now)) return undefined
     this.options.counters.connections_rate_exceeded_total++
     return this.refuse(now, "limits.connection_rate_per_address", ReasonCode.ConnectionRateExceeded)
   }
 
-  /** May one more come in? Undefined: yes. `network`: of `networkOf`. */
+  /**
+   * Returns the refusal if no further client can be accepted, otherwise undefined. `network` comes from `networkOf`.
+   */
   judge(now: number, network: string): Refusal | undefined {
-    const { maxConnections } = this.options.settings.overload
     const { QuotaExceeded, ServerBusy } = ReasonCode
     if (this.entered.has(memoryMark)) return this.refused(memoryMark, ServerBusy)
     if (this.entered.has(lagMark)) return this.refused(lagMark, ServerBusy)
-    if (maxConnections > 0 && this.connections >= maxConnections) {
-      return this.refuse(now, "overload.max_connections", QuotaExceeded)
-    }
+    if (this.hasNoPlace) return this.refuse(now, "overload.max_connections", QuotaExceeded)
+    if (this.hasNoFile) return this.refuse(now, openFileMark, QuotaExceeded)
     return this.judgeHandshake(now, network)
   }
 
-  /** A handshake below MQTT's own, TLS's: counted with the others until `handshakes.end`. False: no place, and no words to say it in. */
+  /**
+   * Counts a TLS handshake, until `handshakes.end`. Returns false if the connection must be closed. A reason cannot be
+   * sent at this point.
+   */
   beginBelow(now: number, connection: object, remoteAddress: string): boolean {
     const network = this.networkOf({ remoteAddress })
     if (this.judgeRate(now, network) !== undefined || this.judgeHandshake(now, network) !== undefined) return false
@@ -88,22 +115,23 @@ export class Overload {
     return true
   }
 
-  /** What `judge` wants to know of an address; asking a socket for it costs something, so it is not asked for nothing. */
+  /** Returns the network for `judge`. Reading the address of a socket takes time, so it is "" if no limit needs it. */
   networkOf(peer: { readonly remoteAddress: string }): string {
     const wanted = this.options.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
     return wanted ? networkKey(peer.remoteAddress) : ""
   }
 
-  /** A limit on a count is reached, this one or one of a listener's own: the refusal, and the mark is entered. */
+  /** Refuses a client because a limit of the node or of a listener is reached. */
   refuse(now: number, setting: string, reasonCode: number): Refusal {
     this.reached(now, setting)
     return this.refused(setting, reasonCode)
   }
 
-  /** Ten times a second, `late` ms after it was due. */
+  /** Called ten times a second. `late` is the delay of the call in ms. */
   tick(now: number, late: number): void {
     const { maxEventLoopLagMillis } = this.options.settings.overload
-    // One long pause alone, or a clock that was set, is no overload: it counts for a quarter, and never as more than the mark.
+    // A single long pause or a changed clock is no overload. So each delay counts only a quarter, and adds at most the
+    // limit itself.
     const most = maxEventLoopLagMillis > 0 ? maxEventLoopLagMillis * 4 : Infinity
     this.eventLoopLagMillis += (Math.min(Math.max(0, late), most) - this.eventLoopLagMillis) / 4
     if (maxEventLoopLagMillis > 0 && this.eventLoopLagMillis > maxEventLoopLagMillis) this.reached(now, lagMark)
@@ -112,7 +140,7 @@ export class Overload {
       const calm = conditions.has(setting) ? conditionCalmMillis : calmMillis
       if (now - mark.reachedAt < calm) continue
       this.entered.delete(setting)
-      this.options.log.info("overload over: new clients are let in", {
+      this.options.log.info("overload ended: new clients are accepted", {
         limit: setting,
         refused: mark.refused,
         seconds: Math.round((now - mark.since) / 1000)
@@ -124,10 +152,25 @@ export class Overload {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
   }
 
+  /** True if no listener can accept another connection. */
+  get isFull(): boolean {
+    return this.hasNoPlace || this.hasNoFile
+  }
+
+  private get hasNoPlace(): boolean {
+    const { maxConnections } = this.options.settings.overload
+    return maxConnections > 0 && this.places >= maxConnections
+  }
+
+  private get hasNoFile(): boolean {
+    return this.connections >= this.openFiles.connections
+  }
+
   private judgeHandshake(now: number, network: string): Refusal | undefined {
     const { maxHandshakes, maxHandshakesPerAddress } = this.options.settings.overload
     const { QuotaExceeded } = ReasonCode
-    // Before the limit of all: one network that floods is told so, and does not count as the node's overload.
+    // Checked before the limit for all networks, so that one network that floods the node does not count as an overload
+    // of the node.
     if (maxHandshakesPerAddress > 0 && network !== "" && this.handshakes.from(network) >= maxHandshakesPerAddress) {
       return this.refuse(now, "overload.max_handshakes_per_address", QuotaExceeded)
     }
@@ -153,12 +196,15 @@ export class Overload {
     return { reasonCode: this.redirected(setting, reasonCode), reason: `${setting} reached` }
   }
 
-  /** Who is too fast is not sent to be so elsewhere; everybody else is, where there is an elsewhere. */
+  /**
+   * Redirects refused clients to another server if one is configured. A client that is too fast is not redirected,
+   * because it would only do the same there.
+   */
   private redirected(setting: string, reasonCode: number): number {
     const { connection, overload } = this.options.settings
-    const itsOwnFault = setting === "overload.max_handshakes_per_address" ||
+    const isOwnFault = setting === "overload.max_handshakes_per_address" ||
       reasonCode === ReasonCode.ConnectionRateExceeded
-    if (itsOwnFault || connection.serverReference === "" || overload.redirect === "none") return reasonCode
+    if (isOwnFault || connection.serverReference === "" || overload.redirect === "none") return reasonCode
     return overload.redirect === "server_moved" ? ReasonCode.ServerMoved : ReasonCode.UseAnotherServer
   }
 }

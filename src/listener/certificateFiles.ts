@@ -1,7 +1,9 @@
-// The files that a TLS listener names, read whole. Invariant: what cannot be read is named with its setting and its reason, and no byte
-// of a key gets into a text that is logged.
+// Reads the files of a TLS listener.
+// Invariant: if a file cannot be read, the error names its setting and the reason. No byte of a key appears in a logged
+// text.
 import { Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
+import { decodePem } from "../config/decodeText.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
 
@@ -19,15 +21,20 @@ const reasonOf = (error: unknown): string => {
   return reasons.get(code) ?? `cannot be read (${code === "" ? String(error) : code})`
 }
 
-const read = (setting: string, file: string): Effect.Effect<string, FileUnreadable> =>
-  Effect.try({
-    try: () => readFileSync(file, "utf8"),
+const read = Effect.fnUntraced(function* (setting: string, file: string): Effect.fn.Return<string, FileUnreadable> {
+  const bytes = yield* Effect.try({
+    try: () => readFileSync(file),
     catch: (error) => new FileUnreadable({ message: `${setting} ${file}: ${reasonOf(error)}` })
   })
+  return yield* Effect.mapError(
+    Effect.fromResult(decodePem(bytes)),
+    ({ line, message }) => new FileUnreadable({ message: `${setting} ${file}:${line}: ${message}` })
+  )
+})
 
 const optional = (setting: string, file: string) => file === "" ? Effect.succeed(undefined) : read(setting, file)
 
-/** `*.example.org=/etc/a.pem:/etc/a.key`, as the settings have checked it. */
+/** Splits `*.example.org=/etc/a.pem:/etc/a.key`. The settings have validated this form. */
 const namedPair = (text: string) => {
   const [serverName = "", files = ""] = text.split("=", 2)
   const [certificate = "", key = ""] = files.split(":", 2)
@@ -52,7 +59,10 @@ export const readCertificates = Effect.fnUntraced(function* (
   return { certificate, key, names, ca, crl }
 })
 
-/** Another text whenever one of the files has been written or replaced: cheap enough to be asked for every few seconds. */
+/**
+ * A text that changes whenever one of the files was written or replaced. It is cheap enough to compute every few
+ * seconds.
+ */
 export const stampOf = (settings: ListenerSettings): string => {
   const { ca, certificate, crl, key, sniCertificates } = settings
   const pairs = sniCertificates.map(namedPair).flatMap((pair) => [pair.certificate, pair.key])

@@ -1,13 +1,13 @@
-// The PROXY header, versions 1 (text) and 2 (binary), by which a proxy says for whom it has opened a connection. Pure.
-// Invariant: bytes that can no longer become a header are refused at once, and no header is waited for beyond its own maximum.
+// Reads PROXY headers of version 1 (text) and 2 (binary), in which a proxy names its client. Pure.
+// Invariant: bytes that cannot become a header are rejected at once, and no header may exceed its maximum length.
 import { isIPv4, isIPv6 } from "node:net"
 import type { PrefaceRead } from "../platform/Tcp.ts"
 
 const beginningV1 = Buffer.from("PROXY ")
 const beginningV2 = Buffer.from([0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a])
-/** Of a whole line, its end included: the specification's worst case. */
+/** Length of a whole line with its line end: the longest that the specification allows. */
 const maximumV1 = 107
-/** Of addresses and what may follow them; the specification allows more than any proxy sends. */
+/** Length of the addresses and the optional fields after them. The specification allows more than any proxy sends. */
 const maximumV2 = 4096
 
 const beginsAs = (bytes: Buffer, beginning: Buffer): boolean => {
@@ -15,26 +15,28 @@ const beginsAs = (bytes: Buffer, beginning: Buffer): boolean => {
   return bytes.subarray(0, length).equals(beginning.subarray(0, length))
 }
 
-/** All bytes so far → the header; a text: what is wrong; undefined: more is needed. */
-export const readProxyHeader = (bytes: Buffer): PrefaceRead | string | undefined => {
+/**
+ * `bytes` has everything received so far; the first `seen` bytes were there in the last call. Returns the header, a
+ * text with its fault, or undefined if it is incomplete.
+ */
+export const readProxyHeader = (bytes: Buffer, seen = 0): PrefaceRead | string | undefined => {
   if (bytes.length === 0) return undefined
   if (beginsAs(bytes, beginningV2)) return bytes.length < 16 ? undefined : readV2(bytes)
-  if (beginsAs(bytes, beginningV1)) return readV1(bytes)
-  return "it does not begin with a PROXY header"
+  if (beginsAs(bytes, beginningV1)) return readV1(bytes, seen)
+  return "the connection does not begin with a PROXY header"
 }
 
 const portOf = (text: string | undefined): number | undefined =>
   text !== undefined && /^(?:0|[1-9]\d{0,4})$/.test(text) && Number(text) <= 65_535 ? Number(text) : undefined
 
-const readV1 = (bytes: Buffer): PrefaceRead | string | undefined => {
-  const end = bytes.indexOf("\r\n")
-  if (end < 0 ? bytes.length >= maximumV1 : end + 2 > maximumV1) return "version 1: longer than 107 bytes"
-  if (end < 0) return undefined
+const readV1 = (bytes: Buffer, seen: number): PrefaceRead | string | undefined => {
+  const end = bytes.subarray(0, maximumV1).indexOf("\r\n", Math.max(0, seen - 1))
+  if (end < 0) return bytes.length >= maximumV1 ? "version 1: longer than 107 bytes" : undefined
   const [protocol, source = "", target = "", sourcePort, targetPort, ...more] = bytes.toString("latin1", 6, end).split(
     " "
   )
   const length = end + 2
-  if (protocol === "UNKNOWN") return { length, client: undefined }
+  if (protocol === "UNKNOWN") return { length, client: "unknown" }
   const isAddress = protocol === "TCP4" ? isIPv4 : protocol === "TCP6" ? isIPv6 : undefined
   if (isAddress === undefined) return "version 1: neither TCP4, TCP6 nor UNKNOWN"
   const port = portOf(sourcePort)
@@ -51,14 +53,16 @@ const readV2 = (bytes: Buffer): PrefaceRead | string | undefined => {
   const versionAndCommand = bytes.readUInt8(12)
   const family = bytes.readUInt8(13) >> 4
   const follows = bytes.readUInt16BE(14)
-  if (versionAndCommand >> 4 !== 2) return "version 2: another version"
+  if (versionAndCommand >> 4 !== 2) return "version 2: unknown version number"
   const command = versionAndCommand & 0x0f
   if (command > 1) return "version 2: unknown command"
   if (follows > maximumV2) return "version 2: longer than 4,096 bytes"
   const length = 16 + follows
   if (bytes.length < length) return undefined
-  // LOCAL: the proxy speaks for itself, as in a health check. Families without an IP address name nobody either.
-  if (command === 0 || (family !== 1 && family !== 2)) return { length, client: undefined }
+  // LOCAL: the proxy itself is the client, for example for a health check. Family 3 is a Unix socket: the client is on
+  // the proxy's machine.
+  if (command === 0 || family === 3) return { length, client: undefined }
+  if (family !== 1 && family !== 2) return { length, client: "unknown" }
   if (family === 1) {
     if (follows < 12) return "version 2: too short for IPv4"
     return { length, client: { address: bytes.subarray(16, 20).join("."), port: bytes.readUInt16BE(24) } }
@@ -67,7 +71,10 @@ const readV2 = (bytes: Buffer): PrefaceRead | string | undefined => {
   return { length, client: { address: ipv6Of(bytes.subarray(16, 32)), port: bytes.readUInt16BE(48) } }
 }
 
-/** As a socket would write it: the longest run of zero groups is `::`, an IPv4 address in IPv6 keeps its dots. */
+/**
+ * Writes an address as a socket does: `::` replaces the longest run of zero groups, and an IPv4 address in IPv6 keeps
+ * its dots.
+ */
 const ipv6Of = (bytes: Buffer): string => {
   if (bytes.subarray(0, 10).every((byte) => byte === 0) && bytes.readUInt16BE(10) === 0xffff) {
     return `::ffff:${bytes.subarray(12).join(".")}`

@@ -1,7 +1,7 @@
-// Which settings of a listener hang together: a change of some needs a new socket to listen on, of others none. Pure.
+// Compares the settings of a listener. Some changes need a new listening socket, others do not. Pure.
 import type { ListenerSettings } from "../config/Settings.ts"
 
-/** Looked at for each new client. */
+/** Settings that are read for each new client, so they need no new socket. */
 const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
   "name",
   "enabled",
@@ -12,14 +12,15 @@ const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
   "deny",
   "mountpoint",
   "zone",
+  "authentication",
   "certificateAs"
 ])
 
 const tied = (settings: ListenerSettings): string =>
   JSON.stringify(Object.entries(settings).filter(([key]) => !looseKeys.has(key)).toSorted())
 
-/** The socket that is listened on can stay. */
+/** True if the listening socket can stay open. */
 export const sameAddress = (a: ListenerSettings, b: ListenerSettings): boolean => tied(a) === tied(b)
 
-export const sameDoor = (a: ListenerSettings | undefined, b: ListenerSettings | undefined): boolean =>
+export const sameSettings = (a: ListenerSettings | undefined, b: ListenerSettings | undefined): boolean =>
   JSON.stringify(a) === JSON.stringify(b)

@@ -1,16 +1,18 @@
-// What carries MQTT for one listener: TCP, TLS and what WebSocket makes of either. A listener sees the one contract of platform/Tcp.ts.
-// Invariant: each type of the settings has its transport here, or says why not.
-import { Data, Effect } from "effect"
-import type { ListenerSettings } from "../config/Settings.ts"
+// Selects the transport of a listener: TCP or TLS, with or without WebSocket. All have the interface of
+// platform/Tcp.ts.
+// Invariant: each listener type of the settings has its transport here.
+import { Clock, Data, Effect } from "effect"
+import type { AccessSettings, ListenerSettings } from "../config/Settings.ts"
 import { tcp } from "../platform/runtimeTcp.ts"
 import type { Tcp } from "../platform/Tcp.ts"
 import { makeTls } from "../platform/Tls.ts"
-import type { Services } from "../session/Services.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { readCertificates, stampOf } from "./certificateFiles.ts"
+import { expiriesOf, expiring, type Expiry } from "./expiring.ts"
 import type { Overload } from "./Overload.ts"
-import { overWebSocket } from "./webSocketTransport.ts"
+import { overWebSocket, type WebSocketServices } from "./webSocketTransport.ts"
 
-/** One line for the operator, and the code that the process ends with when it happens at the start: 69 an address, 78 a setting. */
+/** One line for the operator, and the exit code if it happens at the start: 69 for an address, 78 for a setting. */
 export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
   readonly listener: string
   readonly detail: string
@@ -23,39 +25,64 @@ export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
 
 export interface Transport {
   readonly tcp: Tcp
-  /** Reads certificates again; those in force stay when the new ones are not good. True: they have changed. */
+  /** The marks of the client certificates that are currently revoked (platform/revocation.ts). */
+  readonly revoked: () => ReadonlySet<string>
+  /** When the certificates and revocation lists in force expire. */
+  readonly expiries: () => ReadonlyArray<Expiry>
+  /**
+   * Reads the certificates again. Returns true if they have changed. If the new ones are invalid, the old ones stay in
+   * force.
+   */
   readonly reload: Effect.Effect<boolean, ListenerFailed>
-  /** The same, but only when a file has changed since it was last looked at. */
+  /** The same, but only if a file has changed since the last check. */
   readonly reloadChanged: Effect.Effect<boolean, ListenerFailed>
 }
 
+type TlsServices = Pick<ConnectionServices, "counters" | "log" | "scheduler"> & {
+  readonly bans: Pick<ConnectionServices["bans"], "keepsOut">
+}
+type TransportServices = WebSocketServices & TlsServices
+
+/** `access` returns the current settings. */
 export const transportOf = (
   settings: ListenerSettings,
-  services: Services,
-  overload: Overload
+  services: TransportServices,
+  overload: Overload,
+  access: () => AccessSettings
 ): Effect.Effect<Transport, ListenerFailed> => {
   switch (settings.type) {
     case "tcp":
-      return Effect.succeed(plain)
+      return Effect.succeed(plainTransport)
     case "tls":
-      return encrypted(settings, services, overload)
+      return encryptedTransport(settings, services, overload)
     case "ws":
-      return Effect.succeed({ ...plain, tcp: overWebSocket(tcp, settings, services) })
+      return Effect.succeed({ ...plainTransport, tcp: overWebSocket(tcp, settings, services, access) })
     case "wss":
-      return Effect.map(encrypted(settings, services, overload), (transport) => ({
+      return Effect.map(encryptedTransport(settings, services, overload), (transport) => ({
         ...transport,
-        tcp: overWebSocket(transport.tcp, settings, services)
+        tcp: overWebSocket(transport.tcp, settings, services, access)
       }))
     default:
       return settings.type satisfies never
   }
 }
 
-const plain: Transport = { tcp, reload: Effect.succeed(false), reloadChanged: Effect.succeed(false) }
+const none: ReadonlySet<string> = new Set()
 
-const encrypted = Effect.fnUntraced(function* (
+export const plainTransport: Transport = {
+  tcp,
+  revoked: () => none,
+  expiries: () => [],
+  reload: Effect.succeed(false),
+  reloadChanged: Effect.succeed(false)
+}
+
+/** `reloadChanged` is called every five seconds (Listeners.ts), so this is once a day. */
+const looksPerDay = 17_280
+
+export const encryptedTransport = Effect.fnUntraced(function* (
   settings: ListenerSettings,
-  services: Services,
+  services: TlsServices,
   overload: Overload
 ) {
   const { ciphers, clientCertificate, handshakeTimeoutMillis, maxHandshakes, name, tlsVersions } = settings
@@ -74,6 +101,7 @@ const encrypted = Effect.fnUntraced(function* (
       onFailed: (reason, peer) => {
         counters.tls_handshakes_failed_total++
         log.info("TLS handshake failed", { listener: name, peer, reason })
+        log.history.turnedAway(peer, `TLS handshake failed: ${reason}`)
       },
       onRefused: (peer) => {
         counters.tls_handshakes_refused_total++
@@ -82,8 +110,9 @@ const encrypted = Effect.fnUntraced(function* (
           peer,
           limit: `listeners.${name}.max_handshakes`
         })
+        log.history.turnedAway(peer, "too many TLS handshakes at the same time", `listeners.${name}.max_handshakes`)
       },
-      door: {
+      handshakeLimit: {
         begins: (connection, peer) => {
           const isBanned = services.bans.keepsOut({ remoteAddress: peer })
           const begins = !isBanned && overload.beginBelow(services.scheduler.refresh(), connection, peer)
@@ -95,18 +124,31 @@ const encrypted = Effect.fnUntraced(function* (
     }, inForce),
     failed
   )
+  let expiries = expiriesOf(inForce)
+  const tellExpiring = Effect.map(Clock.currentTimeMillis, (now) => {
+    for (const warning of expiring(settings, inForce, now)) log.warning("certificate or list expires", { warning })
+  })
+  yield* tellExpiring
+  let looks = 0
   const reload = Effect.gen(function* () {
     stamp = stampOf(settings)
     const next = yield* Effect.mapError(readCertificates(settings), failed)
     if (JSON.stringify(next) === JSON.stringify(inForce)) return false
     yield* Effect.mapError(tls.exchange(next), failed)
     inForce = next
+    expiries = expiriesOf(next)
+    yield* tellExpiring
     return true
   })
   const transport: Transport = {
     tcp: tls,
+    revoked: tls.revoked,
+    expiries: () => expiries,
     reload,
-    reloadChanged: Effect.suspend(() => stampOf(settings) === stamp ? Effect.succeed(false) : reload)
+    reloadChanged: Effect.suspend(() => {
+      if (stampOf(settings) !== stamp) return reload
+      return ++looks % looksPerDay === 0 ? Effect.as(tellExpiring, false) : Effect.succeed(false)
+    })
   }
   return transport
 })

@@ -1,8 +1,10 @@
-// What the broker counts. Plain integers that the owners of the events add to and that somebody reads when asked:
-// a counter costs one addition on the packet path. Names are those of the metrics, without the prefix `emqttd_`.
+// The counters of the broker. The code that causes an event adds to a plain integer, so a counter costs one addition on
+// the packet path. The names are those of the metrics, without the prefix `emqttd_`.
+import type { EventFollower } from "./EventFollower.ts"
 import { PacketType } from "../mqtt/Packet.ts"
+import { Times } from "./Times.ts"
 
-/** Of which type, and whether clients and the broker send it. */
+/** Packet types, and whether clients and the broker send them. */
 const packets: ReadonlyArray<readonly [name: string, type: number, byClients: boolean, byBroker: boolean]> = [
   ["connect", PacketType.Connect, true, false],
   ["connack", PacketType.Connack, false, true],
@@ -21,73 +23,96 @@ const packets: ReadonlyArray<readonly [name: string, type: number, byClients: bo
   ["auth", PacketType.Auth, true, true]
 ]
 
-/** All totals since the start; each is a count unless its name says bytes. */
+/** Totals since the start. Each is a number of events unless its name says bytes. */
 export class Counters {
   connections_opened_total = 0
   connections_closed_total = 0
-  /** Clients that had their CONNACK, and those of them that have gone. */
+  /** Clients that got a successful CONNACK, and how many of them have disconnected. */
   clients_connected_total = 0
   clients_disconnected_total = 0
-  /** Refused at the door or in CONNACK. */
+  /** Rejected when the socket was accepted, or in CONNACK. */
   connections_refused_total = 0
-  /** A mark of [overload] or a limit of a listener was reached, once until it is left. */
+  /**
+   * How often a limit of [overload] or of a listener was reached. Each overload counts once, until load falls again.
+   */
   overload_entered_total = 0
-  /** New sockets that were refused for such a mark. */
+  /** New connections rejected because of such a limit. */
   overload_refused_total = 0
-  /** Closed unanswered by allow or deny of their listener. */
+  /** Closed without an answer because of `allow` or `deny` of the listener. */
   connections_denied_total = 0
-  /** Above a connection rate, of a listener or of one address; among the refused. */
+  /** Rejected because of a connection rate, of a listener or of one address. Included in the refused connections. */
   connections_rate_exceeded_total = 0
-  /** Closed at the door or refused with 0x8A. */
+  /** Closed when the socket was accepted, or rejected with 0x8A. */
   connections_banned_total = 0
-  /** Client ids that came and went too often. */
+  /** Client ids that connected and disconnected too often. */
   flapping_detected_total = 0
-  /** Sent away after a reload: not allowed any more. */
+  /** Disconnected after a reload, because the client may no longer connect. */
   connections_revoked_total = 0
   connections_timed_out_total = 0
+  /** Runs of one actor that took more than 100 ms. All others had to wait. */
+  actors_slow_total = 0
   connections_crashed_total = 0
   tls_handshakes_failed_total = 0
-  /** Above max_handshakes. */
+  /** Closed because of max_handshakes. */
   tls_handshakes_refused_total = 0
   proxy_headers_failed_total = 0
   protocol_errors_total = 0
   /** Answers of the authentication chain to a CONNECT. */
   authentications_allowed_total = 0
   authentications_denied_total = 0
-  /** Denied because authentication.max_waiting waited already. */
+  /** Denied because authentication.max_waiting clients were waiting already. */
   authentications_busy_total = 0
-  /** Times that a link failed or took too long. */
+  /** How often an authenticator failed or took too long. */
   authentication_failures_total = 0
-  /** Requests to HTTP services that are asked about clients, keys of JWT among them. */
+  /** Requests to HTTP services that judge clients, and requests for JWT keys. */
   http_backend_requests_total = 0
   http_backend_failures_total = 0
-  /** Times that a packet waited for an answer of a rule source that is asked. */
+  /** How often a packet waited because a rule source had to be queried. */
   rule_answers_awaited_total = 0
-  /** Not made: too many waited already, or the service was given up for a while. */
+  /** Requests that were not sent: too many were waiting, or the service was paused after failures. */
   http_backend_refused_total = 0
-  /** CONNECTs that were allowed as the same one had been a moment before. */
+  /** CONNECTs allowed because the same one was allowed a moment before. */
   authentication_cache_hits_total = 0
-  /** Not listened to, after too many wrong passwords from there or for that client id. */
+  /** CONNECTs rejected because the same one was rejected a moment before. */
+  authentication_refusals_repeated_total = 0
+  /** Rejected without a check, after too many wrong passwords from this address or for this client id. */
   authentications_paused_total = 0
   password_checks_total = 0
-  /** Above authentication.hashes_waiting. */
+  /** Rejected because of authentication.hashes_waiting. */
   password_checks_refused_total = 0
-  /** Requests to the databases that know users and rules; those that failed; those that were not made. */
+  /** Included in the refused checks: rejected because of authentication.hashes_waiting_per_address. */
+  password_checks_refused_address_total = 0
+  /** Requests to databases of users and rules: all that were sent, those that failed, and those that were not sent. */
   database_requests_total = 0
   database_failures_total = 0
   database_requests_refused_total = 0
-  /** Requests to a WebSocket listener that were answered with an HTTP status. */
+  /** Requests to a WebSocket listener that got an HTTP error status. */
   websocket_refused_total = 0
-  /** WebSockets closed for frames against the rules, a text frame among them. */
+  /** WebSockets closed because of an invalid frame, such as a text frame. */
   websocket_errors_total = 0
+
+  /** HTTP requests that got an error before the API saw them: invalid, too large, too slow, or too many. */
+  http_requests_refused_total = 0
+  /** HTTP connections that were closed because there were more than http.max_connections. */
+  http_connections_crowded_out_total = 0
+  /** Event streams of the HTTP API, and those that were refused because of http.max_streams. */
+  event_streams_opened_total = 0
+  event_streams_refused_total = 0
+  /** Dropped because the reader of an event stream was too slow (http.stream_buffer). */
+  event_streams_messages_dropped_total = 0
+
+  /** How long messages, commits and authenticators take. */
+  readonly times = new Times()
+  /** Null: no message rule is about events. */
+  follower: EventFollower | null = null
 
   bytes_received_total = 0
   bytes_sent_total = 0
-  /** Packets by their type. */
+  /** Packets by type. */
   readonly received = new Float64Array(16)
-  /** Packets by their type, but PUBLISH, which is counted by its QoS below. */
+  /** Packets by type, except PUBLISH, which is counted by QoS below. */
   readonly sent = new Float64Array(16)
-  /** Acknowledgements of what is not under way, by their type. */
+  /** Acknowledgements by type for which there was no unfinished exchange. */
   readonly missed = new Float64Array(16)
 
   messages_received_qos0_total = 0
@@ -97,30 +122,41 @@ export class Counters {
   messages_sent_qos1_total = 0
   messages_sent_qos2_total = 0
   messages_no_subscribers_total = 0
-  /** Well-formed, but neither delivered nor retained: payload format, retained limits. */
+  /** Valid messages that were neither delivered nor retained, because of their payload format or a limit. */
   messages_refused_total = 0
-  /** By the access rules: neither delivered nor retained. */
+  /** Refused because too many messages of a publisher without a socket waited for an access rule. */
+  messages_refused_publish_queue_full_total = 0
+  /** Denied by the access rules, so neither delivered nor retained. */
   messages_denied_total = 0
-  /** Above a rate of [limits]: neither delivered nor retained; among the refused. */
+  /** Above a rate of [limits] or http.max_publish_rate, so neither delivered nor retained. Included in the refused messages. */
   messages_rate_refused_total = 0
-  /** A client above its rate was read no more until it was within it again, or was sent away. */
+  /** How often the broker stopped reading from a client above its rate, or disconnected the client. */
   publishers_rate_exceeded_total = 0
-  /** QoS 2 PUBLISH packets that came again and were not published again. */
+  /** Messages without a trace, because of OTEL_BSP_MAX_QUEUE_SIZE. */
+  traces_dropped_total = 0
+  /** Repeated QoS 2 PUBLISH packets, which were not published again. */
   messages_duplicate_total = 0
+  /** Messages that came back over a bridge, or came a second time. They are acknowledged and go to nobody again. */
+  messages_bridged_repeated_total = 0
 
+  /** Dropped because of queue.capacity, queue.max_bytes or queue.max_memory. */
   deliveries_dropped_queue_full_total = 0
-  /** QoS 0 for a client whose socket holds more than its high watermark. */
+  /** How often a session left its messages on disk because queue.max_memory was reached. */
+  queues_left_on_disk_total = 0
+  /** QoS 0 messages dropped because the client's socket holds more than its high watermark. */
   deliveries_dropped_congested_total = 0
-  /** QoS 0 for a client that is away, where the queue does not keep QoS 0. */
+  /** QoS 0 messages dropped because the client is offline and its queue does not keep QoS 0. */
   deliveries_dropped_offline_qos0_total = 0
   deliveries_dropped_mailbox_full_total = 0
   deliveries_dropped_too_large_total = 0
   deliveries_dropped_expired_total = 0
-  /** Owed to a session whose client may not read it any more. */
+  /** Dropped because the client may no longer read the topic. */
   deliveries_dropped_denied_total = 0
-  /** Owed to a session that ended. */
+  /** Not delivered because the subscription matches more topics than Mosquitto's acl_file allows the client to read. */
+  deliveries_filtered_total = 0
+  /** Dropped because the session ended. */
   deliveries_dropped_session_ended_total = 0
-  /** Of messages that were refused with 0x97 after the store had failed on them. */
+  /** Withdrawn because the store failed and the publisher got 0x97. */
   deliveries_withdrawn_total = 0
   deliveries_resent_total = 0
   shared_redispatched_total = 0
@@ -136,73 +172,82 @@ export class Counters {
   sessions_ended_total = 0
   sessions_crashed_total = 0
   sessions_refused_total = 0
-  /** Among the refused: the session of that client id is another user's. */
+  /** Included in the refused sessions: the client id belongs to a session of another user. */
   takeovers_refused_total = 0
   subscriptions_refused_total = 0
-  /** By the access rules, among the refused. */
+  /** Denied by the access rules. Included in the refused subscriptions. */
   subscriptions_denied_total = 0
   wills_published_total = 0
   wills_denied_total = 0
   router_restarts_total = 0
 
-  /** Times that a client was not read on until the store had taken what it waits for. */
+  /** How often the broker stopped reading from a client until the store had saved its changes. */
   connections_held_total = 0
-  /** Delivered and not retained: retain.mailbox_capacity, or store.max_pending while the store fails. */
+  /** Delivered but not retained, because of retain.mailbox_capacity, or of store.max_pending while the store fails. */
   retained_rejected_total = 0
-  /** Groups of changes that were committed, or of which nothing was left. */
+  /** Batches of changes that were committed, or that had become empty. */
   store_groups_total = 0
-  /** Attempts to commit a group that failed; each is tried again. */
+  /** Failed attempts to commit a batch. The broker repeats each of them. */
   store_failures_total = 0
+  /** How often the store reached store.max_size. */
+  store_quota_reached_total = 0
   store_deliveries_total = 0
-  /** Acknowledged before their group went, and not written. */
+  /** Acknowledged before their batch was committed, so never written. */
   store_deliveries_struck_total = 0
-  /** Parts of a group on which the store failed again and again, so that they were left out: named in the log. */
+  /** Changes that were skipped because the store failed on them repeatedly. The log names them. */
   store_changes_set_aside_total = 0
-  /** What a session was owed and could not be read back, or made no message: named in the log. */
+  /** Stored deliveries that could not be read back or decoded. The log names them. */
   store_deliveries_unreadable_total = 0
 
-  /** Links between nodes: handshakes that came through, ends of such links, nodes that were not let in. */
+  /** Links between nodes: successful handshakes, closed links, and nodes that were rejected. */
   cluster_links_opened_total = 0
   cluster_links_closed_total = 0
   cluster_links_refused_total = 0
-  /** Each ends its link. */
+  /** Connections closed before they were authenticated, because of cluster.max_handshakes_per_address. */
+  cluster_handshakes_dropped_total = 0
+  /** Invalid frames. Each of them closes its link. */
   cluster_frames_bad_total = 0
   cluster_bytes_received_total = 0
   cluster_bytes_sent_total = 0
-  /** Frames that found no room in the queue of their link (cluster.max_send_queue). */
+  /** Frames dropped because the queue of their link was full (cluster.max_send_queue). */
   cluster_queue_full_total = 0
-  /** Messages handed to other nodes, again after a reconnect, and kept on disk for a node that did not answer. */
+  /** Messages sent to other nodes, sent again after a reconnect, and stored for a node that did not answer. */
   forward_sent_total = 0
   forward_resent_total = 0
   forward_stored_total = 0
-  /** QoS 0 for a node without a link, or with a full one. */
+  /** QoS 0 messages for a node without a link, or with a full one. */
   forward_dropped_qos0_total = 0
-  /** The bounds of the outbox were reached (cluster.outbox_messages, cluster.outbox_size). */
+  /** Dropped because the outbox was full (cluster.outbox_messages, cluster.outbox_size). */
   forward_dropped_full_total = 0
-  /** QoS 1 and 2 for sessions of a dead node that end with their connections. */
+  /** QoS 1 and 2 messages for a dead node, dropped because their sessions there had ended with their connections. */
   forward_dropped_dead_total = 0
-  /** Longer than cluster.max_frame takes. */
+  /** Dropped because they exceed cluster.max_frame. */
   forward_dropped_too_long_total = 0
-  /** Messages that other nodes have handed on, and those of them that were here before. */
+  /** Messages received from other nodes, and how many of them had been received before. */
   forward_received_total = 0
   forward_duplicates_total = 0
-  /** Kept for a node from which the session had moved, and sent to where it was then. */
+  /** Messages stored for a node that a session had left, and then sent to the session's new node. */
   forward_filled_total = 0
-  /** Sessions that moved while more nodes than can be remembered were away: what those keep for them may be lost. */
+  /**
+   * Sessions that moved while more nodes were offline than the broker can remember. Messages that those nodes keep for
+   * these sessions may be lost.
+   */
   cluster_gaps_dropped_total = 0
-  /** Answers and orders about sessions for a node that takes none, of more than 100,000. */
+  /**
+   * Internal messages about sessions, dropped because a node did not accept them and more than 100,000 were waiting.
+   */
   cluster_words_dropped_total = 0
-  /** Given up for a fault of this node: named in the log. */
+  /** Dropped because of a fault of this node. The log names them. */
   forward_failed_total = 0
-  /** Of a shared group that has no member any more. */
+  /** Messages for a shared group that has no members any more. */
   forward_nobody_total = 0
 
-  /** Of a packet that came in whole. */
+  /** Counts a packet that was received completely. */
   packetReceived(type: number): void {
     this.received[type] = (this.received[type] ?? 0) + 1
   }
 
-  /** Of one that goes out; a PUBLISH is counted by its QoS instead. */
+  /** Counts a sent packet. PUBLISH is counted by its QoS instead. */
   packetSent(type: number): void {
     this.sent[type] = (this.sent[type] ?? 0) + 1
   }
@@ -219,7 +264,7 @@ export class Counters {
     return this.sent.reduce((sum, count) => sum + count, this.publishesSent)
   }
 
-  /** PUBLISH packets, those sent again among them. */
+  /** All PUBLISH packets, including those that were sent again. */
   get publishesSent(): number {
     return this.messages_sent_qos0_total + this.messages_sent_qos1_total + this.messages_sent_qos2_total
   }

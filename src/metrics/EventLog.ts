@@ -1,19 +1,39 @@
-// The log as plain code sees it: one line per event, with fields, rate limited per kind of event so that a stranger
-// cannot fill a disk. The app gives the sink (Effect's logger); nothing here waits. Invariant: no field is longer than `longestField` and a few
-// words, so that what a client calls itself makes no line that a journal would cut in two.
+// The log for plain code: one line for each event, with fields. The number of lines for each kind of event is limited,
+// so that no client can fill a disk. The app provides the sink (Effect's logger); nothing here waits.
+// Invariant: no field is much longer than `longestField`. So a long client id cannot make a line that a journal would
+// split.
+
+import { historyDefaults } from "../config/sections/history.ts"
+import { LastLines } from "./LastLines.ts"
+import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
 
 export type LogLevel = "debug" | "info" | "warning" | "error"
-/** Flat, snake_case, without payloads and passwords. */
+/** Flat, with names in snake_case, and without payloads and passwords. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>
-/** Made only when the line is written, where making them costs something. */
+/** A function if the fields are expensive to build. It is called only if the line is written. */
 export type LazyFields = LogFields | (() => LogFields)
 export type LogSink = (level: LogLevel, message: string, fields: LogFields) => void
 
-/** Lines of one message text in a window, beyond which they are only counted. */
+/** Limit of lines with the same message in one window. Further events are only counted. */
 const linesPerWindow = 10
 const maximumKinds = 1_000
+/**
+ * Limits for `about`: lines with the same message in one window for all subjects together, and the number of subjects
+ * remembered.
+ */
+const aboutPerWindow = 200
+const maximumSubjects = 10_000
 
-/** Characters of a field; what stands behind them is counted. */
+/** Events of one kind about one subject since its last line. */
+interface Repeated {
+  readonly level: LogLevel
+  readonly message: string
+  readonly since: number
+  count: number
+  latest: LazyFields
+}
+
+/** Longest value of a field in characters. The rest is cut off, and the line says how long the value was. */
 export const longestField = 1_000
 
 const levels: ReadonlyArray<LogLevel | "trace"> = ["trace", "debug", "info", "warning", "error"]
@@ -31,17 +51,44 @@ const shortened = (value: LogFields[string]): LogFields[string] =>
     : `${value.slice(0, longestField)}… (${value.length} characters)`
 
 export class EventLog {
+  /** The same events by client, whatever the level of the log is. */
+  readonly history: ClientEvents
+  /** The last warnings and errors. */
+  readonly lastLines = new LastLines()
   private readonly sink: LogSink
   private readonly clock: () => number
   private readonly windowMillis: number
-  private readonly lowest: number
+  private lowest: number
   private readonly kinds = new Map<string, { since: number; lines: number; suppressed: number }>()
+  /** Events by message and subject, oldest first. */
+  private readonly repeated = new Map<string, Repeated>()
 
-  /** `windowMillis`: in which a message text is written ten times at most. What is below `level` costs nothing. */
-  constructor(sink: LogSink, clock: () => number, windowMillis: number, level: LogLevel | "trace" = "trace") {
-    this.sink = sink
+  /**
+   * In each window of `windowMillis` the same message is written at most ten times. Messages below `level` cost
+   * nothing.
+   */
+  constructor(
+    sink: LogSink,
+    clock: () => number,
+    windowMillis: number,
+    level: LogLevel | "trace" = "trace",
+    history: HistoryLimits = historyDefaults
+  ) {
+    this.history = new ClientEvents(history, clock)
+    this.sink = (level, message, fields) => {
+      if (level === "warning" || level === "error") this.lastLines.add({ at: clock(), level, message, fields })
+      sink(level, message, fields)
+    }
     this.clock = clock
     this.windowMillis = windowMillis
+    this.lowest = levels.indexOf(level)
+  }
+
+  get level(): LogLevel | "trace" {
+    return levels[this.lowest] ?? "trace"
+  }
+
+  changeLevel(level: LogLevel | "trace"): void {
     this.lowest = levels.indexOf(level)
   }
 
@@ -57,16 +104,51 @@ export class EventLog {
     this.limited("warning", message, fields)
   }
 
-  /** Never suppressed: an error is a fault of ours. */
+  /** Never suppressed: an error is a fault of the broker. */
   error(message: string, fields: LogFields): void {
     this.sink("error", message, made(fields))
+  }
+
+  /** For answers to the operator. They are never suppressed, because no client can cause them. */
+  answer(level: "info" | "warning", message: string, fields: LogFields): void {
+    if (this.writes(level)) this.sink(level, message, made(fields))
+  }
+
+  /**
+   * For events that concern one client. The first event is written at once. Further events of the same client in the
+   * window become one line at its end, with their number. So a client that reconnects in a loop does not hide other
+   * clients.
+   */
+  about(subject: string, level: "info" | "warning", message: string, fields: LazyFields): void {
+    if (!this.writes(level)) return
+    this.settle()
+    const key = `${message}\n${subject}`
+    const known = this.repeated.get(key)
+    if (known !== undefined) {
+      known.count++
+      known.latest = fields
+      return
+    }
+    if (this.windowMillis > 0 && this.repeated.size < maximumSubjects) {
+      this.repeated.set(key, { level, message, since: this.clock(), count: 0, latest: fields })
+    }
+    this.limited(level, message, fields, aboutPerWindow)
+  }
+
+  /** Writes the repeated events whose window is over. The broker's clock calls this. */
+  settle(): void {
+    for (const [key, { count, latest, level, message, since }] of this.repeated) {
+      if (this.clock() - since < this.windowMillis) return
+      this.repeated.delete(key)
+      if (count > 0) this.limited(level, message, () => ({ ...made(latest), times: count }), aboutPerWindow)
+    }
   }
 
   private writes(level: LogLevel): boolean {
     return levels.indexOf(level) >= this.lowest
   }
 
-  private limited(level: LogLevel, message: string, fields: LazyFields): void {
+  private limited(level: LogLevel, message: string, fields: LazyFields, most = linesPerWindow): void {
     if (!this.writes(level)) return
     const now = this.clock()
     let kind = this.kinds.get(message)
@@ -85,7 +167,7 @@ export class EventLog {
       kind.lines++
       return
     }
-    if (kind.lines >= linesPerWindow) {
+    if (kind.lines >= most) {
       kind.suppressed++
       return
     }

@@ -4,8 +4,8 @@ import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNull, scanUtf8 } from "./scanUtf8.ts"
 
 /**
- * Walks over buffer[position..end) by the data types of section 1.5 and throws ProtocolError where the bytes are not what they
- * should be. For the control packets; PUBLISH and its acknowledgements have their own way.
+ * Reads the data types of section 1.5 from buffer[position..end) and throws ProtocolError if the bytes are invalid.
+ * Only control packets use it: PUBLISH and its acknowledgements have faster decoders.
  */
 export class ByteReader {
   readonly buffer: Buffer
@@ -83,7 +83,7 @@ export class ByteReader {
 
   expectEnd(): void {
     if (this.position !== this.end) {
-      throw malformed("MQTT-4.8.0-1", `${this.left} bytes after the end of what the packet says it has`)
+      throw malformed("MQTT-4.8.0-1", `${this.left} extra bytes at the end of the packet`)
     }
   }
 

@@ -3,14 +3,14 @@ import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
- * Cuts the packets out of the chunks of one connection. `push` a chunk, then call `next` until it says false; after true the
- * packet is buffer[start..end), its first byte `header`, its body from `bodyStart`.
- * A packet that lies whole in a chunk is read where it lies; one that spans chunks is joined in a buffer of its own.
- * Invariant: no byte of a body is kept before the header passed the size check, and never more than `maximumPacketSize` are.
- * After a ProtocolError the reader is of no more use: there is no way to find the next packet.
+ * Cuts the bytes of one connection into packets. Call `push` with a chunk, then `next` until it returns false. After
+ * `next` returned true, the packet is buffer[start..end). `header` is its first byte, `bodyStart` the start of its
+ * body. A packet that lies in one chunk is not copied. A packet that spans chunks is joined in a separate buffer. Do
+ * not use the reader after a ProtocolError: it cannot find the start of the next packet.
+ * Invariant: the reader checks the size of a packet before it stores a byte of its body.
  */
 export class FrameReader {
-  /** Of the whole packet, fixed header included. */
+  /** In bytes, for the whole packet with its fixed header. */
   maximumPacketSize: number
   header: number
   buffer: Buffer
@@ -19,7 +19,7 @@ export class FrameReader {
   end: number
   private chunk: Buffer
   private position: number
-  // The beginning of a packet whose end has not come yet: held bytes of `joined`, `expected` in all (0 = not known yet).
+  // The start of an incomplete packet: `joined` has `held` bytes of it. `expected` is its whole size, 0 while unknown.
   private joined: Buffer
   private held: number
   private expected: number
@@ -38,23 +38,28 @@ export class FrameReader {
     this.expected = 0
   }
 
-  /** Bytes kept of a packet that is not complete. */
+  /** Bytes stored of an incomplete packet. */
   get pendingBytes(): number {
     return this.held
   }
 
+  /** True if the last chunk has bytes that `next` has not read yet. */
+  get hasUnread(): boolean {
+    return this.position < this.chunk.length
+  }
+
   /**
-   * The chunk is not copied and must not be written again: messages are views of it. It should own its memory (a small view of a
-   * large slab would pin the slab).
+   * The chunk is not copied, and messages are views of it: nobody may write to it again. The chunk should own its
+   * memory, because a small view of a large slab would keep the slab in memory.
    */
   push(chunk: Uint8Array): void {
     const view = Buffer.isBuffer(chunk) ? chunk : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength)
-    // Whoever pushes without draining pays for the copy.
+    // Copies only if the caller pushes again before `next` returned false.
     this.chunk = this.position === this.chunk.length ? view : Buffer.concat([this.chunk.subarray(this.position), view])
     this.position = 0
   }
 
-  /** Throws ProtocolError: 0x95 for a packet that is too large, 0x81 for a length that is not a variable byte integer. */
+  /** Throws ProtocolError: 0x95 if the packet is too large, 0x81 if its length is not a variable byte integer. */
   next(): boolean {
     if (this.held !== 0) return this.nextJoined()
     const chunk = this.chunk
@@ -63,7 +68,7 @@ export class FrameReader {
     if (available >= 2) {
       const first = chunk[start + 1] as number
       const size = first < 0x80 ? first + 2 : measure(chunk, start, available)
-      // [MQTT5-3.2.2-15] before a byte of the body is kept
+      // [MQTT5-3.2.2-15] The size is checked before any byte of the body is stored.
       if (size > this.maximumPacketSize) throw tooLarge(size, this.maximumPacketSize)
       if (size !== 0 && size <= available) {
         this.header = chunk[start] as number
@@ -76,7 +81,7 @@ export class FrameReader {
       this.expected = size
     } else this.expected = 0
     if (available !== 0) this.take(available)
-    // An idle connection keeps no chunk.
+    // An idle connection must not keep its last chunk in memory.
     this.chunk = this.buffer = nothing
     this.position = 0
     return false
@@ -109,7 +114,8 @@ export class FrameReader {
   private take(bytes: number): void {
     const needed = this.held + bytes
     if (needed > this.joined.length) {
-      // Grows with what has come, not with what a header promises: a header alone must not cost a megabyte.
+      // The buffer grows with the bytes received, not with the size in the header: a header alone must not cost a
+      // megabyte.
       const capacity = Math.max(needed, Math.min(this.expected, Math.max(4096, needed * 4)))
       const grown = Buffer.allocUnsafeSlow(capacity)
       this.joined.copy(grown, 0, 0, this.held)
@@ -124,24 +130,26 @@ export class FrameReader {
 const nothing = Buffer.alloc(0)
 
 const tooLarge = (size: number, maximum: number): ProtocolError =>
-  // The mirror of MQTT5-3.1.2-24: what the server announced in CONNACK, section 3.2.2.3.6.
+  // The limit is the Maximum Packet Size of CONNACK, section 3.2.2.3.6. MQTT5-3.1.2-24 is the same rule for the server.
   new ProtocolError(
     ReasonCode.PacketTooLarge,
     "MQTT5-3.2.2.3.6",
     `a packet of ${size} bytes where ${maximum} is the limit`
   )
 
-/** Length of the fixed header of a packet of `size` bytes in all; the encoding is minimal, so the size tells. */
+/**
+ * Length of the fixed header of a packet of `size` bytes in all. The encoding is minimal, so the size determines it.
+ */
 export const headerLength = (size: number): number => size <= 129 ? 2 : size <= 16_386 ? 3 : size <= 2_097_155 ? 4 : 5
 
-/** Bytes of the whole packet that begins at `start`, 0 while its length has not come whole. */
+/** Size of the whole packet that begins at `start`, or 0 while its length is incomplete. */
 const measure = (bytes: Buffer, start: number, available: number): number => {
   let remaining = 0
   for (let i = 1; i < available; i++) {
     const byte = bytes[start + i] as number
     remaining += (byte & 0x7f) * 128 ** (i - 1)
     if (byte < 0x80) {
-      // [MQTT-1.5.5-1] the encoded value uses as few bytes as it can
+      // [MQTT-1.5.5-1] The encoding must use the fewest bytes possible.
       if (byte === 0 && i > 1) {
         throw new ProtocolError(
           ReasonCode.MalformedPacket,

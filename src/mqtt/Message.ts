@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer"
+import type { Mark } from "./bridgeMark.ts"
 import type { ProtocolVersion, PublishProperties, QoS } from "./Packet.ts"
 import { noMaximumPacketSize } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
@@ -13,6 +14,7 @@ import {
 import {
   parsePublishProperties,
   publishPropertiesSize,
+  userProperty,
   writePublishProperties,
   writeString
 } from "./publishProperties.ts"
@@ -21,51 +23,63 @@ import { levelsOf, validateTopicName } from "./Topic.ts"
 import { TopicName } from "./TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
-/** A range of bytes that is one whole packet. */
+/** A range of bytes that is exactly one packet. */
 export interface Frame {
   readonly buffer: Buffer
   readonly start: number
   readonly end: number
 }
 
-/** Under which number a message goes to the store, in which group, and how many deliveries of that group need it. */
+/** The place of a message in the store: its batch, its number, and how many deliveries of that batch need it. */
 export interface Recorded {
-  readonly group: number
+  readonly batch: number
   readonly number: number
   users: number
-  /** The store did not take it, and its publisher was told so: it is neither stored nor sent any more. */
+  /**
+   * True if the store could not save the message and its publisher got an error. It is then neither stored nor sent.
+   */
   withdrawn: boolean
 }
 
 /**
- * An application message: the bytes of its PUBLISH as they came in, and what the broker asks of them often. One object however
- * many sessions get it; nothing of it is decoded that nobody asks for.
- * Invariant: what it says never changes. `detach` moves the bytes elsewhere, memo fields fill, `sequence` is the retainer's,
- * `recorded` the journal's.
+ * An application message: the bytes of its PUBLISH as received, and the values that the broker reads often. All
+ * sessions share one object. Other values are decoded on first use.
+ * Invariant: the content never changes. Only `detach` moves the bytes, and some fields belong to one owner each:
+ * `sequence` to the retainer, `recorded` to the journal, `holders` to the sessions, `mark` to publish/BridgeMarks.
  */
 export class Message implements Frame, PublishBytes {
   readonly topicName: TopicName
-  /** The client id of who published it; "" for the broker itself. */
+  /** The client id of the publisher; "" for the broker itself. */
   readonly publisher: string
-  /** buffer[start..end) is the PUBLISH as it came in. */
+  /** buffer[start..end) is the PUBLISH as received. */
   buffer: Buffer
   start: number
   end: number
   readonly payloadLength: number
   readonly shape: number
-  /** Milliseconds. */
+  /** In milliseconds. */
   readonly receivedAt: number
-  /** Milliseconds; 0 = never. */
+  /** In milliseconds; 0 = never. */
   readonly expiresAt: number
   /** Set by the retainer. */
   sequence: number
-  /** The journal's memo; nobody else's. */
+  /** Only the journal reads and writes this field. */
   recorded: Recorded | undefined
+  /**
+   * Number of queues and inflight windows that hold the message. session/outgoing/QueuedMemory.ts counts its bytes
+   * once.
+   */
+  holders: number
+  /**
+   * The id of the message and the brokers that it has crossed, for bridges only (publish/BridgeMarks.ts). Undefined: no
+   * bridge has had it.
+   */
+  mark: Mark | undefined
   private propertiesMemo: PublishProperties | null | undefined
   private frame3: Frame | undefined
   private frame5: Frame | undefined
 
-  /** For PublishDecoder and `make`: the bytes are a PUBLISH that passed all checks. */
+  /** Only for PublishDecoder and `make`. The bytes must be a PUBLISH that passed all checks. */
   constructor(
     topicName: TopicName,
     publisher: string,
@@ -88,12 +102,14 @@ export class Message implements Frame, PublishBytes {
     this.expiresAt = expiresAt
     this.sequence = 0
     this.recorded = undefined
+    this.holders = 0
+    this.mark = undefined
     this.propertiesMemo = undefined
     this.frame3 = undefined
     this.frame5 = undefined
   }
 
-  /** For wills, $SYS and HTTP. Copies the payload. Throws ProtocolError for a topic that is no topic name. */
+  /** For wills, $SYS and HTTP. Copies the payload. Throws ProtocolError if the topic is not a valid topic name. */
   static make(options: {
     readonly topic: TopicName | string
     readonly payload: Uint8Array
@@ -110,7 +126,7 @@ export class Message implements Frame, PublishBytes {
       variableByteIntegerSize(propertiesLength) + propertiesLength + payload.length
     const size = 1 + variableByteIntegerSize(remaining) + remaining
     if (size > noMaximumPacketSize) {
-      throw new ProtocolError(ReasonCode.PacketTooLarge, "MQTT5-2.1.4", "a message that no packet can carry")
+      throw new ProtocolError(ReasonCode.PacketTooLarge, "MQTT5-2.1.4", "a message too large for any packet")
     }
     const bytes = Buffer.allocUnsafeSlow(size)
     const expiryInterval = properties?.messageExpiryInterval
@@ -118,7 +134,7 @@ export class Message implements Frame, PublishBytes {
       (expiryInterval === undefined ? 0 : Shape.Expiry)
     bytes[0] = 0x30 | (shape & (Shape.QoS | Shape.Retain))
     let at = writeString(bytes, writeVariableByteInteger(bytes, 1, remaining), topicName.text)
-    // A place for the packet identifier of whoever gets it.
+    // Room for the packet identifier, which differs for each subscriber.
     if (qos !== 0) at = bytes.writeUInt16BE(1, at)
     at = writePublishProperties(properties, bytes, writeVariableByteInteger(bytes, at, propertiesLength))
     bytes.set(payload, at)
@@ -139,7 +155,7 @@ export class Message implements Frame, PublishBytes {
     return (this.shape & Shape.Retain) !== 0
   }
 
-  /** Read from the bytes on first use. */
+  /** Decoded on first use. */
   get properties(): PublishProperties | null {
     if (this.propertiesMemo === undefined) {
       this.propertiesMemo = parsePublishProperties(this.buffer, propertiesStart(this), this.end - this.payloadLength)
@@ -147,9 +163,37 @@ export class Message implements Frame, PublishBytes {
     return this.propertiesMemo
   }
 
-  /** A view, made anew on each call: use `payloadLength` where that is enough. */
+  /** The value of the first user property with this name. Decodes nothing else. */
+  userProperty(name: Buffer): string | undefined {
+    if ((this.shape & Shape.Version5) === 0) return undefined
+    return userProperty(this.buffer, propertiesStart(this), this.end - this.payloadLength, name)
+  }
+
+  /** Creates a new view on each call. Use `payloadLength` if you need only the length. */
   get payload(): Buffer {
     return this.buffer.subarray(this.end - this.payloadLength, this.end)
+  }
+
+  /**
+   * Returns the same message under another topic, for a packet to one client. It shares the bytes with this message, so
+   * it must neither be published nor stored.
+   */
+  withTopic(topicName: TopicName): Message {
+    const { buffer, end, expiresAt, payloadLength, publisher, receivedAt, shape, start } = this
+    const otherShape = shape | Shape.OtherTopic
+    return new Message(topicName, publisher, buffer, start, end, payloadLength, otherShape, receivedAt, expiresAt)
+  }
+
+  /**
+   * Returns the same message as a packet for a bridge gets it: under this topic, and with its mark. Like `withTopic`,
+   * the result must neither be published nor stored.
+   */
+  forBridge(topicName: TopicName): Message {
+    const { buffer, end, expiresAt, mark, payloadLength, publisher, receivedAt, start } = this
+    const shape = this.shape | Shape.Marked | (topicName === this.topicName ? 0 : Shape.OtherTopic)
+    const shown = new Message(topicName, publisher, buffer, start, end, payloadLength, shape, receivedAt, expiresAt)
+    shown.mark = mark
+    return shown
   }
 
   isExpired(now: number): boolean {
@@ -157,8 +201,8 @@ export class Message implements Frame, PublishBytes {
   }
 
   /**
-   * Before a message is kept: takes its bytes out of the chunk they came in when that is much larger, so that a kept message never
-   * pins a read buffer. Cheap when there is nothing to do.
+   * Call this before you keep a message. A kept message must not keep a large read buffer in memory, so the bytes are
+   * copied if the buffer is much larger than the message. Cheap if no copy is needed.
    */
   detach(): void {
     const size = this.end - this.start
@@ -171,24 +215,25 @@ export class Message implements Frame, PublishBytes {
   }
 
   /**
-   * The packet with QoS 0, RETAIN 0, DUP 0, without subscription identifiers and without message expiry (for a message with
-   * `expiresAt !== 0` use writePublish: subscribers must get what is left). Made once for MQTT 5 and once for the older ones;
-   * when the PUBLISH came in as exactly these bytes, it is the message itself.
+   * The packet with QoS 0, RETAIN 0, DUP 0, without subscription identifiers and without message expiry. If
+   * `expiresAt !== 0`, use writePublish instead: subscribers must get the remaining expiry interval. The frame is made
+   * once for MQTT 5 and once for older versions. If the PUBLISH arrived as exactly these bytes, it is returned itself.
    */
   frame(version: ProtocolVersion): Frame {
     if (version === 5) {
       if (this.shape === Shape.Version5) return this
-      return this.frame5 ??= this.plain(true)
+      return this.frame5 ??= this.plain(5)
     }
     if (this.shape === 0) return this
-    return this.frame3 ??= this.plain(false)
+    return this.frame3 ??= this.plain(4)
   }
 
-  private plain(version5: boolean): Frame {
+  private plain(version: ProtocolVersion): Frame {
     const hop: PublishHop = {
-      version5,
+      version,
       qos: 0,
-      header: 0x30,
+      dup: false,
+      retain: false,
       packetIdentifier: 0,
       subscriptionIdentifiers: undefined,
       remainingExpiry: -1,
@@ -204,7 +249,7 @@ export class Message implements Frame, PublishBytes {
 
 const nameOf = (topic: string): TopicName => {
   if (!validateTopicName(topic)) {
-    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "a message whose topic is no topic name")
+    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "a message with an invalid topic name")
   }
   return new TopicName(topic, levelsOf(topic))
 }

@@ -2,9 +2,9 @@ import { Buffer } from "node:buffer"
 import { copyBytes } from "./copyBytes.ts"
 
 /**
- * A byte arena that everybody who sends in one tick writes into: encoders append at `position`, sessions keep the ranges
- * (buffer, start, end) that are theirs and hand them to their sockets before the tick ends.
- * Invariant: bytes below `position` are never written again until `clear`, so a range stays what it was.
+ * A shared buffer for everything that is sent in one tick. Encoders append at `position`. Sessions keep their ranges
+ * (buffer, start, end) and hand them to their sockets before the tick ends.
+ * Invariant: bytes below `position` are not overwritten until `clear`, so the ranges stay valid.
  */
 export class Output {
   buffer: Buffer
@@ -18,24 +18,24 @@ export class Output {
   }
 
   /**
-   * Makes room for `bytes` at `position`. Where the buffer is full a new one takes its place, with position 0: the ranges of
-   * the old one stay valid, but whoever builds one contiguous range compares `buffer` before and after.
+   * Makes room for `bytes` at `position`. If the buffer is full, a new one replaces it and `position` becomes 0. Ranges
+   * of the old buffer stay valid. A caller that builds one contiguous range must compare `buffer` before and after.
    */
   reserve(bytes: number): void {
     if (this.position + bytes > this.buffer.length) this.replace(bytes)
   }
 
-  /** Reserves its room itself. */
+  /** Calls `reserve` itself. */
   append(source: Buffer, start: number, end: number): void {
     this.reserve(end - start)
     copyBytes(source, start, end, this.buffer, this.position)
     this.position += end - start
   }
 
-  /** Only when no range is in use any more: the same memory is written again from the start. */
+  /** Call this only when no range is in use: the next writes overwrite the same memory. */
   clear(): void {
     this.position = 0
-    // One huge tick must not keep its arena for ever.
+    // After one very large tick, the memory must be freed.
     if (this.buffer.length > this.initialSize * 16) this.buffer = Buffer.allocUnsafeSlow(this.initialSize)
   }
 

@@ -1,21 +1,21 @@
 /**
- * The packets that a broker receives, as plain data with the specification's names; PUBLISH is not here (it is a `Message`),
- * nor are PUBACK, PUBREC, PUBREL and PUBCOMP (a number, see acknowledgement.ts).
- * Whoever holds one of these holds a packet that passed every check of decodeControl.ts.
+ * The packets that a broker receives, as plain data with the names of the specification. PUBLISH is a `Message`;
+ * PUBACK, PUBREC, PUBREL and PUBCOMP are numbers, see acknowledgement.ts.
+ * Invariant: these objects are only made from packets that passed every check of decodeControl.ts.
  */
 
-/** 3 is MQTT 3.1, 4 is MQTT 3.1.1, 5 is MQTT 5: the protocol level of CONNECT. */
+/** The protocol level of CONNECT: 3 is MQTT 3.1, 4 is MQTT 3.1.1, 5 is MQTT 5. */
 export type ProtocolVersion = 3 | 4 | 5
 
 export type QoS = 0 | 1 | 2
 
-/** Order and duplicates are kept [MQTT-3.3.2-18]. */
+/** In the received order, duplicates included [MQTT-3.3.2-18]. */
 export type UserProperties = ReadonlyArray<readonly [name: string, value: string]>
 
-/** The properties that travel with an application message from its publisher to its subscribers; all of them optional. */
+/** The properties that travel with an application message from its publisher to its subscribers. All are optional. */
 export interface PublishProperties {
   readonly payloadFormatIndicator?: 0 | 1 | undefined
-  /** Seconds, as received. */
+  /** In seconds, as received. */
   readonly messageExpiryInterval?: number | undefined
   readonly responseTopic?: string | undefined
   readonly correlationData?: Uint8Array | undefined
@@ -35,15 +35,15 @@ export interface Will {
 export interface Connect {
   readonly _tag: "Connect"
   readonly protocolVersion: ProtocolVersion
-  /** Clean Session of 3.1 and 3.1.1. */
+  /** "Clean Session" in MQTT 3.1 and 3.1.1. */
   readonly cleanStart: boolean
   readonly keepAliveSeconds: number
-  /** May be empty: whether that is allowed is for the connection to say. */
+  /** May be empty. The connection decides whether it accepts that. */
   readonly clientId: string
   readonly username: string | undefined
   readonly password: Uint8Array | undefined
   readonly will: Will | undefined
-  /** Seconds; undefined when absent, which MQTT 5 reads as 0. */
+  /** In seconds. Undefined if absent, which means 0 in MQTT 5. */
   readonly sessionExpiryInterval: number | undefined
   /** 65,535 when absent. */
   readonly receiveMaximum: number
@@ -56,21 +56,21 @@ export interface Connect {
   readonly userProperties: UserProperties
   readonly authenticationMethod: string | undefined
   readonly authenticationData: Uint8Array | undefined
-  /** Bit 7 of the protocol level was set, as Mosquitto's bridges do; it is stripped from `protocolVersion`. */
+  /** Mosquitto's bridges set bit 7 of the protocol level. `protocolVersion` does not include that bit. */
   readonly bridge: boolean
 }
 
-/** The largest packet that a fixed header can announce: 5 bytes and 268,435,455. */
+/** The largest packet that a fixed header can announce: 5 bytes of header and 268,435,455 bytes of body. */
 export const noMaximumPacketSize = 268_435_460
 
 export interface SubscriptionRequest {
-  /** Valid UTF-8, not empty; whether it is a valid topic filter is answered per filter by the session (0x8F). */
+  /** Not empty and valid UTF-8. The session answers 0x8F for a filter that it does not accept. */
   readonly topicFilter: string
   readonly qos: QoS
   readonly noLocal: boolean
   readonly retainAsPublished: boolean
   readonly retainHandling: 0 | 1 | 2
-  /** Set by the connection: its access rules deny it, and it is answered so. */
+  /** Set by the connection if the access rules deny this subscription. The SUBACK says so. */
   readonly denied?: true
 }
 
@@ -79,24 +79,26 @@ export interface Subscribe {
   readonly packetIdentifier: number
   /** At least one. */
   readonly subscriptions: ReadonlyArray<SubscriptionRequest>
-  /** 0 = none. */
+  /** 0 if there is none. */
   readonly subscriptionIdentifier: number
   readonly userProperties: UserProperties
+  /** Set by the connection if the client may read only some of the messages that match. */
+  readonly filtered?: true
 }
 
 export interface Unsubscribe {
   readonly _tag: "Unsubscribe"
   readonly packetIdentifier: number
-  /** At least one; checked as `SubscriptionRequest.topicFilter` is. */
+  /** At least one, with the same checks as `SubscriptionRequest.topicFilter`. */
   readonly topicFilters: ReadonlyArray<string>
   readonly userProperties: UserProperties
 }
 
 export interface Disconnect {
   readonly _tag: "Disconnect"
-  /** 0x00 for 3.1 and 3.1.1. */
+  /** 0x00 in MQTT 3.1 and 3.1.1. */
   readonly reasonCode: number
-  /** Seconds; undefined when absent: the one of CONNECT stays. */
+  /** In seconds. Undefined if absent: the value of CONNECT then stays in force. */
   readonly sessionExpiryInterval: number | undefined
   readonly reasonString: string | undefined
   readonly serverReference: string | undefined
@@ -118,7 +120,7 @@ export interface Pingreq {
 
 export type ControlPacket = Connect | Subscribe | Unsubscribe | Disconnect | Auth | Pingreq
 
-/** The control packet types, the high half of a packet's first byte. */
+/** The types of control packets: the high four bits of a packet's first byte. */
 export const PacketType = {
   Connect: 1,
   Connack: 2,
@@ -137,5 +139,5 @@ export const PacketType = {
   Auth: 15
 } as const
 
-/** The packets that acknowledge a PUBLISH, by their type number. */
+/** The packets that acknowledge a PUBLISH, by type number. */
 export type AcknowledgementType = 4 | 5 | 6 | 7

@@ -6,12 +6,13 @@ import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
- * mqtt-packet's parser as a function: one whole packet in, one object out. One instance for CONNECT and one for each version,
- * shared by all connections: it answers before `parse` returns, so nobody ever sees another's packet.
- * Invariant: it gets only packets that passed our own checks; that it still refuses one is a ProtocolError, never another exception.
+ * Turns mqtt-packet's event-based parser into a function: one whole packet in, one object out. All connections share
+ * one parser for CONNECT and one for each version. That is safe because `parse` answers before it returns.
+ * Invariant: only packets that passed our own checks come here. If mqtt-packet still rejects one, that is a
+ * ProtocolError.
  */
 
-// It would build a cache of 65,536 buffers (12 MB) on first use.
+// Otherwise mqtt-packet builds a cache of 65,536 buffers (12 MB) on first use.
 writeToStream.cacheNumbers = false
 
 let parsed: ParsedPacket | undefined
@@ -28,7 +29,7 @@ const make = (version: ProtocolVersion): Parser =>
 
 let parsers = { 1: make(4), 3: make(3), 4: make(4), 5: make(5) }
 
-/** `which` is the version, or 1 for CONNECT, whose parser takes the version from the packet itself. */
+/** `which` is the protocol version, or 1 for CONNECT, whose version is in the packet itself. */
 export const parsePacket = <C extends PacketCmd>(
   which: 1 | ProtocolVersion,
   command: C,
@@ -44,10 +45,14 @@ export const parsePacket = <C extends PacketCmd>(
   const packet = parsed as ParsedPacket | undefined
   parsed = undefined
   if (refused === undefined && packet !== undefined && isCommand(packet, command)) return packet
-  // Half a packet may be left in it.
+  // The parser may still hold half a packet, so a new one replaces it.
   parsers = { ...parsers, [which]: make(which === 1 ? 4 : which) }
   const reason = refused instanceof Error ? refused.message : "no packet"
-  throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-4.13.1", `a ${command} that cannot be read: ${reason}`)
+  throw new ProtocolError(
+    ReasonCode.MalformedPacket,
+    "MQTT5-4.13.1",
+    `a ${command} that mqtt-packet cannot read: ${reason}`
+  )
 }
 
 const isCommand = <C extends PacketCmd>(
@@ -55,6 +60,9 @@ const isCommand = <C extends PacketCmd>(
   command: C
 ): packet is Extract<ParsedPacket, { readonly cmd: C }> => packet.cmd === command
 
-/** mqtt-packet gives views of what it read: a copy, so that a password does not pin a read buffer. */
+/**
+ * Copies a value of mqtt-packet, which is a view of the received bytes. A password must not keep a read buffer in
+ * memory.
+ */
 export const copied = (bytes: Uint8Array | string | undefined): Uint8Array | undefined =>
   bytes === undefined ? undefined : new Uint8Array(typeof bytes === "string" ? Buffer.from(bytes) : bytes)

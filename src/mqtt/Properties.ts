@@ -1,3 +1,4 @@
+import type { Buffer } from "node:buffer"
 import { ByteReader } from "./ByteReader.ts"
 import type { UserProperties } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
@@ -5,8 +6,9 @@ import { ReasonCode } from "./ReasonCode.ts"
 import { sawWildcard } from "./scanUtf8.ts"
 
 /**
- * The properties of MQTT 5: which there are, of what type, in which packets a client may send them, how often and with what
- * values (section 2.2.2.2 and its table 2-4). Checks only; values are read by those who need them.
+ * The properties of MQTT 5 (section 2.2.2.2, table 2-4): their types, the packets in which a client may send them, how
+ * often, and the values allowed. This file checks them; only user properties and the subscription identifier are
+ * decoded here.
  */
 
 export const Property = {
@@ -39,7 +41,10 @@ export const Property = {
   SharedSubscriptionAvailable: 0x2a
 } as const
 
-/** Where properties stand, as bits: the packets of a client, and the will inside CONNECT. PUBLISH has PublishDecoder. */
+/**
+ * The places of properties, as bits: a client's packets, and the will in CONNECT. PublishDecoder checks those of
+ * PUBLISH.
+ */
 export const PacketKind = {
   Connect: 1,
   Will: 2,
@@ -75,14 +80,22 @@ const allowedIn = new Map<number, number>([
 
 export const noUserProperties: UserProperties = []
 
-/** What a walk over a property section found: the user properties in their order, and which others there are. */
+/** The result of `readProperties`: the user properties in their order, and the identifiers of the other properties. */
 export interface FoundProperties {
   readonly userProperties: UserProperties
   readonly present: ReadonlySet<number>
+  /** 0 if there is none. */
+  readonly subscriptionIdentifier: number
+  /** The position of the property section, its length field included. */
+  readonly start: number
+  readonly end: number
+  /** The bytes of each property that is not a user property. */
+  readonly others: ReadonlyArray<Buffer>
 }
 
 /** Reads the property length and checks the properties that follow. Throws ProtocolError. */
 export const readProperties = (bytes: ByteReader, kind: number): FoundProperties => {
+  const start = bytes.position
   const length = bytes.variableByteInteger()
   if (length === 0) return nothingFound
   if (length > bytes.left) throw malformed("MQTT5-2.2.2.1", "a property length beyond the end of the packet")
@@ -90,8 +103,11 @@ export const readProperties = (bytes: ByteReader, kind: number): FoundProperties
   bytes.position += length
   const present = new Set<number>()
   let userProperties: Array<readonly [string, string]> | undefined
+  let subscriptionIdentifier = 0
+  const others: Array<Buffer> = []
   while (section.left > 0) {
-    // An identifier is a variable byte integer, but none that exists has two bytes.
+    const from = section.position
+    // An identifier is a variable byte integer, but all defined identifiers fit into one byte.
     const identifier = section.byte()
     const allowed = allowedIn.get(identifier)
     if (allowed === undefined || (allowed & kind) === 0) {
@@ -104,16 +120,34 @@ export const readProperties = (bytes: ByteReader, kind: number): FoundProperties
     }
     if (present.has(identifier)) throw protocolError("MQTT5-2.2.2.2", `property ${identifier} twice`)
     present.add(identifier)
-    checkValue(section, identifier)
+    if (identifier === Property.SubscriptionIdentifier) {
+      subscriptionIdentifier = section.variableByteInteger()
+      if (subscriptionIdentifier === 0) throw protocolError("MQTT5-3.8.2.1.2", "Subscription Identifier 0")
+    } else checkValue(section, identifier)
+    others.push(bytes.buffer.subarray(from, section.position))
   }
-  // Section 3.1.2.11.10: data without the method that they are for.
+  // Section 3.1.2.11.10: authentication data needs an authentication method.
   if (present.has(Property.AuthenticationData) && !present.has(Property.AuthenticationMethod)) {
     throw protocolError("MQTT5-3.1.2.11.10", "authentication data without an authentication method")
   }
-  return { userProperties: userProperties ?? noUserProperties, present }
+  return {
+    userProperties: userProperties ?? noUserProperties,
+    present,
+    subscriptionIdentifier,
+    start,
+    end: section.end,
+    others
+  }
 }
 
-const nothingFound: FoundProperties = { userProperties: noUserProperties, present: new Set() }
+export const nothingFound: FoundProperties = {
+  userProperties: noUserProperties,
+  present: new Set(),
+  subscriptionIdentifier: 0,
+  start: 0,
+  end: 0,
+  others: []
+}
 
 const checkValue = (section: ByteReader, identifier: number): void => {
   switch (identifier) {
@@ -136,9 +170,6 @@ const checkValue = (section: ByteReader, identifier: number): void => {
     case Property.WillDelayInterval:
       section.uint32()
       return
-    case Property.SubscriptionIdentifier:
-      if (section.variableByteInteger() === 0) throw protocolError("MQTT5-3.8.2.1.2", "Subscription Identifier 0")
-      return
     case Property.CorrelationData:
     case Property.AuthenticationData:
       section.skipBinary()
@@ -149,7 +180,7 @@ const checkValue = (section: ByteReader, identifier: number): void => {
       if ((section.skipString() & sawWildcard) !== 0) {
         throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
       }
-      if (section.position === start + 2) throw protocolError("MQTT-4.7.3-1", "a response topic without a character")
+      if (section.position === start + 2) throw protocolError("MQTT-4.7.3-1", "an empty response topic")
       return
     }
     default:

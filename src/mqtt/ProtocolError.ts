@@ -1,9 +1,9 @@
 import { reasonName } from "./ReasonCode.ts"
 
 /**
- * What the codec throws, and the only thing it throws: the bytes of a peer break the protocol. It carries the answer that
- * MQTT 5 wants (`reasonCode`, for CONNACK or DISCONNECT) and the statement that was broken (`clause`, "MQTT-3.3.1-4";
- * "MQTT5-…" where the two specifications number different statements alike). Older versions just close the connection.
+ * The only error that the codec throws: the received bytes break the protocol. `reasonCode` is the answer for an MQTT 5
+ * client, in CONNACK or DISCONNECT. Older versions just close the connection. `clause` is the broken statement, such as
+ * "MQTT-3.3.1-4". It begins with "MQTT5-" where the two specifications use the same number for different statements.
  */
 export class ProtocolError extends Error {
   override readonly name = "ProtocolError"

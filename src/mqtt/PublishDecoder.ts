@@ -1,4 +1,5 @@
 import type { Buffer } from "node:buffer"
+import { type Mark, readMark } from "./bridgeMark.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { Message } from "./Message.ts"
 import type { ProtocolVersion } from "./Packet.ts"
@@ -8,30 +9,37 @@ import { Shape } from "./publishLayout.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
 import type { TopicName, TopicTable } from "./TopicTable.ts"
+import { withoutProperty } from "./withoutProperty.ts"
 
 export interface PublishLimits {
-  /** What CONNACK announced; 0 = the client may not use aliases. */
+  /** The Topic Alias Maximum of CONNACK; 0 = the client may not use aliases. */
   readonly maximumTopicAlias: number
   readonly maximumTopicLevels: number
-  /** Bytes. */
+  /** In bytes. */
   readonly maximumTopicLength?: number
 }
 
 /**
- * Makes a Message of the PUBLISH in a reader, after all checks of sections 3.3 of the three specifications. One per connection: it
- * holds the topic aliases that the client set, which end with the connection [MQTT-3.3.2-7].
- * Invariant: a Message is only made of bytes that passed every check, so whoever reads its bytes later checks nothing.
+ * Decodes the PUBLISH in a reader into a Message, after all checks of section 3.3 of the three specifications. Each
+ * connection has one decoder, because it holds the client's topic aliases, which end with the connection
+ * [MQTT-3.3.2-7].
+ * Invariant: a Message is only made from bytes that passed every check, so later readers of these bytes check nothing.
  */
 export class PublishDecoder {
-  /** Of the packet that was decoded last; 0 for QoS 0. */
+  /** Belongs to the last decoded packet; 0 for QoS 0. */
   packetIdentifier: number
   dup: boolean
   private readonly topics: TopicTable
   private readonly limits: PublishLimits
   private aliases: Array<TopicName | undefined> | undefined
-  // What the walk over the properties of one packet found; -1 = absent.
+  // Found in the properties of the current packet; -1 = absent.
   private topicAlias: number
   private expiryInterval: number
+  private propertiesAt: number
+  /** The mark of bridges, and the place of its property. */
+  private mark: Mark | undefined
+  private markFrom: number
+  private markTo: number
 
   constructor(topics: TopicTable, limits: PublishLimits) {
     this.packetIdentifier = 0
@@ -41,9 +49,18 @@ export class PublishDecoder {
     this.aliases = undefined
     this.topicAlias = -1
     this.expiryInterval = -1
+    this.propertiesAt = 0
+    this.mark = undefined
+    this.markFrom = 0
+    this.markTo = 0
   }
 
-  /** Throws ProtocolError with the reason code that MQTT 5 wants. */
+  /** Returns the topic of an alias that the client has set. */
+  topicOf(alias: number): string | undefined {
+    return this.aliases?.[alias]?.text
+  }
+
+  /** Throws ProtocolError with the reason code for an MQTT 5 client. */
   decode(reader: FrameReader, version: ProtocolVersion, publisher: string, now: number): Message {
     const header = reader.header
     const buffer = reader.buffer
@@ -56,7 +73,7 @@ export class PublishDecoder {
     if (topicEnd > end) throw truncated()
     let at = topicEnd
     if (qosBits === 0) {
-      // [MQTT-2.3.1-5] [MQTT5-2.2.1-2] QoS 0 has no packet identifier: the payload begins here
+      // [MQTT-2.3.1-5] [MQTT5-2.2.1-2] QoS 0 has no packet identifier: the payload begins here.
       this.packetIdentifier = 0
       this.dup = false
     } else {
@@ -73,7 +90,7 @@ export class PublishDecoder {
     let topicName: TopicName
     if (version === 5) {
       shape |= Shape.Version5
-      // [MQTT5-2.2.2-1] even no properties have a length
+      // [MQTT5-2.2.2-1] The property length is there even if there are no properties.
       if (at >= end) throw truncated()
       if (buffer[at] === 0) at++
       else {
@@ -85,10 +102,16 @@ export class PublishDecoder {
         if (this.topicAlias >= 0) {
           topicName = this.aliased(buffer, topicStart, topicEnd)
           shape |= Shape.TopicAlias
+          if (this.mark !== undefined) return this.marked(reader, at, topicName, publisher, shape, now, expiresAt)
           return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
         }
+        if (this.mark !== undefined && topicEnd > topicStart) {
+          topicName = this.topics.lookup(buffer, topicStart, topicEnd)
+          this.checkLimits(topicName, topicEnd - topicStart)
+          return this.marked(reader, at, topicName, publisher, shape, now, expiresAt)
+        }
       }
-      // Section 3.3.2.1: no topic name and no alias.
+      // Section 3.3.2.1: a PUBLISH needs a topic name or a topic alias.
       if (topicEnd === topicStart) {
         throw protocolError("MQTT5-3.3.2.1", "a PUBLISH without a topic name and without a topic alias")
       }
@@ -98,36 +121,57 @@ export class PublishDecoder {
     return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
   }
 
+  /** Takes the mark of bridges out of the bytes. */
+  private marked(
+    { buffer, end, start }: FrameReader,
+    payload: number,
+    topicName: TopicName,
+    publisher: string,
+    shape: number,
+    now: number,
+    expiresAt: number
+  ): Message {
+    const copy = withoutProperty(buffer, start, end, this.propertiesAt, payload, this.markFrom, this.markTo)
+    const size = end - payload
+    const message = new Message(topicName, publisher, copy.buffer, copy.start, copy.end, size, shape, now, expiresAt)
+    message.mark = this.mark
+    return message
+  }
+
   private checkLimits(topicName: TopicName, length: number): void {
     if (topicName.levels > this.limits.maximumTopicLevels) {
       throw new ProtocolError(
         ReasonCode.TopicNameInvalid,
         "MQTT5-3.3.2.1",
-        `a topic name of ${topicName.levels} levels`
+        `a topic name of ${topicName.levels} levels, more than connection.max_topic_levels`
       )
     }
     const maximum = this.limits.maximumTopicLength
     if (maximum !== undefined && length > maximum) {
-      throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT5-3.3.2.1", `a topic name of ${length} bytes`)
+      throw new ProtocolError(
+        ReasonCode.TopicNameInvalid,
+        "MQTT5-3.3.2.1",
+        `a topic name of ${length} bytes, more than connection.max_topic_length`
+      )
     }
   }
 
-  /** The topic of a PUBLISH that has an alias: sets it or looks it up (section 3.3.2.3.4). */
+  /** Returns the topic of a PUBLISH that has a topic alias, and stores a new alias (section 3.3.2.3.4). */
   private aliased(buffer: Buffer, start: number, end: number): TopicName {
     const alias = this.topicAlias
-    // [MQTT5-3.3.2-8] [MQTT5-3.3.2-9] [MQTT5-3.3.2-12] [MQTT5-3.2.2-17] [MQTT5-3.2.2-18] 1 to what CONNACK announced,
-    // nothing without it
+    // [MQTT5-3.3.2-8] [MQTT5-3.3.2-9] [MQTT5-3.3.2-12] [MQTT5-3.2.2-17] [MQTT5-3.2.2-18] An alias is between 1 and the
+    // Topic Alias Maximum of CONNACK. Without a maximum there are no aliases.
     if (alias === 0 || alias > this.limits.maximumTopicAlias) {
       throw new ProtocolError(
         ReasonCode.TopicAliasInvalid,
         alias === 0 ? "MQTT-3.3.2-8" : "MQTT-3.3.2-9",
-        `topic alias ${alias}, with ${this.limits.maximumTopicAlias} as the largest`
+        `topic alias ${alias}, where connection.topic_alias_maximum is ${this.limits.maximumTopicAlias}`
       )
     }
     if (start === end) {
       const known = this.aliases?.[alias]
       if (known === undefined) {
-        throw protocolError("MQTT5-3.3.2.3.4", `topic alias ${alias}, which stands for nothing yet`)
+        throw protocolError("MQTT5-3.3.2.3.4", `topic alias ${alias}, which this connection has not set`)
       }
       return known
     }
@@ -138,10 +182,14 @@ export class PublishDecoder {
     return topicName
   }
 
-  /** Checks the property section whose length is at `start`, notes alias and expiry, returns the payload's start. */
+  /**
+   * Checks the properties, whose length field is at `start`. Stores topic alias and expiry; returns the start of the
+   * payload.
+   */
   private walkProperties(buffer: Buffer, start: number, packetEnd: number): number {
     this.topicAlias = -1
     this.expiryInterval = -1
+    this.mark = undefined
     let at = start
     let length = 0
     for (let shift = 0;; shift += 7) {
@@ -157,6 +205,7 @@ export class PublishDecoder {
     }
     const end = at + length
     if (end > packetEnd) throw truncated()
+    this.propertiesAt = at
     let seen = 0
     while (at < end) {
       const identifier = buffer[at] as number
@@ -193,13 +242,20 @@ export class PublishDecoder {
           if ((checkText(buffer, at + 3, next) & sawWildcard) !== 0) {
             throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
           }
-          if (next === at + 3) throw protocolError("MQTT-4.7.3-1", "a response topic without a character")
+          if (next === at + 3) throw protocolError("MQTT-4.7.3-1", "an empty response topic")
           break
         case Property.UserProperty: {
           const value = stringEnd(buffer, at + 1, end)
-          checkText(buffer, at + 3, value)
           next = stringEnd(buffer, value, end)
-          checkText(buffer, value + 2, next)
+          const mark: Mark | undefined = this.mark === undefined ? readMark(buffer, at, next) : undefined
+          if (mark === undefined) {
+            checkText(buffer, at + 3, value)
+            checkText(buffer, value + 2, next)
+          } else {
+            this.mark = mark
+            this.markFrom = at
+            this.markTo = next
+          }
           at = next
           continue
         }
@@ -209,7 +265,8 @@ export class PublishDecoder {
         default:
           throw malformed("MQTT5-2.2.2.2", `property ${identifier} in a PUBLISH`)
       }
-      // The largest identifier is below 0x20 but for the topic alias, whose bit wraps around to 3 + 32: keep it apart.
+      // All identifiers are below 0x20, except the topic alias (0x23). Its bit would wrap around to 3, so it gets bit
+      // 30.
       const bit = identifier === Property.TopicAlias ? 1 << 30 : 1 << identifier
       if ((seen & bit) !== 0) throw protocolError("MQTT5-2.2.2.2", `property ${identifier} twice in a PUBLISH`)
       seen |= bit

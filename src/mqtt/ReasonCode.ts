@@ -1,6 +1,6 @@
 /**
- * The reason codes of MQTT 5 by their names in the specification (section 2.4), and what becomes of them towards an
- * MQTT 3.1.1 client, whose CONNACK knows six return codes.
+ * The reason codes of MQTT 5 with their names in the specification (section 2.4), and the return codes that MQTT 3.1
+ * and 3.1.1 clients get instead. The CONNACK of those versions knows six return codes.
  */
 
 export const ReasonCode = {
@@ -56,16 +56,19 @@ export type ReasonCode = (typeof ReasonCode)[keyof typeof ReasonCode]
 const spaced = (name: string): string =>
   name.replace("QoS", "Qos").replace(/(?<=[a-z])(?=[A-Z0-9])/g, " ").replace("Qos", "QoS")
 
-// The first name of a code wins, so 0x00 is "Success".
+// The first name of a code counts, so 0x00 is "Success".
 const names = new Map<number, string>()
 for (const [name, code] of Object.entries(ReasonCode)) if (!names.has(code)) names.set(code, spaced(name))
 
-/** The code's name as the specification writes it ("Malformed Packet"), for logs; an unknown code by its number. */
+/**
+ * The name of a reason code as in the specification ("Malformed Packet"), for logs. An unknown code is shown as a
+ * number.
+ */
 export const reasonName = (code: number): string => names.get(code) ?? `Reason 0x${code.toString(16).padStart(2, "0")}`
 
 /**
- * The return code of a 3.1 or 3.1.1 CONNACK (3.1.1 table 3.1) that says most nearly what the reason code says. 0 only for
- * success; 3, Server unavailable, for whatever those versions have no word for.
+ * The CONNACK return code of MQTT 3.1 and 3.1.1 (3.1.1 table 3.1) that is closest to the reason code. 0 only for
+ * success. 3, "Server unavailable", for all reasons that those versions do not have.
  */
 export const connackReturnCode = (reasonCode: number): 0 | 1 | 2 | 3 | 4 | 5 => {
   switch (reasonCode) {

@@ -1,6 +1,6 @@
 /**
- * The rules of topic names and topic filters on text: what is valid, what matches what, what the prefixes of shared and
- * local subscriptions mean. The packet path does not come here (TopicTable does its checks on bytes).
+ * The rules of topic names and topic filters on text: validity, matching, and the prefixes of shared and local
+ * subscriptions. The packet path does not use this file: TopicTable does the same checks on bytes.
  */
 
 const slash = 0x2f
@@ -15,12 +15,12 @@ const isTopicText = (text: string): boolean => fitsOneString(text) && !text.incl
 
 export const hasWildcard = (text: string): boolean => text.includes("+") || text.includes("#")
 
-/** [MQTT-4.7.1-1] [MQTT5-4.7.0-1] no wildcards in a topic name. */
+/** [MQTT-4.7.1-1] [MQTT5-4.7.0-1] A topic name has no wildcards. */
 export const validateTopicName = (text: string): boolean => isTopicText(text) && !hasWildcard(text)
 
 /**
- * The part that is matched, without `$share/…` and the like: '#' only as the last level [MQTT-4.7.1-2] [MQTT5-4.7.1-1] and
- * both wildcards only as a whole level [MQTT-4.7.1-3] [MQTT5-4.7.1-2].
+ * Checks a filter without its `$share/…` or similar prefix. '#' may only be the last level [MQTT-4.7.1-2]
+ * [MQTT5-4.7.1-1]. Both wildcards must be a whole level [MQTT-4.7.1-3] [MQTT5-4.7.1-2].
  */
 export const validateTopicFilter = (text: string): boolean => {
   if (!isTopicText(text)) return false
@@ -33,22 +33,22 @@ export const validateTopicFilter = (text: string): boolean => {
   return true
 }
 
-/** Count of levels: 1 for "a", 2 for "a/" and "/a". */
+/** Number of levels: 1 for "a", 2 for "a/" and "/a". */
 export const levelsOf = (text: string): number => {
   let levels = 1
   for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) === slash) levels++
   return levels
 }
 
-/** What the broker says of itself: nobody else publishes there. Of a filter: whether that is all that it can match. */
+/** True for topics under `$SYS`, where only the broker publishes. For a filter: true if it can match nothing else. */
 export const isSystemTopic = (text: string): boolean =>
   text.startsWith("$SYS") && (text.length === 4 || text.charCodeAt(4) === slash)
 
 export const splitLevels = (text: string): Array<string> => text.split("/")
 
 /**
- * Whether a valid filter matches a valid name, level by level: the plain statement of section 4.7 that faster structures
- * are tested against. A leading wildcard never matches a name that begins with '$' [MQTT-4.7.2-1].
+ * True if a valid filter matches a valid topic name. This is the plain form of section 4.7; tests compare the faster
+ * structures with it. A leading wildcard never matches a name that begins with '$' [MQTT-4.7.2-1].
  */
 export const matches = (topicFilter: string, topicName: string): boolean => {
   if (topicName.startsWith("$") && (topicFilter.startsWith("+") || topicFilter.startsWith("#"))) return false
@@ -56,7 +56,7 @@ export const matches = (topicFilter: string, topicName: string): boolean => {
   const name = splitLevels(topicName)
   for (let i = 0; i < filter.length; i++) {
     const level = filter[i]
-    // '#' stands for the parent level too: "a/#" matches "a".
+    // '#' includes the parent level: "a/#" matches "a".
     if (level === "#") return true
     if (i >= name.length) return false
     if (level !== "+" && level !== name[i]) return false
@@ -65,17 +65,18 @@ export const matches = (topicFilter: string, topicName: string): boolean => {
 }
 
 export interface SharedFilter {
-  /** The share name; "$queue" for `$queue/…`; undefined when the subscription is not shared. */
+  /** The share name; "$queue" for `$queue/…`; undefined if the subscription is not shared. */
   readonly group: string | undefined
-  /** `$local/…`: messages of this node alone. */
+  /** `$local/…`: only messages that were published on this node. */
   readonly local: boolean
-  /** What is matched; not validated here. */
+  /** The filter without its prefixes; not validated here. */
   readonly filter: string
 }
 
 /**
- * Takes the prefixes off a topic filter: `$local/` (may stand before the others), `$share/<group>/`, `$queue/`. Undefined when a
- * prefix has no group or no filter after it, or the group has a wildcard [MQTT-4.8.2-1] [MQTT-4.8.2-2].
+ * Removes the prefixes of a topic filter: `$local/` (may stand before the others), `$share/<group>/`, `$queue/`.
+ * Returns undefined if the group or the filter is missing, or if the group has a wildcard [MQTT-4.8.2-1]
+ * [MQTT-4.8.2-2].
  */
 export const parseSharedFilter = (text: string): SharedFilter | undefined => {
   const local = text.startsWith("$local/")

@@ -5,10 +5,10 @@ import { illFormed, sawNonAscii, sawNull, sawWildcard, scanUtf8 } from "./scanUt
 import { isSystemTopic, levelsOf } from "./Topic.ts"
 
 /**
- * Interns topic names on the packet path: a name that was seen before is found by its bytes, so that neither a string is made
- * nor a check repeated. One table per broker, shared by all connections.
- * Invariant: every TopicName here passed all checks of a topic name. A lost slot costs time, never correctness: two
- * TopicNames with the same text may exist, so compare `text`, not the objects.
+ * Caches topic names for the packet path. A known name is found by its bytes, without a new string and without new
+ * checks. All connections of a broker share one table.
+ * Invariant: every TopicName in it passed all checks of a topic name. A new name replaces the old one in its slot, so
+ * two TopicNames with the same text can exist: compare `text`, not the objects.
  */
 export class TopicTable {
   private readonly maximumBytes: number
@@ -16,7 +16,7 @@ export class TopicTable {
   private readonly keys: Array<Buffer>
   private readonly names: Array<TopicName>
 
-  /** `slots` is rounded up to a power of two; a name longer than `maximumBytes` is checked and made anew each time. */
+  /** `slots` is rounded up to a power of two. A name longer than `maximumBytes` is not cached. */
   constructor(options: { readonly slots?: number; readonly maximumBytes?: number } = {}) {
     const slots = 2 ** Math.ceil(Math.log2(Math.max(2, options.slots ?? 65_536)))
     this.maximumBytes = options.maximumBytes ?? 256
@@ -25,7 +25,10 @@ export class TopicTable {
     this.names = new Array<TopicName>(slots).fill(noName)
   }
 
-  /** The topic name in buffer[start..end). Throws ProtocolError: 0x81 for bad UTF-8 and U+0000, 0x90 for wildcards or nothing. */
+  /**
+   * The topic name in buffer[start..end). Throws ProtocolError: 0x81 for bad UTF-8 or U+0000, 0x90 for wildcards or no
+   * bytes.
+   */
   lookup(buffer: Buffer, start: number, end: number): TopicName {
     const length = end - start
     if (length > this.maximumBytes) return checked(buffer, start, end)
@@ -35,7 +38,7 @@ export class TopicTable {
     return this.intern(buffer, start, end, slot)
   }
 
-  /** For names that come as text: wills, $SYS, HTTP. Throws as `lookup` does. */
+  /** For names that are text already: wills, $SYS, HTTP. Throws the same errors as `lookup`. */
   of(text: string): TopicName {
     if (!text.isWellFormed()) throw notUtf8()
     const bytes = Buffer.from(text, "utf8")
@@ -55,17 +58,19 @@ export class TopicTable {
   }
 }
 
-/** A topic name that passed all checks, and what others remember about it. */
+/** A topic name that passed all checks, and data that other parts cache with it. */
 export class TopicName {
   readonly text: string
-  /** Count of levels: "a/b" has two. */
+  /** Number of levels: "a/b" has two. */
   readonly levels: number
-  /** "$SYS" and what is below it. */
+  /** True for "$SYS" and the topics below it. */
   readonly isSystem: boolean
-  /** The router's memo of its answer; nobody else's. */
+  /** The router caches its answer here. Only the router uses this field. */
   route: unknown
-  /** The cluster's, of the peers. */
+  /** The cluster caches here which peers match. Only the cluster uses this field. */
   remote: { readonly table: object | undefined } | undefined
+  /** The plugins cache here which of them want the topic. Only plugin/MessageJudge.ts uses this field. */
+  hooked: unknown
 
   constructor(text: string, levels: number) {
     this.text = text
@@ -73,6 +78,7 @@ export class TopicName {
     this.isSystem = isSystemTopic(text)
     this.route = undefined
     this.remote = undefined
+    this.hooked = undefined
   }
 }
 
@@ -85,7 +91,7 @@ const notUtf8 = (): ProtocolError =>
 const checked = (buffer: Buffer, start: number, end: number): TopicName => {
   // [MQTT-4.7.3-1]
   if (end === start) {
-    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-4.7.3-1", "a topic name without a character")
+    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-4.7.3-1", "an empty topic name")
   }
   const seen = scanUtf8(buffer, start, end)
   // [MQTT-3.3.2-1] [MQTT-1.5.3-1] [MQTT-1.5.4-1]
@@ -102,7 +108,7 @@ const checked = (buffer: Buffer, start: number, end: number): TopicName => {
   return new TopicName(text, levelsOf(text))
 }
 
-// Four bytes a step: readInt32LE is a plain load once compiled. The last step overlaps the one before it.
+// Reads four bytes at a time, because readInt32LE compiles to a plain load.
 const hashOf = (buffer: Buffer, start: number, end: number): number => {
   let h = end - start
   let i = start

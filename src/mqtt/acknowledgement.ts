@@ -7,11 +7,11 @@ import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
- * PUBACK, PUBREC, PUBREL and PUBCOMP: on the packet path they are a number, never an object.
- * Reason strings and user properties that a client adds are checked and dropped: nothing here has a use for them.
+ * Decodes and writes PUBACK, PUBREC, PUBREL and PUBCOMP. On the packet path they are numbers, never objects. Reason
+ * strings and user properties of a client are checked and then ignored, because the broker does not use them.
  */
 
-/** packetIdentifier | reasonCode << 16 of the acknowledgement in the reader. Throws ProtocolError. */
+/** Returns packetIdentifier | reasonCode << 16 of the acknowledgement in the reader. Throws ProtocolError. */
 export const decodeAcknowledgement = (reader: FrameReader, version: ProtocolVersion): number => {
   const buffer = reader.buffer
   const body = reader.bodyStart
@@ -28,11 +28,10 @@ export const decodeAcknowledgement = (reader: FrameReader, version: ProtocolVers
 }
 
 /**
- * Reserves its room itself. The reason code goes to MQTT 5 clients alone, and there only when it is not success. No
- * reason string and no
- * user property, ever: it fits into any Maximum Packet Size and needs no Request Problem Information [MQTT5-3.4.2-2]
- * [MQTT5-3.4.2-3]
- * [MQTT5-3.5.2-2] [MQTT5-3.5.2-3] [MQTT5-3.6.2-2] [MQTT5-3.6.2-3] [MQTT5-3.7.2-2] [MQTT5-3.7.2-3] [MQTT5-3.1.2-29].
+ * Appends an acknowledgement. Only MQTT 5 clients get the reason code, and only if it is not success. The packet never
+ * has a reason string or user properties. So it fits into any Maximum Packet Size, and Request Problem Information does
+ * not matter [MQTT5-3.4.2-2] [MQTT5-3.4.2-3] [MQTT5-3.5.2-2] [MQTT5-3.5.2-3] [MQTT5-3.6.2-2] [MQTT5-3.6.2-3]
+ * [MQTT5-3.7.2-2] [MQTT5-3.7.2-3] [MQTT5-3.1.2-29].
  */
 export const writeAcknowledgement = (
   out: Output,
@@ -44,9 +43,9 @@ export const writeAcknowledgement = (
   out.reserve(5)
   const buffer = out.buffer
   const at = out.position
-  // [MQTT-3.6.1-1] PUBREL carries 0010
+  // [MQTT-3.6.1-1] The flags of PUBREL are 0010.
   buffer[at] = type === PacketType.Pubrel ? 0x62 : type << 4
-  // [MQTT-2.3.1-6] [MQTT5-2.2.1-5] the packet identifier of the PUBLISH
+  // [MQTT-2.3.1-6] [MQTT5-2.2.1-5] The packet identifier is the one of the PUBLISH.
   buffer[at + 2] = packetIdentifier >>> 8
   buffer[at + 3] = packetIdentifier & 0xff
   if (version === 5 && reasonCode !== 0) {
@@ -64,10 +63,10 @@ const malformed = (clause: string, message: string): ProtocolError =>
 
 const checkFlags = (header: number, version: ProtocolVersion): void => {
   const pubrel = header >> 4 === PacketType.Pubrel
-  // [MQTT31-6] MQTT 3.1 marks a PUBREL that is sent again with DUP.
+  // [MQTT31-6] In MQTT 3.1 a client sets DUP when it sends PUBREL again.
   if (version === 3 && pubrel && (header & 0x0f) === 0x0a) return
   // [MQTT-3.6.1-1] [MQTT-2.2.2-1] [MQTT-2.2.2-2] [MQTT-2.1.3-1]
-  throw malformed(pubrel ? "MQTT-3.6.1-1" : "MQTT-2.2.2-2", "an acknowledgement with flags that it must not have")
+  throw malformed(pubrel ? "MQTT-3.6.1-1" : "MQTT-2.2.2-2", "an acknowledgement with invalid fixed header flags")
 }
 
 const longForm = (reader: FrameReader, version: ProtocolVersion): number => {
@@ -80,10 +79,10 @@ const longForm = (reader: FrameReader, version: ProtocolVersion): number => {
     throw new ProtocolError(
       ReasonCode.ProtocolError,
       `MQTT-3.${type}.2-1`,
-      `reason code ${reasonCode} in an acknowledgement that does not know it`
+      `reason code ${reasonCode}, which this acknowledgement does not allow`
     )
   }
-  // The property length may be left out where there is nothing after the reason code.
+  // The property length may be missing if nothing follows the reason code.
   if (reader.end - reader.bodyStart > 3) {
     const bytes = new ByteReader(reader.buffer, reader.bodyStart + 3, reader.end)
     readProperties(bytes, PacketKind.Acknowledgement)

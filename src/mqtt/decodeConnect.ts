@@ -12,15 +12,16 @@ import {
   type Will
 } from "./Packet.ts"
 import { copied, parsePacket } from "./PacketParser.ts"
-import { type FoundProperties, noUserProperties, PacketKind, readProperties } from "./Properties.ts"
+import { type FoundProperties, nothingFound, PacketKind, readProperties } from "./Properties.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { sawWildcard } from "./scanUtf8.ts"
+import { variableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * CONNECT of all versions: a walk over the bytes that makes every check of section 3.1, then mqtt-packet for the values.
- * What CONNECT says about the client (an empty client id, a wrong password, a version nobody offers) is the connection's
- * business; here is only whether the packet is one.
+ * Decodes CONNECT of all versions: first all checks of section 3.1 on the bytes, then mqtt-packet reads the values.
+ * This file only decides whether the packet is valid. The connection judges its content: an empty client id, a wrong
+ * password, a version that the listener does not accept.
  */
 
 const Flag = {
@@ -46,14 +47,14 @@ export const decodeConnect = (reader: FrameReader): Connect => {
     clientId: packet.clientId,
     username: packet.username,
     password: copied(packet.password),
-    will: packet.will === undefined ? undefined : willOf(packet.will, found.willUserProperties),
+    will: packet.will === undefined ? undefined : willOf(packet.will, found.willProperties.userProperties),
     sessionExpiryInterval: properties?.sessionExpiryInterval,
     receiveMaximum: properties?.receiveMaximum ?? 65_535,
     maximumPacketSize: properties?.maximumPacketSize ?? noMaximumPacketSize,
     topicAliasMaximum: properties?.topicAliasMaximum ?? 0,
     requestResponseInformation: properties?.requestResponseInformation ?? false,
     requestProblemInformation: properties?.requestProblemInformation ?? true,
-    userProperties: found.userProperties,
+    userProperties: found.properties.userProperties,
     authenticationMethod: properties?.authenticationMethod,
     authenticationData: copied(properties?.authenticationData),
     bridge: found.bridge
@@ -61,8 +62,8 @@ export const decodeConnect = (reader: FrameReader): Connect => {
 }
 
 /**
- * The version that a CONNECT asks for, as far as its bytes tell, whether or not the rest of it is sound: so that a refusal is
- * written in words which the client understands. Undefined when it is no CONNECT or of a version that we do not know.
+ * The version of a CONNECT, even if the rest of the packet is invalid. The broker needs it to write a CONNACK that the
+ * client understands. Undefined if the packet is not a CONNECT or its version is unknown.
  */
 export const connectVersion = (reader: FrameReader): ProtocolVersion | undefined => {
   if (reader.header >> 4 !== 1) return undefined
@@ -77,14 +78,14 @@ export const connectVersion = (reader: FrameReader): ProtocolVersion | undefined
 interface Found {
   readonly version: ProtocolVersion
   readonly bridge: boolean
-  readonly userProperties: UserProperties
-  readonly willUserProperties: UserProperties
-  /** Position of the flags, and what they should be: see `checkCredentials`. */
+  readonly properties: FoundProperties
+  readonly willProperties: FoundProperties
+  /** The position of the connect flags and their corrected value, see `checkCredentials`. */
   readonly flagsAt: number
   readonly flags: number
 }
 
-// [MQTT-3.1.4-1] [MQTT5-3.1.4-1] a CONNECT that does not conform goes no further than this
+// [MQTT-3.1.4-1] [MQTT5-3.1.4-1] An invalid CONNECT is rejected here.
 const check = (bytes: ByteReader): Found => {
   const protocolName = bytes.string()
   // [MQTT-3.1.2-1]
@@ -97,22 +98,19 @@ const check = (bytes: ByteReader): Found => {
   const flags = bytes.byte()
   checkFlags(flags, version)
   bytes.uint16()
-  const found = version === 5 ? readProperties(bytes, PacketKind.Connect) : nothing
+  const properties = version === 5 ? readProperties(bytes, PacketKind.Connect) : nothingFound
   // [MQTT-3.1.3-3] [MQTT-3.1.3-4]
   bytes.skipString()
-  const willUserProperties = (flags & Flag.Will) === 0 ? noUserProperties : checkWill(bytes, version)
+  const willProperties = (flags & Flag.Will) === 0 ? nothingFound : checkWill(bytes, version)
   const corrected = checkCredentials(bytes, version, flags)
-  // [MQTT-3.1.3-1] [MQTT-3.1.2-18] [MQTT-3.1.2-20] [MQTT5-3.1.2-16] [MQTT5-3.1.2-18] in this order, and nothing that
-  // no flag announces
+  // [MQTT-3.1.3-1] [MQTT-3.1.2-18] [MQTT-3.1.2-20] [MQTT5-3.1.2-16] [MQTT5-3.1.2-18] The fields were read in this
+  // order. No bytes may follow them.
   bytes.expectEnd()
-  const { userProperties } = found
-  return { version, bridge: level > 0x7f, userProperties, willUserProperties, flagsAt, flags: corrected }
+  return { version, bridge: level > 0x7f, properties, willProperties, flagsAt, flags: corrected }
 }
 
-const nothing: FoundProperties = { userProperties: noUserProperties, present: new Set() }
-
 const versionOf = (protocolName: string, level: number): ProtocolVersion => {
-  // [MQTT31-1] [MQTT31-2] each name with its own levels
+  // [MQTT31-1] [MQTT31-2] Each protocol name has its own levels.
   if (protocolName === "MQIsdp" ? level === 3 : level === 4 || level === 5) return level as ProtocolVersion
   // [MQTT-3.1.2-2]
   throw new ProtocolError(
@@ -140,29 +138,29 @@ const checkFlags = (flags: number, version: ProtocolVersion): void => {
   if ((flags & Flag.WillQoS) === Flag.WillQoS) {
     throw malformed(v5 ? "MQTT5-3.1.2-12" : "MQTT-3.1.2-14", "a will with QoS 3")
   }
-  // [MQTT-3.1.2-22]; MQTT 5 allows a password alone
+  // [MQTT-3.1.2-22] MQTT 5 allows a password without a user name.
   if (!v5 && (flags & (Flag.Username | Flag.Password)) === Flag.Password) {
     throw malformed("MQTT-3.1.2-22", "a password without a user name")
   }
 }
 
-const checkWill = (bytes: ByteReader, version: ProtocolVersion): UserProperties => {
+const checkWill = (bytes: ByteReader, version: ProtocolVersion): FoundProperties => {
   // [MQTT-3.1.2-9]
-  const found = version === 5 ? readProperties(bytes, PacketKind.Will) : nothing
+  const found = version === 5 ? readProperties(bytes, PacketKind.Will) : nothingFound
   const start = bytes.position
   // [MQTT-3.1.3-10] [MQTT5-3.1.3-11]
   const seen = bytes.skipString()
   // [MQTT-3.3.2-2] [MQTT-4.7.3-1]
   if ((seen & sawWildcard) !== 0 || bytes.position === start + 2) {
-    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "a will topic that is no topic name")
+    throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "an invalid will topic")
   }
   bytes.skipBinary()
-  return found.userProperties
+  return found
 }
 
 /**
- * User name and password are there exactly when their flags say so, save that MQTT 3.1 lets the end of the packet take precedence
- * over the flags: there the flags are returned without those that nothing follows.
+ * Checks that user name and password are present exactly if their flags are set, and returns the flags. In MQTT 3.1 the
+ * packet may end before them in spite of the flags. In that case the flags are returned without those bits.
  */
 const checkCredentials = (bytes: ByteReader, version: ProtocolVersion, flags: number): number => {
   let corrected = flags
@@ -178,12 +176,26 @@ const checkCredentials = (bytes: ByteReader, version: ProtocolVersion, flags: nu
   return corrected
 }
 
+/**
+ * The packet for mqtt-packet, with the corrected flags and without user properties. `check` has read the user
+ * properties already, in their order, and mqtt-packet would take as long again for them.
+ */
 const frameFor = (reader: FrameReader, found: Found): Buffer => {
-  const frame = reader.buffer.subarray(reader.start, reader.end)
-  if (reader.buffer[found.flagsAt] === found.flags) return frame
-  const corrected = Buffer.from(frame)
-  corrected[found.flagsAt - reader.start] = found.flags
-  return corrected
+  const { bodyStart, buffer, end } = reader
+  const { flags, flagsAt, properties, willProperties } = found
+  const sections = [properties, willProperties].filter(({ userProperties }) => userProperties.length > 0)
+  if (buffer[flagsAt] === flags && sections.length === 0) return buffer.subarray(reader.start, end)
+  const parts: Array<Uint8Array> = []
+  let from = bodyStart
+  for (const section of sections) {
+    const others = Buffer.concat(section.others)
+    parts.push(buffer.subarray(from, section.start), variableByteInteger(others.length), others)
+    from = section.end
+  }
+  const body = Buffer.concat([...parts, buffer.subarray(from, end)])
+  // The flags stand before the first property section, so their position has not changed.
+  body[flagsAt - bodyStart] = flags
+  return Buffer.concat([Uint8Array.of(reader.header), variableByteInteger(body.length), body])
 }
 
 const willOf = (will: NonNullable<IConnectPacket["will"]>, userProperties: UserProperties): Will => ({
@@ -192,21 +204,20 @@ const willOf = (will: NonNullable<IConnectPacket["will"]>, userProperties: UserP
   qos: (will.qos ?? 0) as QoS,
   retain: will.retain === true,
   delayIntervalSeconds: will.properties?.willDelayInterval ?? 0,
-  properties: willPropertiesOf(will.properties, userProperties)
+  properties: willPropertiesOf(will.properties ?? {}, userProperties)
 })
 
 const willPropertiesOf = (
-  from: NonNullable<IConnectPacket["will"]>["properties"],
+  from: NonNullable<NonNullable<IConnectPacket["will"]>["properties"]>,
   userProperties: UserProperties
 ): PublishProperties | null => {
-  if (from === undefined) return null
   const to: { -readonly [K in keyof PublishProperties]: PublishProperties[K] } = {}
   if (from.payloadFormatIndicator !== undefined) to.payloadFormatIndicator = from.payloadFormatIndicator ? 1 : 0
   if (from.messageExpiryInterval !== undefined) to.messageExpiryInterval = from.messageExpiryInterval
   if (from.contentType !== undefined) to.contentType = from.contentType
   if (from.responseTopic !== undefined) to.responseTopic = from.responseTopic
   if (from.correlationData !== undefined) to.correlationData = copied(from.correlationData)
-  // [MQTT5-3.1.3-10] their order is kept
+  // [MQTT5-3.1.3-10] The user properties keep their order.
   if (userProperties.length > 0) to.userProperties = userProperties
   return Object.keys(to).length === 0 ? null : to
 }

@@ -6,21 +6,25 @@ import type { ProtocolVersion, QoS, UserProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { writeString } from "./publishProperties.ts"
 import { connackReturnCode, ReasonCode } from "./ReasonCode.ts"
-import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
+import { variableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * The packets that a server sends beside PUBLISH and its acknowledgements, written by mqtt-packet; user properties are put in here,
- * because mqtt-packet loses their order. Who calls sees to the client's maximum packet size and Request Problem Information.
+ * Encodes the packets that a server sends, except PUBLISH and its acknowledgements, with mqtt-packet. This file adds
+ * the user properties, because mqtt-packet loses their order. The caller must respect the client's Maximum Packet Size
+ * and Request Problem Information.
  */
 
-/** Absent = not sent. For 3.1 and 3.1.1 all but sessionPresent and the reason is left out, and the reason becomes a return code. */
+/**
+ * Absent properties are not sent. MQTT 3.1 and 3.1.1 clients get only `sessionPresent` and a return code for the
+ * reason.
+ */
 export interface Connack {
   readonly version: ProtocolVersion
   readonly sessionPresent: boolean
   readonly reasonCode: number
   readonly sessionExpiryInterval?: number | undefined
   readonly receiveMaximum?: number | undefined
-  /** 2 is not sent: it is what absence means, and the only way to say it. */
+  /** 2 is not sent: an absent Maximum QoS means 2, and the value 2 is not allowed. */
   readonly maximumQoS?: QoS | undefined
   readonly retainAvailable?: boolean | undefined
   readonly maximumPacketSize?: number | undefined
@@ -31,7 +35,7 @@ export interface Connack {
   readonly wildcardSubscriptionAvailable?: boolean | undefined
   readonly subscriptionIdentifiersAvailable?: boolean | undefined
   readonly sharedSubscriptionAvailable?: boolean | undefined
-  /** Seconds. */
+  /** In seconds. */
   readonly serverKeepAlive?: number | undefined
   readonly responseInformation?: string | undefined
   readonly serverReference?: string | undefined
@@ -56,11 +60,11 @@ export interface AuthProperties extends ReasonProperties {
 
 export const encodeConnack = (connack: Connack): Uint8Array => {
   const { version, reasonCode } = connack
-  // [MQTT-3.2.2-4] [MQTT5-3.2.2-6] no session is present for a client that is refused
+  // [MQTT-3.2.2-4] [MQTT5-3.2.2-6] A rejected client has no session present.
   const sessionPresent = connack.sessionPresent && reasonCode === ReasonCode.Success
-  // [MQTT31-3] MQTT 3.1 has no such flag, the bit is reserved there
+  // [MQTT31-3] MQTT 3.1 has no Session Present flag: the bit is reserved.
   if (version === 3) return Uint8Array.of(0x20, 2, 0, connackReturnCode(reasonCode))
-  // [MQTT5-3.2.2-1] bits 7 to 1 of the flags are 0
+  // [MQTT5-3.2.2-1] Bits 7 to 1 of the flags are 0.
   if (version === 4) return Uint8Array.of(0x20, 2, sessionPresent ? 1 : 0, connackReturnCode(reasonCode))
   const properties = defined<NonNullable<IConnackPacket["properties"]>>({
     sessionExpiryInterval: connack.sessionExpiryInterval,
@@ -83,7 +87,7 @@ export const encodeConnack = (connack: Connack): Uint8Array => {
   return encode({ cmd: "connack", sessionPresent, reasonCode, properties }, 2, connack.userProperties)
 }
 
-/** Reason codes of MQTT 5; for 3.1.1 every failure becomes 0x80 [MQTT-3.9.3-2]. */
+/** Takes reason codes of MQTT 5. In MQTT 3.1.1 every failure becomes 0x80 [MQTT-3.9.3-2]. */
 export const encodeSuback = (
   packetIdentifier: number,
   reasonCodes: ReadonlyArray<number>,
@@ -92,14 +96,14 @@ export const encodeSuback = (
 ): Uint8Array => {
   if (version !== 5) {
     return Buffer.concat([
-      // [MQTT-3.8.4-2] [MQTT-2.3.1-7] its SUBSCRIBE's identifier; [MQTT-3.9.3-1] [MQTT-3.9.3-2] in the order of the
-      // filters, every failure 0x80
+      // [MQTT-3.8.4-2] [MQTT-2.3.1-7] The packet identifier is the one of the SUBSCRIBE.
+      // [MQTT-3.9.3-1] [MQTT-3.9.3-2] The codes are in the order of the filters, and every failure is 0x80.
       request(0x90, packetIdentifier, reasonCodes.length),
       Buffer.from(reasonCodes.map((code) => Math.min(code, 0x80)))
     ])
   }
   const packet: Packet = {
-    // [MQTT5-2.2.1-6] [MQTT5-3.9.3-2] and without texts [MQTT5-3.9.2-1] [MQTT5-3.9.2-2] unless the caller has some
+    // [MQTT5-2.2.1-6] [MQTT5-3.9.3-2] [MQTT5-3.9.2-1] [MQTT5-3.9.2-2] There are no texts unless the caller adds some.
     cmd: "suback",
     messageId: packetIdentifier,
     granted: [...reasonCodes],
@@ -108,18 +112,18 @@ export const encodeSuback = (
   return encode(packet, 2, properties?.userProperties)
 }
 
-/** The reason codes go to MQTT 5 clients alone. */
+/** Only MQTT 5 clients get the reason codes. */
 export const encodeUnsuback = (
   packetIdentifier: number,
   reasonCodes: ReadonlyArray<number>,
   version: ProtocolVersion,
   properties?: ReasonProperties
 ): Uint8Array => {
-  // [MQTT-2.3.1-7] [MQTT-3.10.4-4] its UNSUBSCRIBE's identifier
+  // [MQTT-2.3.1-7] [MQTT-3.10.4-4] The packet identifier is the one of the UNSUBSCRIBE.
   if (version !== 5) return Uint8Array.of(0xb0, 2, packetIdentifier >>> 8, packetIdentifier & 0xff)
   const packet: Packet = {
-    // [MQTT5-2.2.1-6] [MQTT5-3.11.3-1] [MQTT5-3.11.3-2] and without texts [MQTT5-3.11.2-1] [MQTT5-3.11.2-2] unless the
-    // caller has some
+    // [MQTT5-2.2.1-6] [MQTT5-3.11.3-1] [MQTT5-3.11.3-2] [MQTT5-3.11.2-1] [MQTT5-3.11.2-2] There are no texts unless the
+    // caller adds some.
     cmd: "unsuback",
     messageId: packetIdentifier,
     granted: [...reasonCodes],
@@ -128,7 +132,7 @@ export const encodeUnsuback = (
   return encode(packet, 2, properties?.userProperties)
 }
 
-/** MQTT 5 alone: no older server sends a DISCONNECT. */
+/** Only for MQTT 5: in older versions a server does not send DISCONNECT. */
 export const encodeDisconnect = (reasonCode: number, properties: DisconnectProperties = {}): Uint8Array => {
   const packet: Packet = {
     cmd: "disconnect",
@@ -142,7 +146,7 @@ export const encodeDisconnect = (reasonCode: number, properties: DisconnectPrope
   return encode(packet, 1, properties.userProperties)
 }
 
-/** MQTT 5 alone. */
+/** Only for MQTT 5. */
 export const encodeAuth = (reasonCode: number, properties: AuthProperties = {}): Uint8Array => {
   const packet: Packet = {
     cmd: "auth",
@@ -158,7 +162,7 @@ export const encodeAuth = (reasonCode: number, properties: AuthProperties = {}):
 
 export const pingresp: Uint8Array = Uint8Array.of(0xd0, 0)
 
-/** `propertiesAt`: how many bytes of the body stand before the property length. */
+/** `propertiesAt` is the number of bytes in the body before the property length. */
 const encode = (packet: Packet, propertiesAt: number, userProperties: UserProperties | undefined): Buffer => {
   const bytes = generate(packet, { protocolVersion: 5 })
   return userProperties === undefined || userProperties.length === 0
@@ -166,7 +170,7 @@ const encode = (packet: Packet, propertiesAt: number, userProperties: UserProper
     : withUserProperties(bytes, propertiesAt, userProperties)
 }
 
-/** The packet with user properties after its other properties, in their order. */
+/** Adds the user properties after the other properties, in their order. */
 const withUserProperties = (bytes: Buffer, propertiesAt: number, userProperties: UserProperties): Buffer => {
   const body = headerLength(bytes.length)
   let at = body + propertiesAt
@@ -197,13 +201,7 @@ const stringBytes = (text: string): Buffer => {
   return bytes
 }
 
-const variableByteInteger = (value: number): Buffer => {
-  const bytes = Buffer.alloc(variableByteIntegerSize(value))
-  writeVariableByteInteger(bytes, 0, value)
-  return bytes
-}
-
-/** Fixed header and packet identifier of a packet with `more` bytes after them. */
+/** The fixed header and packet identifier of a packet that has `more` bytes after them. */
 const request = (header: number, packetIdentifier: number, more: number): Buffer =>
   Buffer.concat([
     Buffer.of(header),
@@ -214,6 +212,6 @@ const request = (header: number, packetIdentifier: number, more: number): Buffer
 const bufferOf = (bytes: Uint8Array | undefined): Buffer | undefined =>
   bytes === undefined ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
-/** mqtt-packet wants a property absent, not undefined. */
+/** Removes undefined properties, which mqtt-packet does not accept. */
 const defined = <T extends object>(properties: { readonly [K in keyof T]: T[K] | undefined }): T =>
   Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined)) as T

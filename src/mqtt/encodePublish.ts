@@ -1,66 +1,40 @@
 import { copyBytes } from "./copyBytes.ts"
 import type { Message } from "./Message.ts"
 import type { Output } from "./Output.ts"
-import type { ProtocolVersion, QoS } from "./Packet.ts"
-import { outgoingSize, type PublishHop, Shape, writeOutgoing, writePacketIdentifier } from "./publishLayout.ts"
+import {
+  appendOutgoing,
+  firstByte,
+  outgoingSize,
+  type PublishHop,
+  Shape,
+  writePacketIdentifier
+} from "./publishLayout.ts"
 
 /**
- * A message as the PUBLISH that one session sends. Whatever can go out as it came in is one copy and a few bytes patched.
+ * Writes a message as the PUBLISH for one session. If the layout stays the same, it copies the received bytes and
+ * changes a few of them.
  */
 
-// What keeps a PUBLISH from going out as it came in.
-const needsMore = Shape.Version5 | Shape.TopicAlias | Shape.Expiry
-
-// One object for all calls: the packet path allocates nothing.
-const hop: PublishHop = {
-  version5: false,
-  qos: 0,
-  header: 0,
-  packetIdentifier: 0,
-  subscriptionIdentifiers: undefined,
-  remainingExpiry: 0,
-  topicAlias: 0,
-  omitTopic: false
-}
+// A PUBLISH with one of these cannot be copied as received.
+const needsMore = Shape.Version5 | Shape.TopicAlias | Shape.Expiry | Shape.OtherTopic | Shape.Marked
 
 /**
- * Bytes of the whole packet; more than `noMaximumPacketSize` when it cannot be said in a fixed header, so compare with the
- * client's maximum packet size before writing. topicAlias 0 = none; omitTopic only together with an alias. Identifiers, alias and
- * omitTopic are ignored for 3.1 and 3.1.1.
+ * Size of the whole packet in bytes. Compare it with the client's Maximum Packet Size before you write: it can exceed
+ * `noMaximumPacketSize`, which no fixed header can announce.
  */
-export const publishSize = (
-  message: Message,
-  version: ProtocolVersion,
-  qos: QoS,
-  subscriptionIdentifiers: ReadonlyArray<number> | undefined,
-  topicAlias: number,
-  omitTopic: boolean
-): number => {
-  set(version, qos, 0x30, 0, subscriptionIdentifiers, 0, topicAlias, omitTopic)
-  return outgoingSize(message, hop)
-}
+export const publishSize = (message: Message, hop: PublishHop): number => outgoingSize(message, hop)
 
-/** Appends the packet; reserves its room itself. `now` is for what remains of a message's expiry [MQTT-3.3.2-6]. */
-export const writePublish = (
-  out: Output,
-  message: Message,
-  version: ProtocolVersion,
-  qos: QoS,
-  dup: boolean,
-  retain: boolean,
-  packetIdentifier: number,
-  subscriptionIdentifiers: ReadonlyArray<number> | undefined,
-  now: number,
-  topicAlias: number,
-  omitTopic: boolean
-): void => {
-  // [MQTT-3.3.1-3] [MQTT5-3.3.1-3] DUP is this hop's, whatever came in
-  const header = 0x30 | (qos << 1) | (dup ? 8 : 0) | (retain ? 1 : 0)
+/**
+ * Appends the packet. `now` is needed for the remaining message expiry [MQTT-3.3.2-6]. Callers on the packet path reuse
+ * one object as `hop`, which is as fast as separate arguments.
+ */
+export const writePublish = (out: Output, message: Message, hop: PublishHop, now: number): void => {
+  const { qos } = hop
   const shape = message.shape
-  const version5 = version === 5
+  const version5 = hop.version === 5
   if (
     (shape & needsMore) === (version5 ? Shape.Version5 : 0) && ((shape & Shape.QoS) === 0) === (qos === 0) &&
-    (!version5 || (subscriptionIdentifiers === undefined && topicAlias === 0))
+    (!version5 || (hop.subscriptionIdentifiers === undefined && hop.topicAlias === 0))
   ) {
     const { buffer, start, end } = message
     const size = end - start
@@ -68,38 +42,16 @@ export const writePublish = (
     const target = out.buffer
     const at = out.position
     copyBytes(buffer, start, end, target, at)
-    target[at] = header
-    if (qos !== 0) writePacketIdentifier(target, at, size, packetIdentifier)
+    // [MQTT-3.3.1-3] [MQTT5-3.3.1-3] DUP does not depend on the DUP of the received packet.
+    target[at] = firstByte(hop)
+    if (qos !== 0) writePacketIdentifier(target, at, size, hop.packetIdentifier)
     out.position = at + size
     return
   }
-  const expiry = message.expiresAt === 0 ? 0 : remainingSeconds(message.expiresAt - now)
-  set(version, qos, header, packetIdentifier, subscriptionIdentifiers, expiry, topicAlias, omitTopic)
-  out.reserve(outgoingSize(message, hop))
-  out.position = writeOutgoing(message, hop, out.buffer, out.position)
+  hop.remainingExpiry = message.expiresAt === 0 ? 0 : remainingSeconds(message.expiresAt - now)
+  appendOutgoing(message, hop, out)
 }
 
-/** Rounded up, so that a message which is sent at once goes with the interval it came with. */
+/** Rounded up, so that a message sent at once keeps its original interval. */
 const remainingSeconds = (milliseconds: number): number =>
   milliseconds <= 0 ? 0 : Math.min(Math.ceil(milliseconds / 1000), 0xffff_ffff)
-
-const set = (
-  version: ProtocolVersion,
-  qos: QoS,
-  header: number,
-  packetIdentifier: number,
-  subscriptionIdentifiers: ReadonlyArray<number> | undefined,
-  remainingExpiry: number,
-  topicAlias: number,
-  omitTopic: boolean
-): void => {
-  const version5 = version === 5
-  hop.version5 = version5
-  hop.qos = qos
-  hop.header = header
-  hop.packetIdentifier = packetIdentifier
-  hop.subscriptionIdentifiers = version5 ? subscriptionIdentifiers : undefined
-  hop.remainingExpiry = remainingExpiry
-  hop.topicAlias = version5 ? topicAlias : 0
-  hop.omitTopic = version5 && topicAlias !== 0 && omitTopic
-}

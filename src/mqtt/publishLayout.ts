@@ -1,28 +1,34 @@
 import { Buffer } from "node:buffer"
+import { type Mark, markSize, writeMark } from "./bridgeMark.ts"
 import { copyBytes } from "./copyBytes.ts"
 import { headerLength } from "./FrameReader.ts"
-import type { QoS } from "./Packet.ts"
+import type { Output } from "./Output.ts"
+import type { ProtocolVersion, QoS } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { skipPublishProperty } from "./publishProperties.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * How the bytes of one PUBLISH become those of another: other QoS, other version, aliases and subscription identifiers
- * added, the remaining expiry written. Works on the bytes as they came; no object in between.
+ * Turns the bytes of a received PUBLISH into those of an outgoing one: with another QoS or version, with topic alias,
+ * subscription identifiers and remaining expiry. It works on the bytes directly and creates no objects.
  */
 
-/** `shape` of a PUBLISH: the low three bits of its first byte (RETAIN, QoS) and what is in its properties. */
+/** `shape` of a PUBLISH: the low three bits of its first byte (RETAIN, QoS), and flags for its properties. */
 export const Shape = {
   Retain: 1,
   QoS: 6,
-  /** It has a property section. */
+  /** The packet has a property section. */
   Version5: 8,
-  /** It has a topic alias, and maybe no topic name. */
+  /** The packet has a topic alias, and perhaps no topic name. */
   TopicAlias: 16,
-  Expiry: 32
+  Expiry: 32,
+  /** The message has another topic than its bytes. */
+  OtherTopic: 64,
+  /** A packet for a bridge or for the store: it gets the mark of the message as a user property (bridgeMark.ts). */
+  Marked: 128
 } as const
 
-/** A PUBLISH as it came in. */
+/** A PUBLISH as received. */
 export interface PublishBytes {
   readonly buffer: Buffer
   readonly start: number
@@ -30,33 +36,41 @@ export interface PublishBytes {
   readonly payloadLength: number
   readonly shape: number
   readonly topic: string
+  readonly mark: Mark | undefined
 }
 
-/** What is wanted in the packet that goes out. */
+/** The wanted values of the outgoing packet. MQTT 3.1 and 3.1.1 ignore the fields that only MQTT 5 has. */
 export interface PublishHop {
-  version5: boolean
+  version: ProtocolVersion
   qos: QoS
-  /** The first byte. */
-  header: number
+  dup: boolean
+  retain: boolean
   packetIdentifier: number
+  /** MQTT 5. */
   subscriptionIdentifiers: ReadonlyArray<number> | undefined
-  /** Seconds; -1 leaves the property out. */
+  /** MQTT 5, in seconds; -1 omits the property. `writePublish` sets it. */
   remainingExpiry: number
-  /** 0 = none. */
+  /** MQTT 5; 0 = none. */
   topicAlias: number
+  /** MQTT 5, only together with an alias. */
   omitTopic: boolean
 }
 
-/** Whether the packet can go out as it came in, but for its first byte, its packet identifier and its expiry. */
+export const firstByte = (hop: PublishHop): number => 0x30 | (hop.qos << 1) | (hop.dup ? 8 : 0) | (hop.retain ? 1 : 0)
+
+const differs = Shape.Version5 | Shape.TopicAlias | Shape.OtherTopic | Shape.Marked
+
+/** True if only first byte, packet identifier and expiry differ between the received and the outgoing packet. */
 export const isSameLayout = (source: PublishBytes, hop: PublishHop): boolean => {
   const shape = source.shape
-  return (shape & (Shape.Version5 | Shape.TopicAlias)) === (hop.version5 ? Shape.Version5 : 0) &&
-    ((shape & Shape.QoS) === 0) === (hop.qos === 0) && hop.subscriptionIdentifiers === undefined &&
-    hop.topicAlias === 0 &&
+  const version5 = hop.version === 5
+  return (shape & differs) === (version5 ? Shape.Version5 : 0) &&
+    ((shape & Shape.QoS) === 0) === (hop.qos === 0) &&
+    (!version5 || (hop.subscriptionIdentifiers === undefined && hop.topicAlias === 0)) &&
     ((shape & Shape.Expiry) === 0 || hop.remainingExpiry >= 0)
 }
 
-/** Bytes of the whole packet that goes out; more than `noMaximumPacketSize` when no fixed header can say it. */
+/** Size of the outgoing packet in bytes. More than `noMaximumPacketSize` if no fixed header can announce it. */
 export const outgoingSize = (source: PublishBytes, hop: PublishHop): number => {
   if (isSameLayout(source, hop)) return source.end - source.start
   measure(source, hop)
@@ -70,7 +84,19 @@ export const writeOutgoing = (source: PublishBytes, hop: PublishHop, target: Buf
   return writeAnew(source, hop, target, at)
 }
 
-/** Where the first property is: after the property length. Equal to the payload's start for a version without. */
+/** Like `writeOutgoing`, into an output that makes room for the packet. */
+export const appendOutgoing = (source: PublishBytes, hop: PublishHop, out: Output): void => {
+  if (isSameLayout(source, hop)) {
+    out.reserve(source.end - source.start)
+    out.position = writeAsItCame(source, hop, out.buffer, out.position)
+    return
+  }
+  measure(source, hop)
+  out.reserve(1 + variableByteIntegerSize(measured.remaining) + measured.remaining)
+  out.position = writeAnew(source, hop, out.buffer, out.position)
+}
+
+/** Position of the first property, after the property length. Without properties it is the start of the payload. */
 export const propertiesStart = (source: PublishBytes): number => {
   const { buffer, start, end, shape } = source
   if ((shape & Shape.Version5) === 0) return end - source.payloadLength
@@ -83,7 +109,7 @@ export const propertiesStart = (source: PublishBytes): number => {
 const writeAsItCame = (source: PublishBytes, hop: PublishHop, target: Buffer, at: number): number => {
   const { buffer, start, end } = source
   copyBytes(buffer, start, end, target, at)
-  target[at] = hop.header
+  target[at] = firstByte(hop)
   if (hop.qos !== 0) writePacketIdentifier(target, at, end - start, hop.packetIdentifier)
   const after = at + end - start
   if ((source.shape & Shape.Expiry) !== 0) {
@@ -92,7 +118,7 @@ const writeAsItCame = (source: PublishBytes, hop: PublishHop, target: Buffer, at
   return after
 }
 
-/** Overwrites the packet identifier of the PUBLISH with QoS 1 or 2 that is `size` bytes at `start`. */
+/** Overwrites the packet identifier of the PUBLISH (QoS 1 or 2) that has `size` bytes at `start`. */
 export const writePacketIdentifier = (target: Buffer, start: number, size: number, packetIdentifier: number): void => {
   const topic = start + headerLength(size)
   const at = topic + 2 + uint16(target, topic)
@@ -100,8 +126,12 @@ export const writePacketIdentifier = (target: Buffer, start: number, size: numbe
   target[at + 1] = packetIdentifier & 0xff
 }
 
-// Where things are in the source and how long they get: one object for all calls, filled and used within one.
+// Positions in the source and lengths in the target. All calls share one object; no call uses values of an earlier one.
 const measured = { topicFrom: 0, topicTo: 0, topicLength: 0, propertiesFrom: 0, propertiesLength: 0, remaining: 0 }
+
+/** True if the topic of the bytes cannot be copied: it is missing, or it is another one. */
+const hasOwnTopic = (shape: number, topicFrom: number, topicTo: number): boolean =>
+  topicFrom === topicTo || (shape & Shape.OtherTopic) !== 0
 
 const measure = (source: PublishBytes, hop: PublishHop): void => {
   const { buffer, start, end, payloadLength, shape } = source
@@ -109,13 +139,13 @@ const measure = (source: PublishBytes, hop: PublishHop): void => {
   const topicTo = topicFrom + uint16(buffer, topicFrom - 2)
   measured.topicFrom = topicFrom
   measured.topicTo = topicTo
-  measured.topicLength = hop.omitTopic
+  measured.topicLength = hop.omitTopic && hop.version === 5
     ? 0
-    : topicFrom === topicTo
+    : hasOwnTopic(shape, topicFrom, topicTo)
     ? Buffer.byteLength(source.topic)
     : topicTo - topicFrom
   let remaining = 2 + measured.topicLength + (hop.qos === 0 ? 0 : 2) + payloadLength
-  if (hop.version5) {
+  if (hop.version === 5) {
     let from = end - payloadLength
     if ((shape & Shape.Version5) !== 0) {
       from = topicTo + ((shape & Shape.QoS) === 0 ? 0 : 2)
@@ -124,6 +154,7 @@ const measure = (source: PublishBytes, hop: PublishHop): void => {
     let length = end - payloadLength - from
     if ((shape & Shape.TopicAlias) !== 0) length -= 3
     if ((shape & Shape.Expiry) !== 0 && hop.remainingExpiry < 0) length -= 5
+    if ((shape & Shape.Marked) !== 0 && source.mark !== undefined) length += markSize(source.mark)
     if (hop.topicAlias !== 0) length += 3
     if (hop.subscriptionIdentifiers !== undefined) {
       for (const identifier of hop.subscriptionIdentifiers) length += 1 + variableByteIntegerSize(identifier)
@@ -138,24 +169,24 @@ const measure = (source: PublishBytes, hop: PublishHop): void => {
 const writeAnew = (source: PublishBytes, hop: PublishHop, target: Buffer, start: number): number => {
   const { buffer, end, payloadLength } = source
   const { topicFrom, topicTo, topicLength } = measured
-  target[start] = hop.header
+  target[start] = firstByte(hop)
   let at = writeVariableByteInteger(target, start + 1, measured.remaining)
   target[at] = topicLength >>> 8
   target[at + 1] = topicLength & 0xff
   at += 2
   if (topicLength !== 0) {
-    if (topicFrom === topicTo) target.write(source.topic, at, "utf8")
+    if (hasOwnTopic(source.shape, topicFrom, topicTo)) target.write(source.topic, at, "utf8")
     else copyBytes(buffer, topicFrom, topicTo, target, at)
     at += topicLength
   }
-  // [MQTT-2.3.1-5] [MQTT5-2.2.1-2] only QoS 1 and 2 have a packet identifier
+  // [MQTT-2.3.1-5] [MQTT5-2.2.1-2] Only QoS 1 and 2 have a packet identifier.
   if (hop.qos !== 0) {
     target[at] = hop.packetIdentifier >>> 8
     target[at + 1] = hop.packetIdentifier & 0xff
     at += 2
   }
-  // [MQTT31-7] the older versions get the message without its properties
-  if (hop.version5) at = writeProperties(source, hop, target, at)
+  // [MQTT31-7] Older versions get the message without its properties.
+  if (hop.version === 5) at = writeProperties(source, hop, target, at)
   copyBytes(buffer, end - payloadLength, end, target, at)
   return at + payloadLength
 }
@@ -174,9 +205,10 @@ const writeProperties = (source: PublishBytes, hop: PublishHop, target: Buffer, 
       at = writeVariableByteInteger(target, at + 1, identifier)
     }
   }
-  // [MQTT5-3.3.2-4] [MQTT5-3.3.2-15] [MQTT5-3.3.2-16] [MQTT5-3.3.2-17] [MQTT5-3.3.2-18] [MQTT5-3.3.2-20] copied as
-  // they came, in their order
-  const { buffer, shape } = source
+  // [MQTT5-3.3.2-4] [MQTT5-3.3.2-15] [MQTT5-3.3.2-16] [MQTT5-3.3.2-17] [MQTT5-3.3.2-18] [MQTT5-3.3.2-20] The other
+  // properties are copied unchanged, in their order.
+  const { buffer, mark, shape } = source
+  if ((shape & Shape.Marked) !== 0 && mark !== undefined) at = writeMark(mark, target, at)
   const from = measured.propertiesFrom
   const to = source.end - source.payloadLength
   if ((shape & (Shape.TopicAlias | Shape.Expiry)) === 0) {
@@ -187,7 +219,7 @@ const writeProperties = (source: PublishBytes, hop: PublishHop, target: Buffer, 
   let next = from
   for (let property = from; property < to; property = next) {
     next = skipPublishProperty(buffer, property)
-    // [MQTT-3.3.2-7] an alias ends with the connection that it came on
+    // [MQTT-3.3.2-7] A topic alias counts only on the connection that set it.
     if (buffer[property] === Property.TopicAlias) continue
     if (buffer[property] === Property.MessageExpiryInterval && hop.remainingExpiry < 0) continue
     copyBytes(buffer, property, next, target, at)

@@ -3,11 +3,11 @@ import type { PublishProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 
 /**
- * The properties of a PUBLISH between bytes and object. `parse` reads bytes that PublishDecoder has checked already, so it checks
- * nothing; `write` puts the user properties last and in their order [MQTT-3.3.2-18].
+ * Reads and writes the properties of a PUBLISH. `parsePublishProperties` checks nothing, because PublishDecoder has
+ * checked the bytes. `writePublishProperties` puts the user properties last and keeps their order [MQTT-3.3.2-18].
  */
 
-/** Position after the property at `at`, for the properties that a PUBLISH may have. */
+/** Position after the property at `at`. Only for properties that a PUBLISH may have. */
 export const skipPublishProperty = (buffer: Buffer, at: number): number => {
   switch (buffer[at]) {
     case Property.PayloadFormatIndicator:
@@ -25,7 +25,25 @@ export const skipPublishProperty = (buffer: Buffer, at: number): number => {
   }
 }
 
-/** Null when there is nothing that travels with the message. Copies what it takes. */
+/** True if there is a user property with this name at `at`. The name has less than 256 bytes. */
+export const isNamed = (buffer: Buffer, at: number, name: Buffer): boolean => {
+  const { length } = name
+  if (buffer[at + 2] !== length || buffer[at + 1] !== 0 || buffer[at] !== Property.UserProperty) return false
+  const start = at + 3
+  for (let index = 0; index < length; index++) if (buffer[start + index] !== name[index]) return false
+  return true
+}
+
+/** The value of the first user property with this name among the properties in buffer[start..end). */
+export const userProperty = (buffer: Buffer, start: number, end: number, name: Buffer): string | undefined => {
+  for (let at = start, next = at; at < end; at = next) {
+    next = skipPublishProperty(buffer, at)
+    if (isNamed(buffer, at, name)) return buffer.toString("utf8", at + 5 + name.length, next)
+  }
+  return undefined
+}
+
+/** Null if no property travels with the message. Values are copied. */
 export const parsePublishProperties = (buffer: Buffer, start: number, end: number): PublishProperties | null => {
   const found: { -readonly [K in keyof PublishProperties]: PublishProperties[K] } = {}
   const userProperties: Array<readonly [string, string]> = []
@@ -65,7 +83,7 @@ export const publishPropertiesSize = (properties: PublishProperties | null): num
   return size
 }
 
-/** Returns the position after them. */
+/** Returns the position after the properties. */
 export const writePublishProperties = (properties: PublishProperties | null, target: Buffer, at: number): number => {
   if (properties === null) return at
   if (properties.payloadFormatIndicator !== undefined) {
@@ -98,7 +116,7 @@ export const writePublishProperties = (properties: PublishProperties | null, tar
   return at
 }
 
-/** Two bytes of length and the text; returns the position after it. */
+/** Writes two bytes of length and the text. Returns the position after them. */
 export const writeString = (target: Buffer, at: number, text: string): number => {
   const length = target.write(text, at + 2, "utf8")
   target.writeUInt16BE(length, at)

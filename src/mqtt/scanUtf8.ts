@@ -1,20 +1,18 @@
 /**
- * One walk over a range of bytes that says whether it is well-formed UTF-8 and what the protocol cares about in it.
- * Everybody who takes a string off the wire comes here first, so no ill-formed text is ever made into a string.
+ * Checks in one pass that bytes are well-formed UTF-8, and finds the characters that MQTT restricts.
+ * Invariant: every received string passes this check before it becomes a JavaScript string.
  */
 
-/** The range is not well-formed UTF-8: overlong, truncated, a surrogate, or beyond U+10FFFF. */
+/** The bytes are not well-formed UTF-8: an overlong or truncated form, a surrogate, or a code point above U+10FFFF. */
 export const illFormed = -1
-/** U+0000 was seen. */
+/** The text has U+0000. */
 export const sawNull = 1
-/** A byte above 0x7F was seen. */
+/** The text has a byte above 0x7F. */
 export const sawNonAscii = 2
-/** '+' or '#' was seen. */
+/** The text has '+' or '#'. */
 export const sawWildcard = 4
 
-/**
- * `illFormed`, or the sum of what was seen. U+FEFF counts as any other character [MQTT-1.5.3-3] [MQTT-1.5.4-3].
- */
+/** Returns `illFormed` or the sum of the flags above. U+FEFF is an ordinary character [MQTT-1.5.3-3] [MQTT-1.5.4-3]. */
 export const scanUtf8 = (buffer: Uint8Array, start: number, end: number): number => {
   let seen = 0
   let i = start
@@ -31,7 +29,7 @@ export const scanUtf8 = (buffer: Uint8Array, start: number, end: number): number
     const following = lead < 0xe0 ? 1 : lead < 0xf0 ? 2 : 3
     if (i + following >= end) return illFormed
     const second = buffer[i + 1] as number
-    // The second byte is where overlong forms, surrogates (U+D800..U+DFFF) and too large code points show.
+    // The second byte shows overlong forms, surrogates (U+D800..U+DFFF) and code points that are too large.
     const lowest = lead === 0xe0 ? 0xa0 : lead === 0xf0 ? 0x90 : 0x80
     const highest = lead === 0xed ? 0x9f : lead === 0xf4 ? 0x8f : 0xbf
     if (second < lowest || second > highest) return illFormed
@@ -43,6 +41,6 @@ export const scanUtf8 = (buffer: Uint8Array, start: number, end: number): number
   return seen
 }
 
-/** For payloads with Payload Format Indicator 1: U+0000 is allowed there. */
+/** For payloads with Payload Format Indicator 1, which may have U+0000. */
 export const isValidUtf8 = (buffer: Uint8Array, start: number, end: number): boolean =>
   scanUtf8(buffer, start, end) !== illFormed

@@ -1,7 +1,9 @@
 /**
- * An owner of state. Its life is an ordinary supervised fiber, parked from start to end; its batches are plain code that the
- * Scheduler runs (docs/adr/0001). Others only ever leave something for it and `wake` it. Invariant: `receive` never runs inside a
- * sender's stack nor twice at once, and what it throws ends this actor's life alone, as a defect of its fiber.
+ * Base class of everything that owns state. An actor lives in an ordinary supervised fiber, which sleeps until the
+ * actor ends. A life is the time from a start to the next crash or stop. The Scheduler runs the actor's batches as
+ * plain code (docs/adr/0001). Other code leaves input for an actor and calls `wake`.
+ * Invariant: `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
+ * crashes, as a defect of its fiber.
  */
 import { Effect } from "effect"
 import type { Scheduler, Task } from "./Scheduler.ts"
@@ -9,17 +11,18 @@ import type { Scheduler, Task } from "./Scheduler.ts"
 type Resume = (effect: Effect.Effect<void>) => void
 
 const idle = 0
-const queued = 1
-const urgent = 2
+const patient = 1
+const queued = 2
+const urgent = 3
 
 export abstract class Actor implements Task {
   readonly name: string
   protected readonly scheduler: Scheduler
-  private queueing: typeof idle | typeof queued | typeof urgent = idle
+  private queueing: typeof idle | typeof patient | typeof queued | typeof urgent = idle
   private over = false
   private wasStopped = false
   private resume: Resume | undefined
-  /** How a life ended that no fiber was parked for: the next run of `life` reports it. */
+  /** The result of a life that ended while no fiber waited for it. The next run of `life` reports it. */
   private unreported: Effect.Effect<void> | undefined
 
   constructor(name: string, scheduler: Scheduler) {
@@ -27,40 +30,52 @@ export abstract class Actor implements Task {
     this.scheduler = scheduler
   }
 
-  /** Drains everything there is. Plain code; what it throws is a crash of this actor. */
+  /** Handles all waiting input. Must be plain code. If it throws, this actor crashes. */
   protected abstract receive(): void
 
-  /** A life begins again after a crash, an interruption or a stop: rebuild what the last one may have damaged. */
+  /**
+   * Called when the actor starts again after a crash, an interruption or a stop. Rebuild the state that may be damaged.
+   */
   protected restarted(): void {}
 
-  /** A life has ended, however it did; before the supervisor hears of it. Plain code; for closing what the actor holds. */
+  /**
+   * Called when a life ends for any reason, before the supervisor learns of it. Plain code that releases the actor's
+   * resources.
+   */
   protected closed(): void {}
 
-  /** True between lives and after the last one. Before its first life an actor is not ended: it can be woken. */
+  /** True between two lives and after the last one. False before the first life, when an actor can already be woken. */
   get ended(): boolean {
     return this.over
   }
 
-  /** Ended by `stop`, for good as far as anybody knows; a crash or an interruption may be followed by another life. */
+  /** True if the last life ended by `stop`, and not by a crash or an interruption. */
   get stopped(): boolean {
     return this.wasStopped
   }
 
-  /** Has `receive` run, once for all wakes until then. Costs a push; does nothing when already queued, or ended. */
+  /** Schedules one run of `receive`, however often it is called before that run. Does nothing after the actor's end. */
   wake(): void {
-    if (this.queueing !== idle || this.over) return
+    if (this.queueing >= queued || this.over) return
     this.queueing = queued
     this.scheduler.enqueue(this)
   }
 
-  /** As wake, but before the actors that are queued already. */
+  /** Like `wake`, but the actor runs after all work that clients wait for. */
+  wakeLast(): void {
+    if (this.queueing !== idle || this.over) return
+    this.queueing = patient
+    this.scheduler.enqueueLast(this)
+  }
+
+  /** Like `wake`, but the actor runs before those that are queued already. */
   wakeNext(): void {
     if (this.queueing === urgent || this.over) return
     this.queueing = urgent
     this.scheduler.enqueueNext(this)
   }
 
-  /** For the scheduler. An entry that wakeNext has overtaken, or whose actor has ended, does nothing. */
+  /** Called by the scheduler. Does nothing if the actor has already run through a more urgent entry, or has ended. */
   run(): void {
     if (this.queueing === idle) return
     this.queueing = idle
@@ -72,7 +87,7 @@ export abstract class Actor implements Task {
     }
   }
 
-  /** Ends the life with a defect; the supervisor decides what follows, before this returns. */
+  /** Ends the life with a defect. The supervisor has already reacted when this returns. */
   crash(defect: unknown): void {
     this.end(Effect.die(defect))
   }
@@ -84,8 +99,8 @@ export abstract class Actor implements Task {
   }
 
   /**
-   * The fiber's whole program: parks it until the life ends. Succeeds on stop, dies with the defect on crash; interrupting it is a
-   * stop. Run again, it begins another life of the same actor.
+   * The fiber's whole program: it sleeps until the life ends. It succeeds after `stop` and dies with the defect after a
+   * crash. An interruption ends the life too. To start the same actor again, run this effect again.
    */
   get life(): Effect.Effect<void> {
     return Effect.callback<void>((resume) => {
@@ -94,12 +109,15 @@ export abstract class Actor implements Task {
     })
   }
 
-  /** `life` for a supervisor, which calls `interrupted` itself when the fiber has ended: 300 bytes less for each parked actor. */
+  /**
+   * `life` for a supervisor, which calls `interrupted` itself when the fiber ends. This saves 300 bytes for each
+   * sleeping actor.
+   */
   get bareLife(): Effect.Effect<void> {
     return Effect.callback<void>((resume) => this.park(resume))
   }
 
-  /** The fiber of a life was interrupted. */
+  /** Must be called when the fiber of a life was interrupted. */
   interrupted(): void {
     this.end(undefined)
   }
@@ -120,19 +138,19 @@ export abstract class Actor implements Task {
         this.over = true
         return resume(Effect.die(defect))
       }
-      // It may have ended itself in there; `unreported` was set by that end.
+      // `restarted` may have ended the actor, which sets `unreported`.
       const ended: Effect.Effect<void> | undefined = this.unreported
       if (ended !== undefined) {
         this.unreported = undefined
         return resume(ended)
       }
-      // What came between two lives was not announced.
+      // Input that arrived between two lives has not woken the actor.
       this.wake()
     }
     this.resume = resume
   }
 
-  /** undefined: the fiber is ending already, by interruption. */
+  /** `exit` is undefined if the fiber is already ending because of an interruption. */
   private end(exit: Effect.Effect<void> | undefined): void {
     if (this.over) return
     this.over = true

@@ -1,11 +1,14 @@
 /**
- * What a supervisor is told about a child, and what it shows and reports of it. Plain data: whoever starts children writes the specs,
- * `ctl tree` and the log read the rest.
+ * The description of a child that a supervisor gets, and the data that a supervisor shows and reports about it. Code
+ * that starts children writes `ChildSpec`. `ctl tree` reads `TreeNode`, and the log reads `CrashReport`.
  */
 import type { Effect, Scope } from "effect"
 import type { Actor } from "./Actor.ts"
 
-/** permanent: always restarted. transient: restarted when it crashed. temporary: never restarted, and forgotten when it ends. */
+/**
+ * permanent: always restarted. transient: restarted after a crash. temporary: never restarted, and forgotten when it
+ * ends.
+ */
 export type Restart = "permanent" | "transient" | "temporary"
 
 export type ChildId = string | number
@@ -15,11 +18,14 @@ export interface ChildSpec {
   readonly id: ChildId
   readonly kind: "worker" | "supervisor"
   readonly restart: Restart
-  /** The child's whole life: an actor (the leanest), or an effect, whose scope is closed at the end of each life. */
+  /**
+   * The program of one life: an actor (needs the least memory), or an effect whose scope closes at the end of each
+   * life.
+   */
   readonly start: Actor | Effect.Effect<unknown, unknown, Scope.Scope>
-  /** How long a life may take to end when asked to. By default 5,000 for a worker, and for a supervisor as long as its children take. */
+  /** Time limit for the end of a life. Default: 5,000 for a worker; for a supervisor, as long as its children need. */
   readonly shutdownMillis?: number
-  /** What the tree shows below this child, `limit` children at most. */
+  /** Returns the children of this child for the tree, at most `limit`. */
   readonly inspect?: (limit: number) => Pick<TreeNode, "children" | "omitted">
 }
 
@@ -30,22 +36,23 @@ export interface TreeNode {
   readonly status: "running" | "restarting" | "stopping" | "ended"
   readonly restarts: number
   readonly children: ReadonlyArray<TreeNode>
-  /** Children that were left out: there only when there are some. */
+  /** Number of children that are not in the list. Absent if the list is complete. */
   readonly omitted?: number
 }
 
 export interface CrashReport {
   readonly supervisor: string
   readonly child: string
-  /** How often the child has been restarted, this time included. */
+  /** Number of restarts of this child, this one included. */
   readonly restarts: number
-  /** Pretty-printed. */
+  /** Formatted for people. */
   readonly cause: string
-  /** What was thrown or failed with; undefined when a permanent child just ended. */
+  /** The error or defect. Undefined if a permanent child ended without one. */
   readonly defect: unknown
   /**
-   * restarted: at once; restart-later: after delayMillis; ended: not to be restarted; gave-up: the supervisor itself ends;
-   * abandoned: it did not end within its shutdownMillis and is left to itself.
+   * restarted: immediately. restart-later: after delayMillis. ended: it will not be restarted. gave-up: too many
+   * restarts, so the supervisor ends too. abandoned: the child did not end within its shutdownMillis, and nobody waits
+   * for it any longer.
    */
   readonly action: "restarted" | "restart-later" | "ended" | "gave-up" | "abandoned"
   readonly delayMillis: number

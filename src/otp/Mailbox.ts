@@ -1,19 +1,20 @@
 /**
- * A bounded queue with one reader: many offer, its owner takes everything there is at once. Two arrays change places at each batch,
- * so a batch allocates nothing. Invariant: never more than `capacity` messages wait, and what has been released is not kept alive.
+ * A bounded queue with many senders and one reader, which takes all waiting messages at once. Two arrays alternate, so
+ * a batch allocates nothing.
+ * Invariant: at most `capacity` messages wait, and released messages can be garbage-collected.
  */
 
-/** An array that a burst has made longer than this is given back: it must not cost an idle connection memory for ever. */
+/** A longer array is discarded after use: one burst must not cost an idle connection memory for ever. */
 const keptLength = 64
 
 const none: ReadonlyArray<never> = []
 
 export class Mailbox<M> {
   readonly capacity: number
-  /** Offers refused because the mailbox was full. */
+  /** Number of messages rejected because the mailbox was full. */
   rejected = 0
 
-  // Made by the first message: most mailboxes of a broker with many idle connections have never had one.
+  // Created with the first message: in a broker with many idle connections most mailboxes never get one.
   private waiting: Array<M> | undefined
   private spare: Array<M> | undefined
 
@@ -29,7 +30,7 @@ export class Mailbox<M> {
     return this.waiting !== undefined && this.waiting.length >= this.capacity
   }
 
-  /** False: the mailbox is full and the message is not in it. */
+  /** Returns false if the mailbox is full. The message is then not stored. */
   offer(message: M): boolean {
     const waiting = this.waiting
     if (waiting === undefined) {
@@ -48,7 +49,10 @@ export class Mailbox<M> {
     return true
   }
 
-  /** Everything there is, oldest first. The array is good until `release` or the next takeAll; offers meanwhile go to another. */
+  /**
+   * Returns all waiting messages, oldest first. The array is valid until `release` or the next `takeAll`. New messages
+   * go to another array.
+   */
   takeAll(): ReadonlyArray<M> {
     const batch = this.waiting
     if (batch === undefined || batch.length === 0) return none
@@ -58,7 +62,10 @@ export class Mailbox<M> {
     return batch
   }
 
-  /** The batch has been dealt with: an idle mailbox must not keep the last messages (and the chunks they point into) alive. */
+  /**
+   * Call this after each batch. Otherwise an idle mailbox keeps its last messages in memory, and the received chunks
+   * behind them.
+   */
   release(): void {
     const spare = this.spare
     if (spare === undefined || spare.length === 0) return
@@ -66,14 +73,17 @@ export class Mailbox<M> {
     else spare.length = 0
   }
 
-  /** Puts the rest of a batch back, before what has come since; capacity does not count here, for these were in already. */
+  /**
+   * Puts the rest of a batch back, before newer messages. Ignores the capacity, because these messages were accepted
+   * earlier.
+   */
   putBack(batch: ReadonlyArray<M>, from: number): void {
     const rest = batch.slice(from)
     if (rest.length === 0) return
     this.waiting = this.waiting === undefined ? rest : rest.concat(this.waiting)
   }
 
-  /** What waits, oldest first, left where it is. */
+  /** Returns the waiting messages, oldest first, without removing them. */
   peekAll(): ReadonlyArray<M> {
     return this.waiting ?? none
   }

@@ -1,6 +1,7 @@
 /**
- * An actor whose only input is a mailbox of messages: cast and forget, or call and wait for the answer. Invariant: a message is
- * handled once or, when handling it threw, never again; the ones behind it stay for the next life.
+ * An actor whose only input is a mailbox. `cast` sends a message; `call` also waits for the answer.
+ * Invariant: each message is handled once. If handling throws, that message is lost, and the next life handles the ones
+ * behind it.
  */
 import { Data, Duration, Effect } from "effect"
 import { Actor } from "./Actor.ts"
@@ -28,7 +29,7 @@ export class ActorEnded extends Data.TaggedError("ActorEnded")<{ readonly actor:
 
 export abstract class MailboxActor<M> extends Actor {
   readonly mailbox: Mailbox<M>
-  /** Calls that wait for their answer, by the message that asks. */
+  /** Callers that wait for an answer, by the message they sent. */
   private calls: Map<M, (ended: ActorEnded) => void> | undefined
 
   constructor(name: string, scheduler: Scheduler, capacity: number) {
@@ -36,11 +37,12 @@ export abstract class MailboxActor<M> extends Actor {
     this.mailbox = new Mailbox(capacity)
   }
 
-  /** Plain code. What it throws crashes the actor and takes this one message with it. */
+  /** Plain code. If it throws, the actor crashes and this one message is lost. */
   protected abstract handle(message: M): void
 
   /**
-   * Leaves a message. False: the mailbox is full, or the actor was stopped. Between a crash and the next life messages are taken in.
+   * Sends a message. Returns false if the mailbox is full or the actor was stopped. Between a crash and the next life,
+   * messages are accepted.
    */
   cast(message: M): boolean {
     if (this.stopped || !this.mailbox.offer(message)) return false
@@ -49,7 +51,7 @@ export abstract class MailboxActor<M> extends Actor {
     return true
   }
 
-  /** Leaves a message that carries the way back. The answer may come in a later batch, and from anywhere. */
+  /** Sends a message with a function for the answer. The answer may come in a later batch, and from any code. */
   call<A>(
     make: (reply: (answer: A) => void) => M,
     timeout: Duration.Input
@@ -71,7 +73,7 @@ export abstract class MailboxActor<M> extends Actor {
       this.calls.set(message, (ended) => resume(Effect.fail(ended)))
       return Effect.sync(forget)
     }).pipe(
-      // An answer resumes the caller inside the actor's stack: the caller goes on in a turn of its own.
+      // The answer comes inside the actor's stack. The caller must continue in its own turn.
       Effect.ensuring(Effect.yieldNow),
       Effect.timeoutOrElse({
         duration: timeout,
@@ -98,13 +100,16 @@ export abstract class MailboxActor<M> extends Actor {
         if (message !== undefined) this.handle(message)
       }
     } finally {
-      // After a throw, or when the actor was ended by what it handled: the rest is for the next life.
+      // If handling threw or ended the actor, the next life gets the rest of the batch.
       if (index < batch.length && !this.stopped) this.mailbox.putBack(batch, index)
       this.mailbox.release()
     }
   }
 
-  /** A crashed life answers nothing any more; what waits in the mailbox still may be answered by the next one. */
+  /**
+   * After a crash, calls whose message was taken get no answer and fail. The next life can still answer messages in the
+   * mailbox.
+   */
   override crash(defect: unknown): void {
     this.failCalls(new Set(this.mailbox.peekAll()))
     super.crash(defect)

@@ -1,6 +1,6 @@
 /**
- * When to restart, and when to give up: the restart intensity of one supervisor and the back-off of its children. Pure. Invariant:
- * of the restarts within any `withinMillis` at most `times` are allowed.
+ * The restart limit of one supervisor and the back-off of its children. Pure.
+ * Invariant: within any `withinMillis`, at most `times` restarts are allowed.
  */
 
 export interface Intensity {
@@ -8,7 +8,10 @@ export interface Intensity {
   readonly withinMillis: number
 }
 
-/** The first restart is at once; the n-th after it waits firstMillis * 2^(n-1), at most maxMillis, give or take `jitter` of it (0..1). */
+/**
+ * The first restart is immediate. The n-th after it waits firstMillis * 2^(n-1), at most maxMillis. `jitter` (0..1) is
+ * the largest share by which this time varies at random.
+ */
 export interface Backoff {
   readonly firstMillis: number
   readonly maxMillis: number
@@ -25,7 +28,7 @@ export class RestartLimit {
     this.intensity = intensity
   }
 
-  /** Counts a restart. False: it is one too many. */
+  /** Counts a restart. Returns false if it exceeds the limit. */
   allows(now: number): boolean {
     const since = now - this.intensity.withinMillis
     this.restarts = this.restarts.filter((at) => at >= since)
@@ -38,7 +41,7 @@ export class RestartLimit {
   }
 }
 
-/** `failures`: the lives in a row that have ended too soon, before this one. `random` in [0, 1). */
+/** `failures` is the number of earlier lives in a row that ended too soon. `random` is in [0, 1). */
 export const backoffDelay = (backoff: Backoff, failures: number, random: number): number => {
   if (failures === 0) return 0
   const delay = Math.min(backoff.firstMillis * 2 ** (failures - 1), backoff.maxMillis)

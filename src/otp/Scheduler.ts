@@ -1,28 +1,38 @@
 /**
- * The run queue of one broker: what the woken actors of a process are run by. Actors queue themselves here, I/O callbacks only ever
- * push and queue. A turn is one setImmediate: the tasks first in, first out, then the flushes (one write per socket), then the event
- * loop has its say. Invariant: a task never runs inside the stack of whoever queued it, and no turn keeps the loop from its I/O for
- * longer than `turnMillis` plus one task.
+ * The run queue of one broker. I/O callbacks only store input and queue actors; the scheduler runs the queued actors. A
+ * turn is one setImmediate: first the tasks in their order, then the flushes (one write for each socket). After each
+ * turn the event loop reads its sockets.
+ * Invariants: a task never runs inside the stack of its sender. A turn has a time limit, and the remaining tasks wait
+ * for the next turn. A long task calls `spend` as it works, and continues in its next run when `spend` returns true.
  */
 import { clearImmediate, setImmediate } from "node:timers"
+import { SteadyClock } from "./SteadyClock.ts"
 
 export interface Task {
-  /** Plain code that never throws; what throws all the same goes to `onDefect` and costs the others nothing. */
+  /** Must be plain code and should not throw. A thrown value goes to `onDefect`, and the other tasks still run. */
   run(): void
 }
 
 export interface SchedulerOptions {
-  /** Milliseconds since the epoch; the system's clock by default. */
-  readonly clock?: () => number
-  /** A turn that has lasted so long leaves the rest of its tasks to the next one. */
+  /** Default: a new clock. Tests may pass a function that returns milliseconds. */
+  readonly clock?: SteadyClock | (() => number)
+  /** Time limit of a turn. The next turn runs the remaining tasks. */
   readonly turnMillis?: number
-  /** So many times may the tasks of one turn queue each other before the rest is left to the next one. */
+  /** Time limit of one task while others wait. */
+  readonly taskMillis?: number
+  /** How often the tasks of one turn may queue further tasks. After that, the next turn runs the rest. */
   readonly turnGenerations?: number
   readonly onDefect?: (defect: unknown, task: Task) => void
+  /** Called when one run of a task took more than `slowMillis`. All clients had to wait for it. */
+  readonly onSlow?: (task: Task, millis: number) => void
+  readonly slowMillis?: number
 }
 
-/** Within a generation the clock is read once for so many tasks: a read costs about as much as a wake-up. */
-const tasksPerClockRead = 16
+/**
+ * Number of steps, about 1 to 3 ms of work, before a task reads the clock. Smaller values split a burst of messages
+ * into several turns, and each turn costs one write for each subscriber.
+ */
+const stepsPerLook = 32_768
 
 const rethrowLater = (defect: unknown) => {
   setImmediate(() => {
@@ -31,62 +41,107 @@ const rethrowLater = (defect: unknown) => {
 }
 
 export class Scheduler {
-  /** Coarse milliseconds: fresh at the start of a turn, every few tasks within it, and whenever an idle scheduler is given work. */
+  /**
+   * In milliseconds. Updated at the start of a turn, after each task, within long tasks, and when an idle scheduler
+   * gets work.
+   */
   now: number
-  /** Turns run so far, tasks run so far: for statistics. */
+  /** Counters for statistics. */
   turns = 0
   tasks = 0
 
-  private readonly clock: () => number
+  readonly clock: SteadyClock
+  private readonly readClock: () => number
   private readonly turnMillis: number
+  private readonly taskMillis: number
+  private readonly slowMillis: number
   private readonly turnGenerations: number
   private readonly onDefect: (defect: unknown, task: Task) => void
+  private readonly onSlow: ((task: Task, millis: number) => void) | undefined
 
-  // Two arrays change places once a generation, so nothing is shifted and nothing is allocated in the steady state.
+  // Two arrays alternate, so steady work neither shifts nor allocates arrays.
   private running: Array<Task> = []
   private cursor = 0
   private queued: Array<Task> = []
   private urgent: Array<Task> = []
   private urgentCursor = 0
+  private patient: Array<Task> = []
+  private tidying: Array<Task> = []
+  private tidyingCursor = 0
   private flushing: Array<Task> = []
   private flushCursor = 0
   private flushes: Array<Task> = []
 
   private current: Task | undefined
+  /** The time limit of the running task, and whether it has passed. */
+  private taskEnds = Infinity
+  private isLate = false
+  /** Steps since the clock was last read. */
+  private steps = 0
   private scheduled: ReturnType<typeof setImmediate> | undefined
   private inTurn = false
   private closed = false
 
   constructor(options: SchedulerOptions | (() => number) = {}) {
     const settings = typeof options === "function" ? { clock: options } : options
-    this.clock = settings.clock ?? Date.now
+    const { clock = new SteadyClock() } = settings
+    this.clock = clock instanceof SteadyClock ? clock : new SteadyClock()
+    this.readClock = clock instanceof SteadyClock ? clock.now : clock
     this.turnMillis = settings.turnMillis ?? 10
+    this.taskMillis = settings.taskMillis ?? 2
+    this.slowMillis = settings.slowMillis ?? 100
+    this.onSlow = settings.onSlow
     this.turnGenerations = settings.turnGenerations ?? 64
     this.onDefect = settings.onDefect ?? rethrowLater
-    this.now = this.clock()
+    this.now = this.readClock()
   }
 
-  /** Later in this turn, or in the next; never inside the caller's stack. Whoever queues a task keeps the flag that it is queued. */
+  /**
+   * Runs the task later in this turn or in the next, never inside the caller's stack. The caller must not queue a task
+   * twice.
+   */
   enqueue(task: Task): void {
     this.queued.push(task)
     if (this.scheduled === undefined && !this.inTurn) this.schedule()
   }
 
-  /** Before the other queued tasks: for the owner of a mailbox that has just become full. */
+  /** Runs the task before the other queued tasks. For the owner of a mailbox that has just become full. */
   enqueueNext(task: Task): void {
     this.urgent.push(task)
     if (this.scheduled === undefined && !this.inTurn) this.schedule()
   }
 
-  /** Once the tasks of this turn are through; out of a flush: at the end of the next turn. */
+  /**
+   * Runs the task when no other task waits. For clean-up, which no client waits for. Even a full turn runs a few of
+   * these tasks, so that none waits for ever.
+   */
+  enqueueLast(task: Task): void {
+    this.patient.push(task)
+    if (this.scheduled === undefined && !this.inTurn) this.schedule()
+  }
+
+  /** Runs the task after the tasks of this turn. If a flush calls this, the task runs at the end of the next turn. */
   enqueueFlush(task: Task): void {
     this.flushes.push(task)
     if (this.scheduled === undefined && !this.inTurn) this.schedule()
   }
 
-  /** Reads the clock. For whoever needs `now` outside a turn, and for the tick of a timer wheel. */
+  /**
+   * A task reports its work here, in steps of 50 to 100 ns. Returns true when its time is over. The task must then
+   * queue itself again and return, so that others can run.
+   */
+  spend(steps: number): boolean {
+    this.steps += steps
+    if (this.steps >= stepsPerLook) {
+      this.steps = 0
+      if (this.refresh() >= this.taskEnds) this.isLate = true
+    }
+    return this.isLate
+  }
+
+  /** Reads the clock. For code that needs `now` outside a turn, and for the tick of a timer wheel. */
   refresh(): number {
-    return this.now = this.clock()
+    return this.now = this.readClock()
   }
 
   /** True while tasks or flushes wait. */
@@ -94,7 +149,7 @@ export class Scheduler {
     return this.inTurn || this.hasWork()
   }
 
-  /** Forgets what is queued and runs nothing any more. */
+  /** Drops all queued tasks. No task runs after this. */
   close(): void {
     this.closed = true
     if (this.scheduled !== undefined) clearImmediate(this.scheduled)
@@ -103,8 +158,13 @@ export class Scheduler {
   }
 
   private clear(): void {
-    for (const tasks of [this.queued, this.running, this.urgent, this.flushes, this.flushing]) tasks.length = 0
-    this.cursor = this.urgentCursor = this.flushCursor = 0
+    const { flushes, flushing, patient, queued, running, tidying, urgent } = this
+    for (const tasks of [queued, running, urgent, patient, tidying, flushes, flushing]) tasks.length = 0
+    this.cursor =
+      this.urgentCursor =
+      this.tidyingCursor =
+      this.flushCursor =
+        0
   }
 
   private readonly turn = (): void => {
@@ -113,30 +173,35 @@ export class Scheduler {
     this.turns++
     const deadline = this.refresh() + this.turnMillis
     let generations = this.turnGenerations
-    // A defect leaves the cursors behind the task that threw: the loops go on from there.
+    // After a defect the cursors point behind the task that threw, so the loops continue with the next task.
     for (;;) {
       try {
         while (this.runGeneration(deadline) && --generations > 0);
+        // Limited to a tenth of a turn, because sockets with new data are more important.
+        const end = this.now + this.turnMillis / 10
+        while (this.runPatient(end) && --generations > 0) this.runGeneration(end)
         break
       } catch (defect) {
         this.report(defect)
       }
     }
+    this.taskEnds = Infinity
+    this.isLate = false
     this.takeFlushes()
-    while (this.flushCursor < this.flushing.length) {
+    for (;;) {
       try {
         this.runFlushes()
+        break
       } catch (defect) {
         this.report(defect)
       }
     }
-    this.flushing.length = 0
     this.current = undefined
     this.inTurn = false
     if (this.hasWork()) this.schedule()
   }
 
-  /** False: nothing is left, or the turn has lasted long enough. */
+  /** Returns false if no task is left or the time limit is reached. */
   private runGeneration(deadline: number): boolean {
     if (this.cursor === this.running.length) {
       if (this.queued.length === 0 && this.urgent.length === 0) return false
@@ -147,35 +212,61 @@ export class Scheduler {
       this.queued = spare
     }
     for (;;) {
-      let left = tasksPerClockRead
-      while (left > 0) {
-        let task: Task | undefined
-        if (this.urgent.length > 0) {
-          task = this.urgent[this.urgentCursor++]
-          if (this.urgentCursor === this.urgent.length) {
-            this.urgent.length = 0
-            this.urgentCursor = 0
-          }
-        } else if (this.cursor < this.running.length) {
-          task = this.running[this.cursor++]
-        } else {
-          // An ended task must not stay reachable through the spare array of an idle broker.
-          this.running.length = 0
-          this.cursor = 0
-          return this.queued.length > 0 && this.refresh() < deadline
+      let task: Task | undefined
+      if (this.urgent.length > 0) {
+        task = this.urgent[this.urgentCursor++]
+        if (this.urgentCursor === this.urgent.length) {
+          this.urgent.length = 0
+          this.urgentCursor = 0
         }
-        if (task !== undefined) {
-          this.tasks++
-          this.current = task
-          task.run()
-        }
-        left--
+      } else if (this.cursor < this.running.length) {
+        task = this.running[this.cursor++]
+      } else {
+        // An idle broker must not keep ended tasks in memory through the spare array.
+        this.running.length = 0
+        this.cursor = 0
+        return this.queued.length > 0
       }
-      if (this.refresh() >= deadline) return false
+      const millis = task === undefined ? 0 : this.runTask(task)
+      // After a task that overran its time limit, the next one may take as long. The turn ends if there is no time for it.
+      if (this.now + (millis > this.taskMillis ? millis : 0) >= deadline) return false
     }
   }
 
-  /** Last queued, first run: what a client's bytes have set going is written before the answer to that client. */
+  /** Returns true if one of these tasks queued other tasks. */
+  private runPatient(end: number): boolean {
+    if (this.tidyingCursor === this.tidying.length) {
+      if (this.patient.length === 0) return false
+      const spare = this.tidying
+      spare.length = 0
+      this.tidying = this.patient
+      this.tidyingCursor = 0
+      this.patient = spare
+    }
+    while (this.tidyingCursor < this.tidying.length && this.now < end) {
+      const task = this.tidying[this.tidyingCursor++]
+      if (task !== undefined) this.runTask(task)
+      if (this.queued.length > 0 || this.urgent.length > 0) return true
+    }
+    if (this.tidyingCursor === this.tidying.length) this.tidying.length = this.tidyingCursor = 0
+    return false
+  }
+
+  /** Returns how long the task took, in ms. */
+  private runTask(task: Task): number {
+    const started = this.now
+    this.tasks++
+    this.current = task
+    this.isLate = false
+    this.steps = 0
+    this.taskEnds = started + this.taskMillis
+    task.run()
+    const millis = this.refresh() - started
+    if (millis > this.slowMillis) this.onSlow?.(task, millis)
+    return millis
+  }
+
+  /** Reverses the order: messages to subscribers are written before the acknowledgement to their publisher. */
   private takeFlushes(): void {
     const spare = this.flushing
     this.flushing = this.flushes.reverse()
@@ -186,16 +277,16 @@ export class Scheduler {
   private runFlushes(): void {
     while (this.flushCursor < this.flushing.length) {
       const task = this.flushing[this.flushCursor++]
-      if (task !== undefined) {
-        this.current = task
-        task.run()
-      }
+      if (task === undefined) continue
+      this.current = task
+      task.run()
     }
+    this.flushing.length = 0
   }
 
   private hasWork(): boolean {
     return this.cursor < this.running.length || this.queued.length > 0 || this.urgent.length > 0 ||
-      this.flushes.length > 0
+      this.patient.length > 0 || this.tidyingCursor < this.tidying.length || this.flushes.length > 0
   }
 
   private schedule(): void {

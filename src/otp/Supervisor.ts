@@ -1,8 +1,9 @@
 /**
- * OTP's supervisor: starts children, restarts or forgets those that end, stops them last first, and gives up when they crash too often,
- * which is then for its own parent to deal with. Its state is plain and touched synchronously, so children are started from plain code
- * too, and a crash has been dealt with when the crashed fiber has ended. Invariant: a child has at most one life at a time, and every
- * life ends no later than the supervisor's (but for those that had to be abandoned).
+ * A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
+ * order. If they crash too often, it stops all of them and fails, and its parent decides what happens next. Its state
+ * is plain and changes synchronously. So plain code can start children, and a crash is handled by the time the crashed
+ * fiber has ended.
+ * Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
  */
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
 import type { Scope } from "effect"
@@ -11,8 +12,8 @@ import type { ChildId, ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
 import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
 
 /**
- * Who is restarted when a child crashes. one-for-one: it alone; rest-for-one: it and those started after it, stopped last first and
- * started in order; one-for-all: all.
+ * The children that are restarted after a crash. one-for-one: only the crashed child. rest-for-one: also all children
+ * started after it; they stop in reverse order and start in order. one-for-all: all children.
  */
 export type Strategy = "one-for-one" | "rest-for-one" | "one-for-all"
 
@@ -20,12 +21,12 @@ export interface SupervisorOptions {
   readonly name: string
   readonly strategy: Strategy
   readonly intensity: Intensity
-  /** Hears of every end of a child that was not asked for. Plain code. */
+  /** Called when a child ends without being asked to. Must be plain code. */
   readonly onCrash?: (report: CrashReport) => void
   readonly backoff?: Backoff
   /**
-   * How children are stopped at the end. one-by-one (default): last first, each has ended before the next is asked. together: all are
-   * asked, last first, and then waited for; for thousands that do not need each other.
+   * How children are stopped at the end. one-by-one (default): in reverse order, each after the previous one has ended.
+   * together: all are asked at once, for thousands of children that do not depend on each other.
    */
   readonly shutdown?: "one-by-one" | "together"
   readonly random?: () => number
@@ -45,17 +46,17 @@ export class IntensityExceeded extends Data.TaggedError("IntensityExceeded")<{
 
 const defaultShutdownMillis = 5000
 
-/** What is only known of a child that has crashed. */
+/** Data that a child has only after its first crash. */
 interface Recovery {
   restarts: number
-  /** Lives in a row that ended too soon. */
+  /** Number of lives in a row that ended too soon. */
   failures: number
   startedAt: number
-  /** Waits to start the next life. */
+  /** Waits before it starts the next life. */
   delay: Fiber.Fiber<unknown> | undefined
 }
 
-/** One per child: keep it small. */
+/** There can be many of these: keep the class small. */
 class Child {
   readonly spec: ChildSpec
   status: TreeNode["status"] = "ended"
@@ -74,11 +75,14 @@ export class Supervisor {
   private readonly limit: RestartLimit
   private readonly clock: Clock.Clock
   private readonly fork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
-  /** In the order of their start, which a restart does not change. */
+  /** In the order of their first start. */
   private readonly byId = new Map<ChildId, Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
   private stopping: Fiber.Fiber<void> | undefined
-  /** rest-for-one, one-for-all: a restart of a group is under way; the crashes that wait for it to be through, with their delays. */
+  /**
+   * True while a group restarts (rest-for-one, one-for-all). Crashes in that time wait in `crashedMeanwhile`, with
+   * their delays.
+   */
   private regrouping = false
   private regroupFiber: Fiber.Fiber<void> | undefined
   private readonly crashedMeanwhile = new Map<Child, number>()
@@ -94,7 +98,7 @@ export class Supervisor {
     this.fork = Effect.runForkWith(context)
   }
 
-  /** Up at once, with no child. The end of the scope stops all children, last first. */
+  /** Starts without children. When the scope ends, all children stop in reverse order. */
   static make(options: SupervisorOptions): Effect.Effect<Supervisor, never, Scope.Scope> {
     return Effect.acquireRelease(
       Effect.map(Effect.context<never>(), (context) => new Supervisor(options, context)),
@@ -111,8 +115,8 @@ export class Supervisor {
   }
 
   /**
-   * Begins a child's first life, synchronously, from plain code or effects. False: the supervisor is not up. Throws when there is such
-   * a child already, as that is a mistake of the caller's.
+   * Starts the first life of a child synchronously, from plain code or effects. Returns false if the supervisor is not
+   * running. Throws if a child with this id is running, because that is a mistake of the caller.
    */
   startChild(spec: ChildSpec): boolean {
     if (this.phase !== "up") return false
@@ -126,7 +130,9 @@ export class Supervisor {
     return true
   }
 
-  /** Stops a child, for good; done when its life has ended or was abandoned. Nothing when there is no such child. */
+  /**
+   * Stops a child for good. Finishes when its life has ended or was abandoned. Does nothing if there is no such child.
+   */
   terminateChild(id: ChildId): Effect.Effect<void> {
     return Effect.suspend(() => {
       const child = this.byId.get(id)
@@ -138,7 +144,13 @@ export class Supervisor {
     })
   }
 
-  /** As things are: its first `own` children, and of each supervisor below at most `limit`. */
+  /** For the supervisor above this one. */
+  get asChild(): ChildSpec {
+    const inspect = (limit?: number) => this.tree(limit, limit)
+    return { id: this.name, kind: "supervisor", restart: "permanent", start: this.run, inspect }
+  }
+
+  /** The current state: at most `own` children of this supervisor, and at most `limit` of each supervisor below it. */
   tree(limit = Infinity, own = Infinity): TreeNode {
     const children: Array<TreeNode> = []
     for (const { recovery, spec, status } of this.byId.values()) {
@@ -166,8 +178,9 @@ export class Supervisor {
   }
 
   /**
-   * What a parent supervises: parks until the children crash too often. By then they have been stopped; interrupting it stops them as
-   * well. Run again, it starts them again, those that were temporary or have ended for good excepted.
+   * The program that a parent supervises. It sleeps until the children crash too often, and fails after they were
+   * stopped. An interruption stops the children too. Run it again to start them again, except temporary children and
+   * those that ended for good.
    */
   get run(): Effect.Effect<never, IntensityExceeded> {
     return Effect.callback<never, IntensityExceeded>((resume) => {
@@ -220,7 +233,7 @@ export class Supervisor {
     if (restart === "permanent" || (restart === "transient" && cause !== undefined)) return this.recover(child, cause)
     if (cause !== undefined) this.report(child, cause, "ended", 0)
     child.status = "ended"
-    // A group starts its transient children again with the others, even those that had ended.
+    // A group restart also restarts transient children that had ended normally, so they are kept.
     if (restart === "temporary" || this.options.strategy === "one-for-one") this.forget(child)
   }
 
@@ -239,7 +252,8 @@ export class Supervisor {
     const steady = Math.max(this.options.intensity.withinMillis, this.backoff.maxMillis)
     if (now - recovery.startedAt > steady) recovery.failures = 0
     const atOnce = recovery.failures === 0
-    // A life that ends as it begins would restart itself deeper and deeper in one stack: from the second on there is a sleep between.
+    // A life that ends at its start would restart itself in an ever deeper stack. A sleep from the second restart on
+    // prevents that.
     const random = (this.options.random ?? Math.random)()
     const delayMillis = atOnce ? 0 : Math.max(1, backoffDelay(this.backoff, recovery.failures, random))
     recovery.restarts++
@@ -262,7 +276,7 @@ export class Supervisor {
     this.regrouping = true
     const all = [...this.byId.values()]
     const affected = this.options.strategy === "one-for-all" ? all : all.slice(all.indexOf(crashed))
-    // All at once, so that one that fails because another is gone does not count as a crash of its own.
+    // All children are marked at once: a child that fails because another one is gone must not count as crashed.
     for (const child of affected) {
       this.crashedMeanwhile.delete(child)
       if (child.fiber !== undefined) child.status = "stopping"
@@ -275,7 +289,8 @@ export class Supervisor {
       }
       if (delayMillis > 0) yield* Effect.sleep(delayMillis)
       for (const child of affected) {
-        // One that was terminated meanwhile is not there any more; after one that crashed at once, its own restart starts the rest.
+        // A child may have been terminated in the meantime. If another child crashed, its own group restart starts the
+        // rest.
         if (this.crashedMeanwhile.size > 0 || this.phase !== "up") break
         if (this.byId.get(child.spec.id) === child && child.fiber === undefined) this.begin(child)
       }
@@ -288,7 +303,7 @@ export class Supervisor {
       for (const [id, child] of this.byId) {
         const delay = this.crashedMeanwhile.get(child)
         if (delay === undefined || this.phase !== "up" || this.byId.get(id) !== child) continue
-        // The first of them, in the order of their start; the group that it takes along is looked through again at its end.
+        // Takes the first crashed child in start order. Its group restart checks the others again at its end.
         this.crashedMeanwhile.delete(child)
         return this.regroup(child, delay)
       }
@@ -314,7 +329,9 @@ export class Supervisor {
     ))
   }
 
-  /** Stops all children; in a fiber of its own, so that whoever asked may be interrupted. Asked again, it waits for the same end. */
+  /**
+   * Stops all children, in a separate fiber, so that callers may be interrupted. Further calls wait for the same end.
+   */
   private get shutdown(): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.phase === "up") {
@@ -361,7 +378,10 @@ export class Supervisor {
     }
   )
 
-  /** True: it has ended already. A parked actor ends within this call, so thousands are stopped without a fiber switch. */
+  /**
+   * Returns true if the child has already ended. A sleeping actor ends within this call, so thousands stop without
+   * fiber switches.
+   */
   private askToEnd(child: Child): boolean {
     const delay = child.recovery?.delay
     if (delay !== undefined) {
@@ -413,7 +433,7 @@ export class Supervisor {
         delayMillis
       })
     } catch {
-      // A report that cannot be made must not stop the restart.
+      // A failing report must not prevent the restart.
     }
   }
 }

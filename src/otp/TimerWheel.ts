@@ -1,17 +1,25 @@
 /**
- * Deadlines by the hundred thousand (keep alive, connect timeouts, expiries, will delays) without a timer of the runtime for each.
- * Pure: whoever owns it calls `advance` now and then. Invariant: a timer fires once, in the first advance whose time has reached its
- * deadline rounded up to a whole tick: never early, and late by less than a tick plus the time between two advances.
+ * Holds hundreds of thousands of deadlines (keep alives, time-outs, expiries, will delays) without a runtime timer for
+ * each. Pure: its owner calls `advance` regularly.
+ * Invariant: a timer fires once and never early. It fires in the first `advance` after its deadline, rounded up to a
+ * whole tick.
  */
 
 const nowhere = -1
 
-/** A deadline in a wheel: the handle to move or cancel it. Linked into its slot both ways, so that leaving costs nothing. */
+/** An actor that has a deadline in the broker's wheel. When the deadline passes, the actor is only woken. */
+export interface Timed {
+  onTimer(): void
+}
+
+/**
+ * A deadline in a wheel, and the handle to move or cancel it. The slot is a doubly linked list, so removal is cheap.
+ */
 export class Timer<T> {
   readonly item: T
-  /** When it is due, in ticks since the epoch. */
+  /** The deadline, in ticks since the epoch. */
   tick: number
-  /** Where it is linked; a timer that was put off may be linked in a slot before its own. */
+  /** The slot that holds the timer. After the deadline moved later, this can be an earlier slot than its own. */
   slot: number = nowhere
   previous: Timer<T> | undefined = undefined
   next: Timer<T> | undefined = undefined
@@ -21,7 +29,7 @@ export class Timer<T> {
     this.tick = tick
   }
 
-  /** Neither cancelled nor fired. */
+  /** False after the timer fired or was cancelled. */
   get active(): boolean {
     return this.slot !== nowhere
   }
@@ -30,7 +38,7 @@ export class Timer<T> {
 export class TimerWheel<T> {
   private readonly tickMillis: number
   private readonly slots: number
-  /** One list for each slot, and last the list of those `advance` has just come by. */
+  /** One list for each slot. The last list holds the timers that `advance` is checking. */
   private readonly heads: Array<Timer<T> | undefined>
   private current: number
   private count = 0
@@ -42,12 +50,12 @@ export class TimerWheel<T> {
     this.current = Math.floor(now / tickMillis)
   }
 
-  /** Timers that are neither cancelled nor fired. */
+  /** Number of timers that neither fired nor were cancelled. */
   get size(): number {
     return this.count
   }
 
-  /** A deadline that has passed fires in the next tick. O(1). */
+  /** O(1). A deadline in the past fires in the next tick. */
   schedule(deadlineMillis: number, item: T): Timer<T> {
     const timer = new Timer(item, this.tickOf(deadlineMillis))
     this.count++
@@ -55,7 +63,7 @@ export class TimerWheel<T> {
     return timer
   }
 
-  /** O(1); does nothing to a timer that has fired. */
+  /** O(1). Does nothing if the timer has fired. */
   cancel(timer: Timer<T>): void {
     if (timer.slot === nowhere) return
     this.unlink(timer)
@@ -63,8 +71,9 @@ export class TimerWheel<T> {
   }
 
   /**
-   * Moves the deadline; a timer that has fired or was cancelled counts again. Putting it off, as every packet does to a keep alive, is
-   * one store: the timer changes its slot when the wheel comes by the old one.
+   * Moves the deadline. A timer that fired or was cancelled becomes active again. A later deadline costs only one
+   * assignment: the timer changes its slot when the wheel reaches the old one. This matters because every packet moves
+   * a keep alive.
    */
   reschedule(timer: Timer<T>, deadlineMillis: number): void {
     const tick = this.tickOf(deadlineMillis)
@@ -81,14 +90,14 @@ export class TimerWheel<T> {
   }
 
   /**
-   * Fires what is due, tick by tick; within a tick, and after a pause of more than a revolution, in any order. The callback may
-   * schedule, move and cancel; what it throws reaches the caller, and the next advance goes on behind it. A time before the last
-   * advance fires nothing.
+   * Fires the due timers tick by tick. The order is undefined within a tick, and after a pause longer than one
+   * revolution. The callback may schedule, move and cancel timers. If it throws, the caller gets the error, and the
+   * next `advance` continues with the next timer. A time before the last advance fires nothing.
    */
   advance(now: number, onDue: (item: T) => void): void {
     const target = Math.floor(now / this.tickMillis)
     this.fireVisited(onDue)
-    // After a long pause one revolution visits every slot.
+    // After a long pause one revolution is enough to visit every slot.
     if (target - this.current > this.slots) this.current = target - this.slots
     while (this.current < target) {
       this.current++
@@ -97,7 +106,7 @@ export class TimerWheel<T> {
     }
   }
 
-  /** The callbacks may cancel or move any timer, so the slot is emptied into a list of its own first. */
+  /** Callbacks may cancel or move any timer, so the slot's timers first move to a separate list. */
   private visit(slot: number): void {
     const first = this.heads[slot]
     this.heads[slot] = undefined

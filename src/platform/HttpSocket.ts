@@ -1,6 +1,7 @@
 /**
- * HTTP over a Unix socket file, as web standard requests and responses, by node:http on either runtime. Invariants: the file can be
- * opened by its owner alone; a request's body is never held beyond its bound; the end of the scope removes the file.
+ * HTTP over a Unix socket file, with web standard requests and responses, by node:http on both runtimes.
+ * Invariants: only the owner of the file can open it; a request body never exceeds its limit; the end of the scope
+ * removes the file.
  */
 import { Data, Effect, type Scope } from "effect"
 import { chmodSync, lstatSync, rmSync } from "node:fs"
@@ -8,12 +9,12 @@ import { createServer, type IncomingMessage, request as requestHttp, type Server
 import { connect } from "node:net"
 import { isMainThread } from "node:worker_threads"
 
-/** Windows has named pipes instead, which neither runtime opens by a file's path. */
+/** Windows has named pipes instead, which neither runtime can open by a file path. */
 export const hasSocketFiles = process.platform !== "win32"
 
 export type WebHandler = (request: Request) => Promise<Response>
 
-/** `code` is the system's word for it, as in ECONNREFUSED. */
+/** `code` is the system's error code, such as ECONNREFUSED. */
 export class HttpSocketFailed extends Data.TaggedError("HttpSocketFailed")<{
   readonly path: string
   readonly code: string
@@ -25,10 +26,10 @@ export class HttpSocketFailed extends Data.TaggedError("HttpSocketFailed")<{
 
 const reasons: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "there is no such socket"],
-  ["ECONNREFUSED", "nobody listens on it"],
+  ["ECONNREFUSED", "no process listens on it"],
   ["EACCES", "permission denied"],
   ["EPERM", "permission denied"],
-  ["EADDRINUSE", "somebody listens on it already"],
+  ["EADDRINUSE", "another process already listens on it"],
   ["ENAMETOOLONG", "the path is too long for a socket"],
   ["ENOTDIR", "there is no such directory"],
   ["ENOTSOCK", "it is not a socket"]
@@ -37,7 +38,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
 const maximumBodyBytes = 1024 * 1024
 const maximumConnections = 64
 const requestMillis = 10_000
-/** sun_path: 108 bytes on Linux, 104 elsewhere, with the zero at its end. */
+/** The length limit of `sun_path` without its final zero byte: 108 bytes on Linux, 104 elsewhere. */
 const maximumPathBytes = process.platform === "linux" ? 107 : 103
 
 const codeOf = (error: unknown): string =>
@@ -48,8 +49,8 @@ const codeOf = (error: unknown): string =>
     : String(error)
 
 /**
- * What is at the path: nothing, a socket that nobody listens on any more, somebody who listens, or a file that is none of ours to touch
- * (which fails).
+ * Checks what is at the path: nothing, a stale socket on which no process listens, or a live one. Fails if it is
+ * another kind of file, which the broker must not touch.
  */
 export const probeSocket = (path: string): Effect.Effect<"nothing" | "stale" | "alive", HttpSocketFailed> =>
   Effect.callback((resume) => {
@@ -64,7 +65,7 @@ export const probeSocket = (path: string): Effect.Effect<"nothing" | "stale" | "
     socket.once("error", (error) => {
       const code = codeOf(error)
       if (code === "ENOENT") return resume(Effect.succeed("nothing"))
-      // A file that is no socket refuses the connection just as well, and is somebody's.
+      // A file that is not a socket also refuses the connection. It does not belong to the broker.
       const isLeft = code === "ECONNREFUSED" && isSocket(path)
       if (isLeft) return resume(Effect.succeed("stale"))
       resume(Effect.fail(new HttpSocketFailed({ path, code: code === "ECONNREFUSED" ? "ENOTSOCK" : code })))
@@ -101,12 +102,12 @@ const listen = (path: string, handler: WebHandler): Effect.Effect<Server, HttpSo
       resume(Effect.fail(new HttpSocketFailed({ path, code: code === "ENOENT" ? "ENOTDIR" : code })))
     }
     server.once("error", failed)
-    // From its first moment nobody else can open it: the mask does that (a process has one, which its workers cannot change).
+    // The umask keeps other users out from the first moment. Worker threads cannot change it.
     const mask = isMainThread ? process.umask(0o177) : undefined
     server.listen(path, () => {
       server.off("error", failed)
       server.on("error", () => {})
-      chmodSync(path, 0o600)
+      if (isSocket(path)) chmodSync(path, 0o600)
       resume(Effect.succeed(server))
     })
     if (mask !== undefined) process.umask(mask)
@@ -127,15 +128,34 @@ const answer = async (incoming: IncomingMessage, outgoing: ServerResponse, handl
         ...(method === "GET" || method === "HEAD" || body.length === 0 ? {} : { body })
       })
     )
+    const isStream = response.headers.get("transfer-encoding") === "chunked" && response.body !== null
     outgoing.writeHead(response.status, Object.fromEntries(response.headers))
-    outgoing.end(Buffer.from(await response.arrayBuffer()))
+    if (isStream) await stream(response.body, outgoing)
+    else outgoing.end(Buffer.from(await response.arrayBuffer()))
   } catch {
-    // The peer has gone, or spoke no HTTP that a Request can be made of.
+    // The peer has disconnected, or its request is not valid HTTP.
     outgoing.destroy()
   }
 }
 
-/** Undefined: larger than it may be. */
+/** Passes on each part when it comes. The body is cancelled when the peer goes. */
+const stream = async (body: ReadableStream<Uint8Array>, outgoing: ServerResponse): Promise<void> => {
+  const reader = body.getReader()
+  const cancel = () => void reader.cancel().catch(() => {})
+  outgoing.once("close", cancel)
+  outgoing.flushHeaders()
+  for (let part = await reader.read(); !part.done; part = await reader.read()) {
+    if (outgoing.write(part.value) || outgoing.destroyed) continue
+    await new Promise<void>((resolve) => {
+      outgoing.once("drain", resolve)
+      outgoing.once("close", resolve)
+    })
+  }
+  outgoing.off("close", cancel)
+  outgoing.end()
+}
+
+/** Returns undefined if the body exceeds its limit. */
 const bodyOf = async (incoming: IncomingMessage): Promise<Buffer<ArrayBuffer> | undefined> => {
   const chunks: Array<Buffer> = []
   let bytes = 0
@@ -156,7 +176,10 @@ const headersOf = (incoming: IncomingMessage): Headers => {
   return headers
 }
 
-/** One request over the socket file; only path and query of the URL count. */
+/**
+ * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body, except
+ * an event stream, whose parts can be read as they come.
+ */
 export const requestHttpSocket = (
   path: string,
   url: URL,
@@ -171,6 +194,11 @@ export const requestHttpSocket = (
       headers: { ...request.headers, host: "localhost", "content-length": request.body?.length ?? 0 },
       agent: false
     }, (incoming) => {
+      if (incoming.headers["content-type"] === "text/event-stream") {
+        return resume(Effect.succeed(
+          new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
+        ))
+      }
       const chunks: Array<Buffer> = []
       incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
       incoming.on("error", failed)
@@ -186,3 +214,16 @@ export const requestHttpSocket = (
     outgoing.end(request.body)
     return Effect.sync(() => outgoing.destroy())
   })
+
+/** The body of an answer that goes on. If its reader cancels it, the connection closes. */
+const partsOf = (incoming: IncomingMessage): ReadableStream<Uint8Array> => {
+  const parts = incoming[Symbol.asyncIterator]()
+  return new ReadableStream<Uint8Array>({
+    pull: async (controller) => {
+      const part = await parts.next()
+      if (part.done === true) controller.close()
+      else controller.enqueue(new Uint8Array(part.value))
+    },
+    cancel: () => void incoming.destroy()
+  })
+}

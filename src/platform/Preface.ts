@@ -1,19 +1,28 @@
 /**
- * Holds a connection back until what has to come first is there: its handlers see it opened then, with the addresses that the preface
- * names, and the bytes after it. Invariant: a connection whose preface is late or wrong is closed and was never opened.
+ * Reads the preface of a connection, such as a PROXY header, before the real handlers see the connection. They then get
+ * the client address from the preface and the bytes after it.
+ * Invariant: a connection with a late or invalid preface is closed, and the real handlers never see it.
  */
-import type { Preface, PrefaceRead, TcpHandlers, TcpSocket } from "./Tcp.ts"
+import { GrowingBytes } from "./GrowingBytes.ts"
+import {
+  type NamedClient,
+  type Preface,
+  type PrefaceRead,
+  type TcpHandlers,
+  type TcpSocket,
+  unknownAddress
+} from "./Tcp.ts"
 
-/** No preface is longer: a stranger must not make us keep more. */
+/** No valid preface is longer. This limits the memory that an unknown client can use. */
 const maximumBytes = 64 * 1024
 
-/** The client that a preface names, over the socket of the proxy. */
+/** The socket of the proxy, with the client address from the preface. */
 class NamedSocket implements TcpSocket {
   private readonly socket: TcpSocket
   readonly remoteAddress: string
   readonly remotePort: number
 
-  constructor(socket: TcpSocket, client: { readonly address: string; readonly port: number }) {
+  constructor(socket: TcpSocket, client: NamedClient) {
     this.socket = socket
     this.remoteAddress = client.address
     this.remotePort = client.port
@@ -44,29 +53,53 @@ class NamedSocket implements TcpSocket {
   }
 }
 
-/** Collects bytes until the preface is whole. */
+const isLoopback = (address: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/i.test(address)
+
+/**
+ * Returns the client address to use, or undefined to use the address of the socket. A loopback address must only stand
+ * for a client on this machine. So it is not used if a local proxy does not know its client, or if the client is on the
+ * machine of a remote proxy.
+ */
+const clientOf = ({ client }: PrefaceRead, proxyAddress: string): NamedClient | undefined => {
+  if (client === "unknown") return isLoopback(proxyAddress) ? { address: unknownAddress, port: 0 } : undefined
+  return client !== undefined && isLoopback(client.address) && !isLoopback(proxyAddress) ? undefined : client
+}
+
+export interface PrefaceEnd {
+  readonly client: NamedClient | undefined
+  /** The bytes after the preface. */
+  readonly rest: Buffer
+}
+
+/** Collects bytes until the preface is complete. */
 export class PrefaceReader {
   private readonly preface: Preface
-  private bytes: Buffer = Buffer.alloc(0)
+  private readonly proxyAddress: string
+  private readonly collected = new GrowingBytes()
   private readonly timer: ReturnType<typeof setTimeout>
 
-  /** `late` is called once when it does not come in time. */
-  constructor(preface: Preface, late: () => void) {
+  /** Calls `late` once if the preface does not arrive in time. */
+  constructor(preface: Preface, proxyAddress: string, late: () => void) {
     this.preface = preface
+    this.proxyAddress = proxyAddress
     this.timer = setTimeout(late, preface.timeoutMillis)
   }
 
-  /** The preface and the bytes behind it; a text: what is wrong; undefined: there is more to come. */
-  push(chunk: Buffer): (PrefaceRead & { readonly rest: Buffer }) | string | undefined {
-    this.bytes = this.bytes.length === 0 ? chunk : Buffer.concat([this.bytes, chunk])
-    const read = this.preface.read(this.bytes)
+  /** Returns the preface, a text with its fault, or undefined if it is incomplete. */
+  push(chunk: Buffer): PrefaceEnd | string | undefined {
+    const seen = this.collected.length
+    this.collected.append(chunk)
+    const { bytes } = this.collected
+    const read = this.preface.read(bytes, seen)
     if (read === undefined) {
-      if (this.bytes.length <= maximumBytes) return undefined
+      if (bytes.length <= maximumBytes) return undefined
       this.cancel()
-      return "too long"
+      return "the PROXY header is too long"
     }
     this.cancel()
-    return typeof read === "string" ? read : { ...read, rest: this.bytes.subarray(read.length) }
+    return typeof read === "string"
+      ? read
+      : { client: clientOf(read, this.proxyAddress), rest: bytes.subarray(read.length) }
   }
 
   cancel(): void {
@@ -74,8 +107,8 @@ export class PrefaceReader {
   }
 }
 
-export const latePreface = "it did not come in time"
-export const tooManyWait = "too many connections wait for theirs"
+export const latePreface = "the PROXY header did not arrive in time"
+export const tooManyWait = "too many connections are waiting for their PROXY header"
 
 class Waiting<S> {
   readonly socket: TcpSocket
@@ -108,7 +141,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
         return waiting
       }
       waitingNow++
-      waiting.reader = new PrefaceReader(preface, () => failed(waiting, latePreface))
+      waiting.reader = new PrefaceReader(preface, socket.remoteAddress, () => failed(waiting, latePreface))
       return waiting
     },
     data: (state, chunk) => {
@@ -132,7 +165,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
       if (state.opened !== undefined) return handlers.close(state.opened.state, error)
       if (state.reader === undefined) return
       over(state)
-      preface.onFailed("the connection was closed before it", "")
+      preface.onFailed("the connection closed before its PROXY header arrived", "")
     }
   }
 }

@@ -1,91 +1,117 @@
 /**
- * TCP as the broker sees it, whatever the runtime: a listener calls plain functions, a socket takes every byte it is given. Its
- * implementations (TcpBun, TcpNode, Tls) keep one contract (test/platform/Tcp.test.ts), on Unix sockets too. Invariant: `open` once, then
- * any number of `data` and `drain`, then `close` once, for every connection accepted; nothing after `close`.
+ * The TCP interface of the broker on all runtimes. TcpBun, TcpNode and Tls implement it, also for Unix sockets, and all
+ * pass the same tests (test/platform/Tcp.test.ts).
+ * Invariant: each accepted connection gets one `open`, then any number of `data` and `drain`, then one `close`, and
+ * nothing after it.
  */
 import { Data } from "effect"
 import type { Effect, Scope } from "effect"
+import { hostPort } from "./hostPort.ts"
 
-/** Whom a client's certificate names; there is one only where it was verified. */
+export { hostPort, unixPath } from "./hostPort.ts"
+
+/** The names in a client's certificate. Only verified certificates have them. */
 export interface PeerCertificate {
   readonly commonName: string | undefined
-  /** As RFC 4514 writes it. */
-  readonly distinguishedName: string
+  /** In the form of RFC 4514. Undefined if the runtime does not give an unambiguous name. */
+  readonly distinguishedName: string | undefined
+  /** Issuer and serial number, see revocation.ts. */
+  readonly mark: string
 }
+
+/**
+ * Stands for the unknown address of a client behind a local proxy. It is neither a loopback address nor in any usual
+ * network.
+ */
+export const unknownAddress = "0.0.0.0"
 
 export interface TcpSocket {
   /**
-   * As it was when the socket was accepted; "" when the connection had gone by then; 127.0.0.1 and port 0 on a Unix socket.
+   * The address when the socket was accepted. "" if the connection was already gone; 127.0.0.1 and port 0 on a Unix
+   * socket. Behind a proxy it is the client's address or `unknownAddress`.
    */
   readonly remoteAddress: string
   readonly remotePort: number
   /**
-   * Takes all bytes of the range: what the kernel does not take is copied, so the caller may reuse its buffer at once. False: bytes are
-   * held back here, `drain` will come once they have gone. Ignored after the end.
+   * Accepts all bytes of the range. Bytes that the kernel does not accept yet are copied, so the caller may reuse its
+   * buffer at once. Returns false if bytes wait here; `drain` follows when they are sent. Does nothing after the end.
    */
   write(buffer: Buffer, start: number, end: number): boolean
-  /** What was taken by `write` and not yet by the kernel. */
+  /** Bytes that `write` accepted and the kernel has not accepted yet. */
   readonly bufferedBytes: number
   /**
-   * Half-closes once what is buffered has gone: the peer reads everything and then the end. `close` comes when the peer has closed
-   * too; who does not want to wait for it calls `destroy`.
+   * Half-closes the connection after all waiting bytes are sent, so the peer can read everything. `close` follows when
+   * the peer has closed too. Call `destroy` if you do not want to wait for that.
    */
   end(): void
-  /** Closes at once; what is buffered is lost. */
+  /** Closes at once. Waiting bytes are lost. */
   destroy(): void
-  /** Stops reading: the kernel's buffer fills and the peer has to wait. */
+  /** Stops reading. The kernel's buffer fills up, and then the peer has to wait. */
   pause(): void
   resume(): void
-  /** Undefined: the client showed none, or this is not TLS. */
+  /** Undefined if the client sent no certificate or the connection does not use TLS. */
   readonly peerCertificate?: PeerCertificate | undefined
 }
 
-/** What comes before the bytes of a connection: a PROXY header. */
+/** A header before the first bytes of a connection: a PROXY header. */
 export interface Preface {
-  /** Given all bytes that there are. Undefined: there have to be more; a text: what is wrong with them. */
-  readonly read: (bytes: Buffer) => PrefaceRead | string | undefined
+  /**
+   * Gets all bytes so far; the first `seen` bytes were there in the last call. Returns undefined if the header is
+   * incomplete, or a text with its fault.
+   */
+  readonly read: (bytes: Buffer, seen: number) => PrefaceRead | string | undefined
   readonly timeoutMillis: number
-  /** Connections that may wait for theirs at the same time; the next one is closed. */
+  /** Limit of connections that wait for their header at the same time. A further connection is closed. */
   readonly maxWaiting: number
-  /** A connection was closed for want of it. */
+  /** Called when a connection was closed because of a missing or invalid header. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
 }
 
 export interface PrefaceRead {
-  /** Bytes that it takes. */
+  /** Length of the header in bytes. */
   readonly length: number
-  /** Whom it names as the client; undefined: whoever has opened the connection. */
-  readonly client: { readonly address: string; readonly port: number } | undefined
+  /**
+   * The client in the header. "unknown" if the proxy does not know the address; undefined if the proxy itself is the
+   * client.
+   */
+  readonly client: NamedClient | "unknown" | undefined
 }
 
-/** One object for all connections of a listener; `S` is what `open` makes of a connection. */
+export interface NamedClient {
+  readonly address: string
+  readonly port: number
+}
+
+/** One object for all connections of a listener. `S` is the state that `open` returns for a connection. */
 export interface TcpHandlers<S> {
   open(socket: TcpSocket): S
-  /** The chunk is fresh: it may be kept. */
+  /** The handler may keep the chunk, because nobody writes to it again. */
   data(state: S, chunk: Buffer): void
   drain(state: S): void
-  /** `error` is undefined when either side closed in order, and for a reset by the peer its message. */
+  /** `error` is undefined if the connection was closed normally. After a reset by the peer it is the error message. */
   close(state: S, error: string | undefined): void
 }
 
 export interface TcpListenOptions {
-  /** An IP address, a host name, or `unix:` and the path of a Unix socket, whose port is 0. */
+  /** An IP address, a host name, or `unix:` and the path of a Unix socket. The port of a Unix socket is 0. */
   readonly address: string
-  /** 0: any free port; see TcpListener.port. */
+  /** 0 = any free port, see TcpListener.port. */
   readonly port: number
-  /** How many connections may wait to be accepted; the kernel caps it at net.core.somaxconn. */
+  /** Limit of connections that wait to be accepted. The kernel does not allow more than net.core.somaxconn. */
   readonly backlog: number
-  /** Permissions of a Unix socket's file; undefined: what the process's umask leaves. */
+  /** TCP keep alive: the kernel probes a connection after this time without traffic, in ms. 0 or undefined = never. */
+  readonly keepAliveMillis?: number | undefined
+  /** Permissions of a Unix socket's file. Undefined = as the umask of the process allows. */
   readonly unixMode?: number | undefined
   readonly preface?: Preface | undefined
-  /** Other processes listen on the same port (SO_REUSEPORT): the system gives each its share of the connections. */
+  /** True if other processes listen on the same port (SO_REUSEPORT). The system then distributes the connections. */
   readonly reusePort?: boolean | undefined
 }
 
 export interface TcpListener {
   readonly address: string
   readonly port: number
-  /** Accepts no more; the connections there are live on. The scope's end does the same. */
+  /** Accepts no more connections; existing ones stay open. The end of the scope does the same. */
   readonly stop: Effect.Effect<void>
 }
 
@@ -108,11 +134,3 @@ export interface Tcp {
     handlers: TcpHandlers<S>
   ) => Effect.Effect<TcpListener, ListenFailed, Scope.Scope>
 }
-
-/** The path in `unix:/run/mqtt.sock`; undefined: it is no Unix socket. */
-export const unixPath = (address: string): string | undefined =>
-  address.startsWith("unix:") ? address.slice("unix:".length) : undefined
-
-/** 127.0.0.1:1883, [::1]:1883, unix:/run/mqtt.sock */
-export const hostPort = (address: string, port: number): string =>
-  unixPath(address) !== undefined ? address : address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`

@@ -1,13 +1,16 @@
 /**
- * TCP by Bun's own sockets: a fifth of node:net's memory per connection. Bun's write takes what the kernel takes and forgets the rest,
- * and its end drops what has not gone and resets, so the rest is kept here and the end is a half-close. Invariant: while anything is
- * kept nothing overtakes it.
+ * TCP with Bun's own sockets, which need a fifth of the memory of node:net for each connection. Bun's `write` ignores
+ * bytes that the kernel does not accept, and its `end` drops unsent bytes and resets the connection. So this class
+ * keeps unsent bytes itself and half-closes.
+ * Invariant: while unsent bytes wait, no later bytes are sent before them.
  */
-import type { Socket, UnixSocketOptions } from "bun"
+import type { Socket, SocketHandler, UnixSocketOptions } from "bun"
 import { Effect } from "effect"
+import type { Socket as NodeSocket } from "node:net"
 import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
+import { tuneListener } from "./tuneListener.ts"
 import { onUnixPath } from "./unixSocket.ts"
 
 class BunSocket<S> implements TcpSocket {
@@ -16,16 +19,16 @@ class BunSocket<S> implements TcpSocket {
   readonly remotePort: number
   private readonly handlers: TcpHandlers<S>
   private readonly state: S
-  /** What the kernel did not take, in order; the first may be partly gone. */
+  /** Bytes that the kernel has not accepted, in order. Part of the first chunk may be sent already. */
   private rest: Array<Buffer> | undefined = undefined
   private restBytes = 0
   private ending = false
   private closed = false
-  /** Bun calls its close handler inside end and terminate; ours is not called inside the caller's stack. */
+  /** Bun calls its close handler inside `end` and `terminate`. Our handler must not run inside the caller's stack. */
   private closingHere = false
   private defect: string | undefined = undefined
 
-  /** Where it comes from is asked at once: of a socket that was reset nobody knows it any more. */
+  /** The address is read at once, because a socket forgets it after a reset. */
   constructor(
     socket: Socket<BunSocket<S> | undefined>,
     handlers: TcpHandlers<S>,
@@ -49,7 +52,7 @@ class BunSocket<S> implements TcpSocket {
     if (this.restBytes === 0) {
       const taken = this.socket.write(buffer, start, end - start)
       if (taken === end - start) return true
-      // Less than 0: closed; the close handler is on its way.
+      // A negative result means that the socket is closed. The close handler follows.
       if (taken < 0) return true
       from = start + taken
     }
@@ -105,9 +108,9 @@ class BunSocket<S> implements TcpSocket {
     else this.handlers.drain(this.state)
   }
 
-  /** A handler of ours threw: that is the end of this connection alone. */
-  failed(error: Error): void {
-    this.defect = error.message
+  /** One of our handlers threw, or TLS failed. That closes only this connection. */
+  failed(reason: string): void {
+    this.defect = reason
     this.destroy()
   }
 
@@ -123,7 +126,7 @@ class BunSocket<S> implements TcpSocket {
 
   private close(now: boolean): void {
     if (this.closed) return
-    // Still inside `open`: its answer is the state that `close` is to be called with.
+    // `open` has not returned yet, and `close` needs the state that it returns.
     if (this.socket.data === undefined) return queueMicrotask(() => this.close(now))
     this.closingHere = true
     if (now) this.socket.terminate()
@@ -132,11 +135,69 @@ class BunSocket<S> implements TcpSocket {
   }
 }
 
-/** A client on this machine: its address says nothing. */
+/** A Unix socket has no peer address. The client is on this machine. */
 class UnixBunSocket<S> extends BunSocket<S> {
   constructor(socket: Socket<BunSocket<S> | undefined>, handlers: TcpHandlers<S>) {
     super(socket, handlers, "127.0.0.1", 0)
   }
+}
+
+const messageOf = (error: Error): string => error.message
+
+const bunHandlers = <S>(reasonOf: (error: Error) => string): SocketHandler<BunSocket<S> | undefined> => ({
+  data(socket, chunk) {
+    socket.data?.data(chunk)
+  },
+  drain(socket) {
+    socket.data?.writable()
+  },
+  close(socket, error) {
+    socket.data?.ended(error === undefined ? undefined : reasonOf(error))
+  },
+  error(socket, error) {
+    if (socket.data === undefined) socket.terminate()
+    else socket.data.failed(reasonOf(error))
+  }
+})
+
+const bunSocketBelow = <S>(socket: NodeSocket): Socket<BunSocket<S> | undefined> | undefined => {
+  const handle = "_handle" in socket ? socket._handle : undefined
+  return typeof handle === "object" && handle !== null && "reload" in handle && "terminate" in handle
+    ? handle as Socket<BunSocket<S> | undefined>
+    : undefined
+}
+
+/**
+ * Connects an open socket of node:net or node:tls to the handlers, as `accept` in TcpNode.ts does, but without its
+ * streams: a read and a write then cost half as much. Returns false, and changes nothing, if this is not Bun.
+ */
+export const acceptOnBun = <S>(
+  socket: NodeSocket,
+  handlers: TcpHandlers<S>,
+  reasonOf: (error: Error) => string = messageOf
+): boolean => {
+  const below = bunSocketBelow<S>(socket)
+  if (below === undefined) return false
+  const early: unknown = socket.read()
+  const { remoteAddress, remotePort } = socket
+  below.data = undefined
+  below.reload({
+    socket: {
+      ...bunHandlers<S>(reasonOf),
+      // Sockets of node:net stay open for writing when the peer has closed.
+      end(ended) {
+        ended.data?.end()
+      }
+    }
+  })
+  try {
+    below.data = new BunSocket(below, handlers, remoteAddress, remotePort)
+  } catch {
+    below.terminate()
+    return true
+  }
+  if (Buffer.isBuffer(early)) below.data.data(early)
+  return true
 }
 
 const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port: number; stop(): void } => {
@@ -144,21 +205,9 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
   const Seen = path === undefined ? BunSocket : UnixBunSocket
   const common: Omit<UnixSocketOptions<BunSocket<S> | undefined>, "unix"> = {
     socket: {
+      ...bunHandlers<S>(messageOf),
       open(socket) {
         socket.data = new Seen(socket, handlers)
-      },
-      data(socket, chunk) {
-        socket.data?.data(chunk)
-      },
-      drain(socket) {
-        socket.data?.writable()
-      },
-      close(socket, error) {
-        socket.data?.ended(error?.message)
-      },
-      error(socket, error) {
-        if (socket.data === undefined) socket.terminate()
-        else socket.data.failed(error)
       }
     },
     data: undefined
@@ -173,29 +222,8 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
     port: options.port,
     ...(options.reusePort === true ? { reusePort: true } : {})
   })
-  raiseBacklog(listener, options.backlog)
+  tuneListener(listener, options)
   return { port: listener.port, stop: () => listener.stop(false) }
-}
-
-const isFfi = (module: object | undefined): module is typeof import("bun:ffi") =>
-  module !== undefined && "dlopen" in module
-
-/**
- * Bun listens with a backlog of 512 whatever it is told, and each connection above it costs its client a second. A second listen(2) on
- * the same socket raises it. Where that cannot be done, 512 it is.
- */
-const raiseBacklog = (listener: object, backlog: number): void => {
-  try {
-    const ffi = process.getBuiltinModule("bun:ffi")
-    if (!isFfi(ffi) || !("fd" in listener) || typeof listener.fd !== "number") return
-    const libc = ffi.dlopen(process.platform === "darwin" ? "libc.dylib" : "libc.so.6", {
-      listen: { args: ["i32", "i32"], returns: "i32" }
-    })
-    libc.symbols.listen(listener.fd, backlog)
-    libc.close()
-  } catch {
-    // No such library here, or no FFI in this build.
-  }
 }
 
 export const tcpBun: Tcp = {

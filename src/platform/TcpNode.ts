@@ -1,6 +1,7 @@
 /**
- * TCP by node:net, for Deno (and, in the contract test, for Bun). The stream keeps what the kernel does not take. Invariant: whatever the
- * peer does, a reset included, it ends in `close` and never in a throw.
+ * TCP with node:net, for Deno; the contract tests also run it on Bun. The stream keeps bytes that the kernel does not
+ * accept yet.
+ * Invariant: whatever the peer does, the connection ends with `close` and never with an exception.
  */
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"
@@ -15,6 +16,7 @@ import {
   type TcpSocket,
   unixPath
 } from "./Tcp.ts"
+import { tuneListener } from "./tuneListener.ts"
 import { onUnixPath } from "./unixSocket.ts"
 
 export class NodeSocket implements TcpSocket {
@@ -22,7 +24,7 @@ export class NodeSocket implements TcpSocket {
   readonly remotePort: number
   protected readonly socket: Socket
 
-  /** Where it comes from is asked at once: of a socket that was reset nobody knows it any more. */
+  /** The address is read at once, because a socket forgets it after a reset. */
   constructor(socket: Socket, remoteAddress = socket.remoteAddress ?? "", remotePort = socket.remotePort ?? 0) {
     this.socket = socket
     this.remoteAddress = remoteAddress
@@ -35,7 +37,7 @@ export class NodeSocket implements TcpSocket {
 
   write(buffer: Buffer, start: number, end: number): boolean {
     if (!this.socket.writable || end <= start) return !this.socket.writableNeedDrain
-    // The stream may keep the range, and the caller writes into it again.
+    // The stream may keep the range, and the caller will overwrite it. So it gets a copy.
     return this.socket.write(Buffer.from(buffer.subarray(start, end)))
   }
 
@@ -56,18 +58,21 @@ export class NodeSocket implements TcpSocket {
   }
 }
 
-/** A client on this machine: its address says nothing. */
+/** A Unix socket has no peer address. The client is on this machine. */
 export class UnixNodeSocket extends NodeSocket {
   constructor(socket: Socket) {
     super(socket, "127.0.0.1", 0)
   }
 }
 
-/** A small chunk is a view into a slab of 64 KB: who keeps a message out of it would keep the slab. */
+/**
+ * Copies a small chunk, which is a view of a slab of 64 KB. Otherwise a stored message would keep the whole slab in
+ * memory.
+ */
 const owned = (chunk: Buffer): Buffer =>
   chunk.length * 2 < chunk.buffer.byteLength ? Buffer.from(new Uint8Array(chunk).buffer) : chunk
 
-/** A handler of ours that throws ends its connection alone. */
+/** If one of our handlers throws, only its connection is closed. */
 const guarded = (socket: Socket, handle: () => void): void => {
   try {
     handle()
@@ -76,11 +81,19 @@ const guarded = (socket: Socket, handle: () => void): void => {
   }
 }
 
-/** `seen` is what the handlers see of it. */
-export const accept = <S>(socket: Socket, seen: TcpSocket, handlers: TcpHandlers<S>): void => {
+/**
+ * Connects a socket to the handlers. `seen` is the socket that the handlers get, and `reasonOf` makes the text for
+ * `close`.
+ */
+export const accept = <S>(
+  socket: Socket,
+  seen: TcpSocket,
+  handlers: TcpHandlers<S>,
+  reasonOf: (error: Error) => string = ({ message }) => message
+): void => {
   let failure: string | undefined
   socket.on("error", (error) => {
-    failure ??= error.message
+    failure ??= reasonOf(error)
   })
   guarded(socket, () => {
     const state = handlers.open(seen)
@@ -94,14 +107,24 @@ export const accept = <S>(socket: Socket, seen: TcpSocket, handlers: TcpHandlers
   })
 }
 
-/** A server that is not listening yet, of TCP or of TLS, and what it is to listen on. */
+const tune = (server: Server, options: TcpListenOptions): void => {
+  const { address, keepAliveMillis = 0 } = options
+  if (unixPath(address) !== undefined) return
+  const handle = "_handle" in server && typeof server._handle === "object" ? server._handle : undefined
+  if (tuneListener(handle ?? undefined, options) || keepAliveMillis === 0) return
+  // Deno needs this for each connection. The system sets the time between probes.
+  server.on("connection", (socket: Socket) => socket.setKeepAlive(true, keepAliveMillis))
+}
+
+/** Starts a TCP or TLS server that is not listening yet. */
 export const listenServer = (server: Server, options: TcpListenOptions): Effect.Effect<Server, ListenFailed> =>
   Effect.callback((resume) => {
     const failed = (error: Error) => resume(Effect.fail(listenFailed(options, error)))
     server.once("error", failed)
     server.once("listening", () => {
       server.off("error", failed)
-      // A failed accept (too many open files, a reset before it) costs that connection, not the listener.
+      tune(server, options)
+      // A failed accept (too many open files, an early reset) costs only that connection, not the listener.
       server.on("error", () => {})
       resume(Effect.succeed(server))
     })
@@ -110,7 +133,7 @@ export const listenServer = (server: Server, options: TcpListenOptions): Effect.
       const path = unixPath(address)
       server.listen(path === undefined ? { host: address, port, backlog, reusePort } : { path, backlog })
     } catch (error) {
-      // A port that is none is thrown, not emitted.
+      // node:net throws for an invalid port instead of emitting an error.
       resume(Effect.fail(listenFailed(options, error)))
     }
     return Effect.sync(() => server.close())
@@ -121,7 +144,7 @@ const portOf = (server: Server): number => {
   return typeof address === "object" && address !== null ? address.port : 0
 }
 
-/** Not waited for: close's callback comes when the last connection is gone, and they live on. */
+/** Does not wait: the callback of `close` comes only after the last connection has ended, and connections stay open. */
 const stop = (server: Server) =>
   Effect.sync(() => {
     if (server.listening) server.close()

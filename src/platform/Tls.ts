@@ -1,7 +1,8 @@
 /**
- * TLS by node:tls, on both runtimes, behind the contract of Tcp.ts: handlers see a connection once its handshake is through and its
- * client's certificate is judged. Certificates can be exchanged while it listens: handshakes from then on use the new ones. Invariant:
- * handshakes under way are bounded in number and in time, whatever strangers do.
+ * TLS by node:tls on both runtimes, with the interface of Tcp.ts. Handlers see a connection only after its handshake,
+ * with a valid client certificate if one is required. Certificates can be replaced while it listens; later handshakes
+ * use the new ones.
+ * Invariant: the number and the duration of unfinished handshakes are limited.
  */
 import { Effect } from "effect"
 import type { Socket } from "node:net"
@@ -10,6 +11,7 @@ import { peerNameOf } from "./peerName.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
 import {
+  type NamedClient,
   type PeerCertificate,
   type Preface,
   type Tcp,
@@ -18,6 +20,8 @@ import {
   unixPath
 } from "./Tcp.ts"
 import {
+  clientTrust,
+  onBun,
   type TlsCertificates,
   type TlsContexts,
   tlsContexts,
@@ -29,30 +33,33 @@ import {
 export interface TlsOptions extends TlsPolicy {
   readonly handshakeTimeoutMillis: number
   readonly maxHandshakes: number
-  /** A handshake that came to nothing: the client's fault, or a certificate it does not like. */
+  /** A handshake failed: the client made an error, or it rejected our certificate. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
-  /** More handshakes at the same time than allowed: closed before a byte was read. */
+  /** A connection was closed before a byte was read, because too many handshakes were under way. */
   readonly onRefused: (remoteAddress: string) => void
-  /** Asked for each handshake: false, and the connection is closed before a byte was read. Told of the end of each that it let in. */
-  readonly door?: {
+  /**
+   * Decides on each new connection before its handshake. If `begins` returns false, the connection is closed before a
+   * byte is read. `ended` is called when an accepted handshake has ended.
+   */
+  readonly handshakeLimit?: {
     readonly begins: (connection: object, remoteAddress: string) => boolean
     readonly ended: (connection: object) => void
   }
 }
 
 export interface Tls extends Tcp {
-  /** From the next handshake on. What is there stays in force when it fails. */
+  /** Replaces the certificates for all later handshakes. If this fails, the old ones stay in force. */
   readonly exchange: (certificates: TlsCertificates) => Effect.Effect<void, TlsInvalid>
+  /** The marks of the client certificates that are currently revoked, see revocation.ts. */
+  readonly revoked: () => ReadonlySet<string>
 }
-
-type Named = { readonly address: string; readonly port: number }
 
 interface Reading {
   readStop(): unknown
   readStart(): unknown
 }
 
-/** Deno goes on reading below a paused TLS socket and keeps it all; Bun has nothing below. */
+/** On Deno a paused TLS socket still reads from the socket below it and buffers everything. Bun has no socket below. */
 const readingBelow = (socket: TLSSocket): Reading | undefined => {
   const raw = under(socket)
   if (raw === socket || !("_handle" in raw)) return undefined
@@ -62,13 +69,16 @@ const readingBelow = (socket: TLSSocket): Reading | undefined => {
     : undefined
 }
 
-class TlsNodeSocket extends NodeSocket {
-  /** Of one that was verified. */
+export class TlsNodeSocket extends NodeSocket {
+  /** Only set if the certificate was verified. */
   readonly peerCertificate: PeerCertificate | undefined
   private readonly encrypted: TLSSocket
 
-  /** After the handshake; `client`: on a Unix socket, or behind a proxy. Who it is is asked at once, as is where it comes from: a reset must not make a client without a certificate of it. */
-  constructor(socket: TLSSocket, client?: Named) {
+  /**
+   * Created after the handshake. `client` is set on a Unix socket or behind a proxy. Address and certificate are read
+   * at once: after a reset, a client with a certificate must not look like one without.
+   */
+  constructor(socket: TLSSocket, client?: NamedClient) {
     super(socket, client?.address, client?.port)
     this.encrypted = socket
     const { raw } = socket.getPeerCertificate() ?? {}
@@ -86,7 +96,7 @@ class TlsNodeSocket extends NodeSocket {
   }
 }
 
-/** The sockets whose handshake is under way. */
+/** The sockets whose handshake is not finished. */
 class Handshakes {
   private readonly under = new Map<object, ReturnType<typeof setTimeout>>()
   private readonly onEnd: (socket: object) => void
@@ -99,7 +109,7 @@ class Handshakes {
     return this.under.size
   }
 
-  /** Both runtimes have a time limit of their own, but not for every way to be silent. */
+  /** Both runtimes have their own time limit, but it does not cover every kind of silent client. */
   begin(socket: Socket, timeoutMillis: number, failed: (reason: string) => void): void {
     const over = (reason: string) => () => {
       if (this.end(socket)) failed(reason)
@@ -108,7 +118,7 @@ class Handshakes {
     socket.once("close", over("the connection was closed during the handshake"))
   }
 
-  /** False: it was not under way. */
+  /** Returns false if no handshake of this socket was under way. */
   end(socket: object): boolean {
     const timer = this.under.get(socket)
     if (timer === undefined) return false
@@ -119,23 +129,56 @@ class Handshakes {
   }
 }
 
-/** What the TLS socket runs over: itself on Bun, unless it was handed a plain one. */
+/** The socket below a TLS socket. On Bun it is the TLS socket itself, unless that was created from a plain socket. */
 const under = (socket: object): object =>
   "_parent" in socket && typeof socket._parent === "object" && socket._parent !== null ? socket._parent : socket
 
-/** "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" in words. */
+/** Turns "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" into readable words. */
 const reasonOf = (error: unknown): string => {
   const text = error instanceof Error ? error.message : String(error)
   const name = /^error:[0-9a-f]+:SSL routines:[^:]*:(\w+)$/i.exec(text)?.[1]
   return name === undefined ? text : name.toLowerCase().replaceAll("_", " ")
 }
 
-/** No certificate at all is fine where it is optional; one that is not good never is. */
+/**
+ * Returns the reason to reject a client. An optional certificate may be missing, but an invalid one is always rejected.
+ */
 const untrusted = (socket: TLSSocket, options: TlsOptions): string | undefined => {
   if (options.clientCertificate === "off" || socket.authorized) return undefined
   const shown = socket.getPeerCertificate()?.raw !== undefined
   if (!shown && options.clientCertificate === "optional") return undefined
   return shown ? `client certificate: ${socket.authorizationError}` : "no client certificate"
+}
+
+/** Number of rejected clients that may still read the reason. Others are closed at once. */
+const farewellsAtATime = 64
+const farewellMillis = 1_000
+let farewells = 0
+
+/**
+ * Closes with a TLS alert, if the runtime can, so that the client does not suspect the network. For a missing
+ * certificate the runtime has already sent a fatal alert, which must not be lost. For a rejected certificate there is
+ * only close_notify.
+ */
+const closeWithAlert = (socket: Socket): void => {
+  socket.on("error", () => {})
+  if (farewells >= farewellsAtATime) {
+    socket.destroy()
+    return
+  }
+  farewells++
+  const timer = setTimeout(() => socket.destroy(), farewellMillis)
+  socket.once("close", () => {
+    clearTimeout(timer)
+    farewells--
+  })
+  const handle = onBun && "_handle" in socket ? socket._handle : undefined
+  // Otherwise Bun closes a rejected socket without an alert as soon as this function returns.
+  if (typeof handle === "object" && handle !== null && "shutdown" in handle && typeof handle.shutdown === "function") {
+    handle.shutdown()
+  }
+  socket.end()
+  socket.resume()
 }
 
 const tlsServer = <S>(
@@ -144,23 +187,21 @@ const tlsServer = <S>(
   contexts: () => TlsContexts,
   handlers: TcpHandlers<S>,
   handshakes: Handshakes,
-  named: WeakMap<object, Named>,
+  named: WeakMap<object, NamedClient>,
   certificates: TlsCertificates
 ): TlsServer => {
-  const { ca } = certificates
   const asks = options.clientCertificate !== "off"
   const server = createServer({
     ...versionRange(options.versions),
     cert: certificates.certificate,
     key: certificates.key,
-    ...(ca !== undefined && asks ? { ca } : {}),
-    ...(certificates.crl !== undefined ? { crl: certificates.crl } : {}),
+    ...clientTrust(certificates, options),
     ...(options.ciphers !== "" ? { ciphers: options.ciphers } : {}),
     requestCert: asks,
     rejectUnauthorized: options.clientCertificate === "required",
     handshakeTimeout: options.handshakeTimeoutMillis,
     noDelay: true,
-    // Deno asks here for clients that name no server too; Bun does not (see `exchange`).
+    // Deno also calls this for clients that send no server name. Bun does not, see `exchange`.
     SNICallback: (serverName, answer) => answer(null, contexts().of(serverName))
   })
   const isUnix = unixPath(listenOptions.address) !== undefined
@@ -168,7 +209,7 @@ const tlsServer = <S>(
     const address = named.get(socket)?.address ?? socket.remoteAddress ?? ""
     const isFull = handshakes.size >= options.maxHandshakes
     if (isFull) options.onRefused(address)
-    if (isFull || options.door?.begins(socket, address) === false) {
+    if (isFull || options.handshakeLimit?.begins(socket, address) === false) {
       socket.on("error", () => {})
       socket.destroy()
       return
@@ -180,10 +221,10 @@ const tlsServer = <S>(
   })
   server.on("tlsClientError", (error, socket) => {
     const raw = under(socket)
-    // Reported once, however often the runtime does.
+    // The runtime may report one failure several times. Only the first report counts.
     if (!handshakes.end(raw)) return
     options.onFailed(reasonOf(error), named.get(raw)?.address ?? socket.remoteAddress ?? "")
-    socket.destroy()
+    closeWithAlert(socket)
   })
   server.on("secureConnection", (socket) => {
     const raw = under(socket)
@@ -192,11 +233,18 @@ const tlsServer = <S>(
     const reason = untrusted(socket, options)
     if (reason !== undefined) {
       options.onFailed(reason, client?.address ?? socket.remoteAddress ?? "")
+      closeWithAlert(socket)
+      return
+    }
+    const accepted = new TlsNodeSocket(socket, client)
+    // The revocation list may have changed since the handshake began.
+    if (contexts().revoked.has(accepted.peerCertificate?.mark ?? "")) {
+      options.onFailed("client certificate: revoked", client?.address ?? socket.remoteAddress ?? "")
       socket.on("error", () => {})
       socket.destroy()
       return
     }
-    accept(socket, new TlsNodeSocket(socket, client), handlers)
+    accept(socket, accepted, handlers)
   })
   return server
 }
@@ -205,12 +253,12 @@ interface Waiters {
   count: number
 }
 
-/** Reads the preface of a plain socket and hands it, and what is behind it, to `on`. */
+/** Reads the preface of a plain socket. Then passes the socket to `on`, with the bytes after the preface. */
 const readPreface = (
   socket: Socket,
   preface: Preface,
   waiters: Waiters,
-  on: (socket: Socket, client: Named | undefined) => void
+  on: (socket: Socket, client: NamedClient | undefined) => void
 ): void => {
   const address = socket.remoteAddress ?? ""
   socket.on("error", () => {})
@@ -229,8 +277,8 @@ const readPreface = (
     preface.onFailed(reason, address)
     socket.destroy()
   }
-  const reader = new PrefaceReader(preface, () => failed(latePreface))
-  socket.once("close", () => failed("the connection was closed before it"))
+  const reader = new PrefaceReader(preface, address, () => failed(latePreface))
+  socket.once("close", () => failed("the connection closed before its PROXY header arrived"))
   const onData = (chunk: Buffer) => {
     if (over) return
     const read = reader.push(chunk)
@@ -254,10 +302,11 @@ export const makeTls = Effect.fnUntraced(function* (
   let contexts = yield* tlsContexts(initial, options)
   const servers = new Set<TlsServer>()
   const tls: Tls = {
+    revoked: () => contexts.revoked,
     listen: (listenOptions, handlers) =>
       Effect.gen(function* () {
-        const handshakes = new Handshakes((socket) => options.door?.ended(socket))
-        const named = new WeakMap<object, Named>()
+        const handshakes = new Handshakes((socket) => options.handshakeLimit?.ended(socket))
+        const named = new WeakMap<object, NamedClient>()
         const server = tlsServer(listenOptions, options, () => contexts, handlers, handshakes, named, certificates)
         yield* Effect.acquireRelease(
           Effect.sync(() => servers.add(server)),
@@ -279,12 +328,11 @@ export const makeTls = Effect.fnUntraced(function* (
         certificates = next
         contexts = made
         for (const server of servers) {
-          // For clients that name no server, on Bun.
+          // Needed on Bun for clients that send no server name.
           server.setSecureContext({
             cert: next.certificate,
             key: next.key,
-            ...(next.ca !== undefined && options.clientCertificate !== "off" ? { ca: next.ca } : {}),
-            ...(next.crl !== undefined ? { crl: next.crl } : {}),
+            ...clientTrust(next, options),
             ...(options.ciphers !== "" ? { ciphers: options.ciphers } : {}),
             ...versionRange(options.versions)
           })

@@ -1,29 +1,32 @@
 /**
- * Certificates and keys as texts, checked and made into what node:tls wants. Both runtimes put off what is wrong with them, in part to
- * the handshake, so it is looked for here. Invariant: a set that was accepted once serves every handshake.
+ * Checks certificates and keys and turns them into contexts for node:tls. Both runtimes report some faults only during
+ * a handshake, so this file looks for them first.
+ * Invariant: certificates that were accepted here work for every handshake.
  */
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { createSecureContext, type SecureContext } from "node:tls"
+import { pemBlocks } from "./pem.ts"
+import { revokedIn } from "./revocation.ts"
 
-/** Texts of PEM, not names of files. */
+/** PEM texts, not file names. */
 export interface CertificatePair {
   readonly certificate: string
   readonly key: string
 }
 
 export interface TlsCertificates extends CertificatePair {
-  /** Whose client certificates are good. */
+  /** The authorities that sign client certificates. */
   readonly ca: string | undefined
   readonly crl: string | undefined
-  /** For clients that ask for one of these names; `*.example.org` stands for one level. */
+  /** For clients that request one of these server names. `*.example.org` covers one level. */
   readonly names: ReadonlyArray<CertificatePair & { readonly serverName: string }>
 }
 
 export interface TlsPolicy {
   readonly clientCertificate: "off" | "optional" | "required"
   readonly versions: ReadonlyArray<string>
-  /** As OpenSSL writes them; "" is the runtime's choice. */
+  /** As a list for OpenSSL; "" = the runtime's default. */
   readonly ciphers: string
 }
 
@@ -32,11 +35,11 @@ export class TlsInvalid extends Data.TaggedError("TlsInvalid")<{ readonly messag
 export interface TlsContexts {
   readonly usual: SecureContext
   readonly of: (serverName: string) => SecureContext
+  /** The marks of revoked client certificates, see revocation.ts. */
+  readonly revoked: ReadonlySet<string>
 }
 
-const onBun = process.versions["bun"] !== undefined
-
-const oneCertificate = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g
+export const onBun = process.versions["bun"] !== undefined
 
 const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
   Effect.try({
@@ -44,8 +47,9 @@ const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
     catch: (error) => new TlsInvalid({ message: `${what}: ${error instanceof Error ? error.message : String(error)}` })
   })
 
-const checkedPair = Effect.fnUntraced(function* (name: string, { certificate, key }: CertificatePair) {
-  const chain = certificate.match(oneCertificate) ?? []
+/** Fails if the certificate or the key cannot be read, or if they do not belong together. */
+export const checkedPair = Effect.fnUntraced(function* (name: string, { certificate, key }: CertificatePair) {
+  const chain = pemBlocks(certificate, "CERTIFICATE")
   if (chain.length === 0) return yield* new TlsInvalid({ message: `${name}: there is no PEM certificate in it` })
   for (const one of chain) yield* judged(name, () => new X509Certificate(one))
   if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(key)) {
@@ -58,24 +62,42 @@ const checkedPair = Effect.fnUntraced(function* (name: string, { certificate, ke
 
 const versionNames = { "1.2": "TLSv1.2", "1.3": "TLSv1.3" } as const
 
-/** Lowest and highest, for node:tls. */
+/** The lowest and the highest version, for node:tls. */
 export const versionRange = (versions: ReadonlyArray<string>) => ({
   minVersion: versionNames[versions.includes("1.2") ? "1.2" : "1.3"],
   maxVersion: versionNames[versions.includes("1.3") ? "1.3" : "1.2"]
 })
 
+/**
+ * The data by which node:tls checks client certificates. The runtimes read only the first block of a PEM text, so each
+ * authority and each list is a separate text.
+ */
+export const clientTrust = (
+  { ca, crl }: TlsCertificates,
+  { clientCertificate }: TlsPolicy
+): { readonly ca?: Array<string>; readonly crl?: Array<string> } => ({
+  ...(ca !== undefined && clientCertificate !== "off" ? { ca: [...pemBlocks(ca, "CERTIFICATE")] } : {}),
+  ...(crl !== undefined ? { crl: [...pemBlocks(crl, "X509 CRL")] } : {})
+})
+
 export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertificates, policy: TlsPolicy) {
   const { ca, crl, names } = certificates
-  // What a runtime would leave undone without a word is not promised.
-  if (!onBun && crl !== undefined) return yield* new TlsInvalid({ message: "crl: only Bun can, and this is Deno" })
-  if (!onBun && policy.ciphers !== "") {
-    return yield* new TlsInvalid({ message: "ciphers: only Bun can, and this is Deno" })
+  // Reject settings that a runtime would ignore silently.
+  if (!onBun && crl !== undefined) {
+    return yield* new TlsInvalid({ message: "crl: Deno does not support revocation lists. Run emqttd with Bun." })
   }
-  const authorities = ca?.match(oneCertificate) ?? []
+  if (!onBun && policy.ciphers !== "") {
+    return yield* new TlsInvalid({ message: "ciphers: Deno does not support this setting. Run emqttd with Bun." })
+  }
+  const authorities = pemBlocks(ca ?? "", "CERTIFICATE")
   if (ca !== undefined && authorities.length === 0) {
     return yield* new TlsInvalid({ message: "ca: there is no PEM certificate in it" })
   }
   for (const authority of authorities) yield* judged("ca", () => new X509Certificate(authority))
+
+  if (crl !== undefined && pemBlocks(crl, "X509 CRL").length === 0) {
+    return yield* new TlsInvalid({ message: "crl: there is no PEM revocation list in it" })
+  }
 
   const contextOf = Effect.fnUntraced(function* (name: string, pair: CertificatePair) {
     yield* checkedPair(name, pair)
@@ -84,8 +106,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
         cert: pair.certificate,
         key: pair.key,
         ...versionRange(policy.versions),
-        ...(ca !== undefined && policy.clientCertificate !== "off" ? { ca } : {}),
-        ...(crl !== undefined ? { crl } : {}),
+        ...clientTrust(certificates, policy),
         ...(policy.ciphers !== "" ? { ciphers: policy.ciphers } : {})
       }))
   })
@@ -97,6 +118,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
   }
   const contexts: TlsContexts = {
     usual,
+    revoked: yield* revokedIn(crl),
     of: (serverName) => {
       if (byName.size === 0) return usual
       const name = serverName.toLowerCase()

@@ -1,5 +1,5 @@
-// A collection of young garbage on request. What it takes to let a client in leaves garbage several times the size of what stays;
-// left to itself the collector lets it pile up, and the heap then never gives those pages back.
+// Collects young garbage on request. Accepting a client creates several times more garbage than lasting data. Without a
+// request the collector lets this garbage pile up, and the heap never returns those pages.
 
 type Collect = () => void
 
@@ -11,5 +11,5 @@ const bunCollector = (): Collect | undefined => {
   return () => void edenGC()
 }
 
-/** Takes 1 to 5 ms on Bun; elsewhere there is no such thing, and it does nothing. */
+/** Takes 1 to 5 ms on Bun. Does nothing on other runtimes, which do not offer it. */
 export const collectYoung: Collect = bunCollector() ?? (() => {})

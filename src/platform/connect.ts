@@ -1,14 +1,14 @@
 /**
- * A connection that this node opens, by node:net or node:tls, on both runtimes; a Unix socket too. Behind the contract of Tcp.ts: `open`
- * is called when it is connected, TLS and its certificates included. Invariant: either `failed` is called once, or `open` once and
- * `close` once; after `cancel` none of them begins any more.
+ * Opens a connection from this node by node:net or node:tls, on both runtimes and also to a Unix socket. Handlers have
+ * the interface of Tcp.ts. `open` is called after the connection is established, including TLS and its certificates.
+ * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
  */
 import { connect as connectPlain, isIP, type Socket } from "node:net"
 import { connect as connectTls, type ConnectionOptions } from "node:tls"
 import { accept, NodeSocket, UnixNodeSocket } from "./TcpNode.ts"
 import { type TcpHandlers, unixPath } from "./Tcp.ts"
 
-/** Texts of PEM. Both sides show a certificate. */
+/** PEM texts. Both sides send a certificate. */
 export interface ClientTls {
   readonly certificate: string
   readonly key: string
@@ -23,33 +23,61 @@ export interface ConnectOptions {
   readonly tls?: ClientTls | undefined
 }
 
-/** Its result closes what is not connected yet; afterwards it does nothing. */
+export interface Attempt {
+  /** A socket that has begun to connect. */
+  readonly socket: Socket
+  /** "secureConnect" with TLS. */
+  readonly openEvent: "connect" | "secureConnect"
+  readonly timeoutMillis: number
+}
+
+/**
+ * Calls `opened` when the socket is open, or destroys it and calls `failed`. Returns a function that cancels the
+ * attempt. It does nothing once the connection is open.
+ */
+export const whenOpen = (
+  { openEvent, socket, timeoutMillis }: Attempt,
+  opened: () => void,
+  failed: (error: Error) => void
+): () => void => {
+  let over = false
+  const end = (error: Error | undefined) => {
+    if (over) return
+    over = true
+    clearTimeout(timer)
+    socket.destroy()
+    if (error !== undefined) failed(error)
+  }
+  const timer = setTimeout(
+    () => end(Object.assign(new Error("no answer in time"), { code: "ETIMEDOUT" })),
+    timeoutMillis
+  )
+  socket.on("error", end)
+  socket.on("close", () => end(Object.assign(new Error("closed"), { code: "ECONNRESET" })))
+  socket.once(openEvent, () => {
+    if (over) return
+    over = true
+    clearTimeout(timer)
+    opened()
+  })
+  return () => end(undefined)
+}
+
+/** Returns a function that cancels the attempt. It does nothing once the connection is open. */
 export const connect = <S>(
   options: ConnectOptions,
   handlers: TcpHandlers<S>,
   failed: (reason: string) => void
 ): () => void => {
   const { timeoutMillis, tls } = options
-  const path = unixPath(options.host)
-  let over = false
+  const isUnix = unixPath(options.host) !== undefined
   const socket = socketTo(options)
-  const end = (reason: string | undefined) => {
-    if (over) return
-    over = true
-    clearTimeout(timer)
-    socket.destroy()
-    if (reason !== undefined) failed(reason)
-  }
-  const timer = setTimeout(() => end("no answer in time"), timeoutMillis)
-  socket.on("error", (error) => end(error.message))
-  socket.on("close", () => end("closed"))
-  socket.once(tls === undefined || path !== undefined ? "connect" : "secureConnect", () => {
-    if (over) return
-    over = true
-    clearTimeout(timer)
-    accept(socket, path === undefined ? new NodeSocket(socket) : new UnixNodeSocket(socket), handlers)
-  })
-  return () => end(undefined)
+  const openEvent = tls === undefined || isUnix ? "connect" : "secureConnect"
+  return whenOpen(
+    { socket, openEvent, timeoutMillis },
+    () => accept(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
+    ({ message }) => failed(message)
+  )
 }
 
 const socketTo = ({ host, port, tls }: ConnectOptions): Socket => {
@@ -67,6 +95,7 @@ const secured = (host: string, port: number, tls: ClientTls): ConnectionOptions 
   ca: tls.ca,
   minVersion: "TLSv1.2",
   rejectUnauthorized: true,
-  // Nodes are known by addresses that change. Whoever has a certificate of this authority is one of them; which one, it proves itself.
+  // Nodes have changing addresses, so the host name is not checked. A certificate of this authority proves that the
+  // peer is a node; the peer then proves which node it is.
   checkServerIdentity: () => undefined
 })

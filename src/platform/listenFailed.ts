@@ -1,11 +1,11 @@
-// What a failed listen was about, the same words on either runtime.
+// Turns errors of a failed listen into the same reasons and texts on both runtimes.
 import { ListenFailed, type ListenFailure, type TcpListenOptions } from "./Tcp.ts"
 
 const notAvailable: [ListenFailure, string] = ["AddressNotAvailable", "no interface of this machine has the address"]
 
 const nameUnknown: [ListenFailure, string] = [
   "AddressNotAvailable",
-  "this is no IP address, and no host of this name is known"
+  "this is not an IP address, and no host of this name is known"
 ]
 
 const reasons: Readonly<Record<string, [ListenFailure, string]>> = {
@@ -13,7 +13,7 @@ const reasons: Readonly<Record<string, [ListenFailure, string]>> = {
   EACCES: ["PermissionDenied", "permission denied"],
   EPERM: ["PermissionDenied", "permission denied"],
   EADDRNOTAVAIL: notAvailable,
-  // What Deno makes of EADDRNOTAVAIL.
+  // Deno reports EADDRNOTAVAIL as EINVAL.
   EINVAL: notAvailable,
   ENOTFOUND: nameUnknown,
   EAI_AGAIN: nameUnknown
@@ -22,7 +22,7 @@ const reasons: Readonly<Record<string, [ListenFailure, string]>> = {
 export const listenFailed = (options: TcpListenOptions, error: unknown): ListenFailed => {
   const code = error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : ""
   const message = error instanceof Error ? error.message : String(error)
-  // Bun's word for a name that is not found.
+  // Bun reports an unknown host name with this message and without a code.
   const unknown = code === "" && message === `Failed to listen at ${options.address}`
   const [reason, detail] = (unknown ? nameUnknown : reasons[code]) ?? ["Other", message]
   return new ListenFailed({ reason, detail, address: options.address, port: options.port })

@@ -1,11 +1,12 @@
-// Datagrams to a Unix socket, for the service manager's notifications: node:dgram has no AF_UNIX on either runtime, so libc is called.
-// Used by cli/systemd.ts. Invariant: it never waits and never throws; a datagram that cannot be sent is told by `false`.
+// Sends datagrams to a Unix socket, for notifications to the service manager. Neither runtime supports this in
+// node:dgram, so it calls libc. Used by cli/systemd.ts.
+// Invariant: it never waits and never throws. It returns `false` if a datagram cannot be sent.
 
-/** Linux: AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, MSG_DONTWAIT | MSG_NOSIGNAL. */
+/** Linux values of AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, and MSG_DONTWAIT | MSG_NOSIGNAL. */
 const AF_UNIX = 1
 const SOCK_DGRAM_CLOEXEC = 2 | 0o2000000
 const MSG_DONTWAIT_NOSIGNAL = 0x40 | 0x4000
-/** sizeof(struct sockaddr_un): the family and 108 bytes of path. */
+/** The layout of struct sockaddr_un: two bytes of family, then 108 bytes of path. */
 const PATH_OFFSET = 2
 const PATH_MAXIMUM = 108
 
@@ -62,28 +63,30 @@ const openLibc = (): Libc | undefined => {
     try {
       return deno === undefined ? openOnBun(library) : openOnDeno(deno, library)
     } catch {
-      // Not this C library, or no permission to call one: the next, or none.
+      // This library is missing, or the process may not call it. Try the next one.
     }
   }
   return undefined
 }
 
-/** A path, or `@` and a name in the abstract namespace; undefined when it is too long or neither. */
+/**
+ * Accepts a path, or `@` and a name in the abstract namespace. Returns undefined if the target is neither or too long.
+ */
 export const socketAddress = (target: string): Uint8Array<ArrayBuffer> | undefined => {
   const name = new TextEncoder().encode(target)
   const isAbstract = target.startsWith("@")
   if ((!isAbstract && !target.startsWith("/")) || name.length >= PATH_MAXIMUM) return undefined
-  const address = new Uint8Array(PATH_OFFSET + name.length + (isAbstract ? 0 : 1)) // an abstract name has no NUL at its end
+  const address = new Uint8Array(PATH_OFFSET + name.length + (isAbstract ? 0 : 1)) // an abstract name has no final NUL
   new Uint16Array(address.buffer, 0, 1)[0] = AF_UNIX
   address.set(name, PATH_OFFSET)
   if (isAbstract) address[PATH_OFFSET] = 0
   return address
 }
 
-/** Sends one datagram; whether the kernel took it. */
+/** Sends one datagram. Returns true if the kernel accepted it. */
 export type Notify = (text: string) => boolean
 
-/** Undefined where there is no such address, or no libc to be called (Windows, Deno without --allow-ffi). */
+/** Returns undefined if the address is invalid or libc cannot be called (Windows, or Deno without --allow-ffi). */
 export const notifySocket = (target: string): Notify | undefined => {
   const address = socketAddress(target)
   const libc = address === undefined || process.platform !== "linux" ? undefined : openLibc()

@@ -1,7 +1,7 @@
-// How many files and sockets this process may have open: the system's soft limit, which neither runtime tells.
+// How many files and sockets this process may have open: the system's soft limit, which neither runtime provides.
 import { readFileSync } from "node:fs"
 
-/** Infinity where it cannot be known. */
+/** Returns Infinity if the limit is unknown. */
 export const openFileLimit = (): number => {
   try {
     const line = /^Max open files\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "latin1"))

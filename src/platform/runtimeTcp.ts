@@ -1,4 +1,4 @@
-// The TCP of the runtime that we run on. TcpBun can be loaded anywhere, but listens on Bun alone.
+// Selects the TCP implementation for this runtime. TcpBun can be loaded anywhere but listens only on Bun.
 import type { Tcp } from "./Tcp.ts"
 import { tcpBun } from "./TcpBun.ts"
 import { tcpNode } from "./TcpNode.ts"

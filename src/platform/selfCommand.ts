@@ -1,6 +1,6 @@
 /**
- * How this program is started once more: the same runtime and the same main module, or the same compiled file. Arguments of the command line come
- * behind `args`.
+ * The command that starts this program again: the same runtime with the same main module, or the same compiled file.
+ * Add command line arguments after `args`.
  */
 export const selfCommand = (): { readonly program: string; readonly args: ReadonlyArray<string> } => {
   const program = process.execPath

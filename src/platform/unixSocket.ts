@@ -1,6 +1,7 @@
 /**
- * The file of a Unix socket: it outlives a process that was killed, and then nobody can listen there until it has gone. Invariant: only
- * a socket that nobody listens on is removed, never a file of another kind.
+ * Manages the file of a Unix socket. A killed process leaves its file behind, and no process can listen there until the
+ * file is removed.
+ * Invariant: it only removes a socket on which no process listens, never another kind of file.
  */
 import { Effect } from "effect"
 import type { Scope } from "effect"
@@ -25,7 +26,7 @@ const answers = (path: string): Effect.Effect<boolean> =>
 const attempt = <A>(options: TcpListenOptions, act: () => A): Effect.Effect<A, ListenFailed> =>
   Effect.try({ try: act, catch: (error) => listenFailed(options, error) })
 
-/** Makes room for `listen`, gives its socket the permissions that were asked for, and takes the file away in the end. */
+/** Removes a stale socket file before `listen`, then sets the permissions. Removes the file when the scope ends. */
 export const onUnixPath = <A>(
   options: TcpListenOptions,
   listen: Effect.Effect<A, ListenFailed, Scope.Scope>
@@ -35,7 +36,7 @@ export const onUnixPath = <A>(
   return Effect.gen(function* () {
     const found = yield* attempt(options, () => lstatSync(path, { throwIfNoEntry: false }))
     if (found !== undefined && !found.isSocket()) {
-      const detail = "a file that is no socket has this name"
+      const detail = "this path exists and is not a socket"
       return yield* new ListenFailed({ reason: "Other", address: options.address, port: 0, detail })
     }
     if (found !== undefined) {

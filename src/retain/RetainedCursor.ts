@@ -1,30 +1,34 @@
-// The retained messages that a filter matches, one at a time: what a new subscription is owed, taken as fast as its client takes it.
-// Invariant: a message that is retained while the cursor lives is given exactly once; one stored after the cursor was opened never (the
-// subscription brings that one), and none that has expired.
+// Returns the retained messages that match a filter, one at a time, for a new subscription.
+// Invariant: a message that stays retained while the cursor is in use is returned exactly once. A message stored after
+// the cursor was created is never returned, because the subscription delivers it. Expired messages are not returned.
 import type { Message } from "../mqtt/Message.ts"
 import type { RetainedNode } from "./RetainedNode.ts"
 import { RetainedWalk } from "./RetainedWalk.ts"
+
+/** What a session needs of it. */
+export type RetainedReading = Pick<RetainedCursor, "done" | "next">
 
 export class RetainedCursor {
   private readonly walk: RetainedWalk
   private readonly newest: number
   private readonly clock: () => number
 
-  /** Opened by RetainedTree.cursor. */
+  /** Use RetainedTree.cursor to create one. */
   constructor(root: RetainedNode, filter: string, newest: number, clock: () => number) {
     this.walk = new RetainedWalk(root, filter)
     this.newest = newest
     this.clock = clock
   }
 
-  /** Nothing is left. */
+  /** True when no message is left. */
   get done(): boolean {
     return this.walk.done
   }
 
   /**
-   * The next message. undefined: there is none any more (`done`), or `maximumSteps` nodes were looked at and none had one: go on in
-   * another turn. A filter like "+/+/x" may pass many nodes on the way to a message, about 50 ns each.
+   * Returns the next message. Undefined means that none is left (`done`), or that `maximumSteps` nodes had no message:
+   * then continue in another turn. A filter such as "+/+/x" may visit many nodes before it finds a message, about 50 ns
+   * each.
    */
   next(maximumSteps = Infinity): Message | undefined {
     const walk = this.walk

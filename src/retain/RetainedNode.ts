@@ -1,11 +1,11 @@
-// One level of the retained topics: its message, and the levels below it. One child is a field, more are a Map; once a Map, always a
-// Map, so that an iterator of it stays good. Used by the RetainedTree and the walks through it.
+// One level of the retained topics, with its message and the levels below it. Used by RetainedTree and RetainedWalk. A
+// single child is a field, several are a Map. A Map is never turned back into a field, so its iterators stay valid.
 import type { Message } from "../mqtt/Message.ts"
 
 export class RetainedNode {
   readonly level: string
   message: Message | undefined = undefined
-  /** When the message is to go, milliseconds since the epoch; 0 = never. */
+  /** When the message expires, in milliseconds since the epoch; 0 = never. */
   expiresAt = 0
   only: RetainedNode | undefined = undefined
   children: Map<string, RetainedNode> | undefined = undefined
@@ -21,7 +21,7 @@ export class RetainedNode {
     return only !== undefined && only.level === level ? only : undefined
   }
 
-  /** A child that is not there yet. */
+  /** The level must not exist yet. */
   add(node: RetainedNode): void {
     if (this.children !== undefined) {
       this.children.set(node.level, node)

@@ -1,10 +1,14 @@
-// The retained messages of other nodes, as the retainer sees them. Declared here, implemented by the cluster (floor 3); a node without one has none.
-// Invariant: every change that the retainer takes in is told, in the publisher's turn, before it is recorded.
+// Tells other nodes about changes of retained messages. Declared here and implemented by the cluster (floor 3). A node
+// without a cluster has none.
+// Invariant: the retainer reports each accepted change in the publisher's turn, before the journal records it.
 import type { Message } from "../mqtt/Message.ts"
 
 export interface RetainedReplicas {
-  /** A message to be retained, or with an empty payload to be deleted, was taken in. What came from another node too: it is known there by its object. */
+  /**
+   * A message was accepted to be retained, or to delete the retained one if its payload is empty. This includes
+   * messages from other nodes; the cluster recognises those by their object.
+   */
   taken(message: Message): void
-  /** It has expired here, as it does everywhere. */
+  /** The message expired on this node. It expires on the other nodes as well. */
   expired(topic: string): void
 }

@@ -1,32 +1,35 @@
-// The retained messages of a node, by topic, as a tree of topic levels, so that a wildcard subscription visits what it matches and
-// nothing else. Pure; owned by the Retainer, read by everybody. Invariant: no node without a message at it or below it; `size`,
-// `payloadBytes` and `expiring` are the sums over the messages in the tree.
+// The retained messages of a node as a tree of topic levels, so that a wildcard subscription visits only branches that
+// can match. Pure. The Retainer owns it; other code only reads.
+// Invariant: each node has a message or a message below it. `size`, `payloadBytes`, `packetBytes` and `expiring` are
+// the sums over all messages in the tree.
 import type { Message } from "../mqtt/Message.ts"
 import { RetainedCursor } from "./RetainedCursor.ts"
 import { RetainedNode } from "./RetainedNode.ts"
 import { RetainedWalk } from "./RetainedWalk.ts"
 
 export class RetainedTree {
-  /** Messages, those included that have expired and have not been swept yet. */
+  /** Number of messages, including expired ones that `sweep` has not removed yet. */
   size = 0
   payloadBytes = 0
-  /** Messages that expire some day. */
+  /** Bytes of the whole packets, with topics and properties. */
+  packetBytes = 0
+  /** Number of messages with an expiry. */
   expiring = 0
-  /** Nodes below the root. */
+  /** Number of nodes below the root. */
   nodes = 0
   private readonly root = new RetainedNode("")
   private readonly clock: () => number
-  /** Numbers the messages as they are set; goes on in a tree that is made of another one. */
+  /** Numbers the messages in the order of `set`. A tree made by `salvage` continues these numbers. */
   private sequence: number
   private sweepWalk: RetainedWalk | undefined
 
-  /** `clock` gives milliseconds since the epoch; coarse is fine. */
+  /** `clock` returns milliseconds since the epoch. A coarse clock is enough. */
   constructor(clock: () => number, sequence = 0) {
     this.clock = clock
     this.sequence = sequence
   }
 
-  /** In place of the one of the same topic, which is returned. `expiresAt` in milliseconds, 0 = never. */
+  /** Retains a message and returns the one that it replaces. `expiresAt` is in milliseconds, 0 = never. */
   set(message: Message, expiresAt: number = message.expiresAt): Message | undefined {
     const node = this.grow(message.topic)
     const replaced = node.message
@@ -36,7 +39,7 @@ export class RetainedTree {
     return replaced
   }
 
-  /** What was retained, or undefined. */
+  /** Returns the deleted message, or undefined if there was none. */
   delete(topic: string): Message | undefined {
     const path: Array<RetainedNode> = []
     const node = this.find(topic, path)
@@ -54,14 +57,14 @@ export class RetainedTree {
     return message
   }
 
-  /** undefined: none, or it has expired. */
+  /** Undefined if there is no message or it has expired. */
   get(topic: string): Message | undefined {
     const node = this.find(topic)
     if (node?.message === undefined || this.isDue(node)) return undefined
     return node.message
   }
 
-  /** As get, but of expired ones too: what `set` would replace. */
+  /** Like `get`, but also returns an expired message: the one that `set` would replace. */
   held(topic: string): Message | undefined {
     return this.find(topic)?.message
   }
@@ -74,12 +77,17 @@ export class RetainedTree {
     }
   }
 
-  /** What is retained now and matches, one at a time; see RetainedCursor for what happens when the tree changes meanwhile. */
+  /**
+   * Returns the matching messages one at a time. RetainedCursor says what happens if the tree changes in the meantime.
+   */
   cursor(filter: string): RetainedCursor {
     return new RetainedCursor(this.root, filter, this.sequence, this.clock)
   }
 
-  /** Looks at so many nodes, from where the last sweep stopped, and deletes what has expired. True: the end of the tree was reached. */
+  /**
+   * Checks up to `steps` nodes after the last sweep's position, and deletes expired messages. Returns true at the end
+   * of the tree.
+   */
   sweep(steps: number, onExpired: (message: Message) => void): boolean {
     const walk = this.sweepWalk ??= new RetainedWalk(this.root, undefined)
     for (let step = 0; step < steps; step++) {
@@ -97,7 +105,10 @@ export class RetainedTree {
     return false
   }
 
-  /** A sound tree of what can still be read of this one, which is damaged: sums are counted anew, cursors of this one stay as they are. */
+  /**
+   * Builds a valid tree from the readable messages of this damaged one, with new sums. Cursors of this tree are not
+   * changed.
+   */
   salvage(): RetainedTree {
     const tree = new RetainedTree(this.clock, this.sequence)
     const walk = new RetainedWalk(this.root, undefined)
@@ -106,7 +117,7 @@ export class RetainedTree {
         const node = walk.step()
         const message = node?.message
         if (node === undefined || message === undefined) continue
-        // Read first: a message that cannot be read may be what did the damage.
+        // The payload is read first, because an unreadable message may have caused the damage.
         if (message.payloadLength > 0) tree.put(tree.grow(message.topic), message, node.expiresAt)
       } catch {
         faults++
@@ -120,12 +131,14 @@ export class RetainedTree {
     node.expiresAt = expiresAt
     this.size++
     this.payloadBytes += message.payloadLength
+    this.packetBytes += message.end - message.start
     if (expiresAt !== 0) this.expiring++
   }
 
   private subtract(node: RetainedNode, message: Message): void {
     this.size--
     this.payloadBytes -= message.payloadLength
+    this.packetBytes -= message.end - message.start
     if (node.expiresAt !== 0) this.expiring--
   }
 

@@ -1,25 +1,29 @@
-// A way through the nodes of a RetainedTree that a filter matches, one node a step, depth first. Memory is one iterator per level. The
-// tree may change between two steps: what is there from the first step to the last is visited once, what has gone is not visited any
-// more, and what has come may be. Branches that cannot match are never entered.
+// Visits the nodes of a RetainedTree that match a filter, one node a step, depth first. It never enters branches that
+// cannot match, and needs memory for one iterator per level.
+// Invariant: the tree may change between two steps. Nodes that exist the whole time are visited once, removed nodes are
+// not visited, and new nodes may be.
 import { RetainedNode } from "./RetainedNode.ts"
 
-/** In place of a position in the filter: everything below matches. */
+/** Used instead of a position in the filter: all nodes below match. */
 const everything = -1
-/** For the first levels under a filter "#": everything below matches unless it is a "$" topic. */
+/** For the first levels under the filter "#": all nodes below match, except "$" topics. */
 const allButDollar = -2
 const dollar = 36
 
 export class RetainedWalk {
-  /** No node is left. */
+  /** True when no node is left. */
   done = false
   private readonly levels: ReadonlyArray<string>
-  /** What remains: a single node, or the siblings that have not been seen; beside each the position in the filter that they stand for. */
+  /**
+   * The remaining work: single nodes, or iterators over siblings. `positions` has the position in the filter for each
+   * of them.
+   */
   private readonly rest: Array<RetainedNode | MapIterator<RetainedNode>> = []
   private readonly positions: Array<number> = []
-  /** The position of the first levels when the filter begins with a wildcard. */
+  /** The position in the filter for the first levels, if the filter begins with a wildcard. */
   private readonly underWildcard: number
 
-  /** `filter` undefined: all nodes, "$" topics too. */
+  /** If `filter` is undefined, all nodes match, including "$" topics. */
   constructor(root: RetainedNode, filter: string | undefined) {
     this.levels = filter === undefined ? [] : filter.split("/")
     const first = filter === undefined ? undefined : this.levels[0]
@@ -29,7 +33,9 @@ export class RetainedWalk {
     else this.pushChildren(root, this.underWildcard)
   }
 
-  /** A node that matches, with or without a message; undefined: this step has found none, or (`done`) there is none any more. */
+  /**
+   * Returns a matching node, with or without a message. Undefined if this step found none, or none is left (`done`).
+   */
   step(): RetainedNode | undefined {
     const top = this.rest.length - 1
     const entry = this.rest[top]
@@ -54,7 +60,7 @@ export class RetainedWalk {
     let node = from
     let position = start
     if (position === this.underWildcard && position !== 0) {
-      // [MQTT-4.7.2-1] "$" topics are not under a leading wildcard
+      // [MQTT-4.7.2-1] A leading wildcard does not match "$" topics.
       if (node.level.charCodeAt(0) === dollar) return undefined
     }
     for (;;) {
@@ -64,7 +70,7 @@ export class RetainedWalk {
       }
       const level = this.levels[position]
       if (level === undefined) return node
-      if (level === "#") { // [MQTT-4.7.1-2] the level itself, and everything below
+      if (level === "#") { // [MQTT-4.7.1-2] matches this level and all below it
         position = everything
         continue
       }

@@ -1,6 +1,7 @@
-// The actor that owns the RetainedTree. Connections leave it the messages to retain; sessions read `cursor` and `get` at once, in their
-// own tick. Invariants: the limits hold at any time, what exceeds one is counted and said in the log, never silent; a crash loses the one
-// message that caused it and no other.
+// The actor that owns the RetainedTree. Connections send it the messages to retain. Sessions read `cursor` and `get`
+// directly, in their own turn.
+// Invariants: the limits always hold, and each message above a limit is counted and logged. A crash loses only the
+// message that caused it.
 import type { RetainSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
@@ -11,26 +12,35 @@ import type { RetainedCursor } from "./RetainedCursor.ts"
 import type { RetainedReplicas } from "./RetainedReplicas.ts"
 import { RetainedTree } from "./RetainedTree.ts"
 
-/** Why a message was not retained. */
+/** The limits that can prevent a message from being retained. */
 export type RetainLimit = "max_messages" | "max_payload" | "max_total" | "mailbox" | "store"
+
+/** The settings of these limits. */
+export const limitNames: Readonly<Record<RetainLimit, string>> = {
+  max_messages: "retain.max_messages",
+  max_payload: "retain.max_payload",
+  max_total: "retain.max_total",
+  mailbox: "retain.mailbox_capacity",
+  store: "store.max_pending"
+}
 
 /** Totals since the start. */
 export class RetainCounters {
-  /** For a topic that had none. */
+  /** Messages for a topic that had none. */
   stored = 0
   replaced = 0
-  /** By an empty payload. */
+  /** Messages deleted by an empty payload. */
   deleted = 0
   expired = 0
   rejectedMaxMessages = 0
   rejectedMaxPayload = 0
   rejectedMaxTotal = 0
   rejectedMailbox = 0
-  /** The store fails, and what waits for it is as much as it may be. */
+  /** Rejected while the store fails and store.max_pending is reached. */
   rejectedStore = 0
 }
 
-/** Whoever calls back when it is time: the broker's timer wheel. */
+/** The broker's timer wheel, which calls `onTimer` at the deadline. */
 export interface RetainWheel {
   schedule(deadlineMillis: number, item: { onTimer(): void }): unknown
 }
@@ -38,18 +48,24 @@ export interface RetainWheel {
 export interface RetainerOptions {
   readonly scheduler: Scheduler
   readonly settings: RetainSettings
-  /** Without one expired messages are not given out, but they keep their memory. */
+  /** Without a wheel, expired messages are not returned, but they stay in memory. */
   readonly wheel?: RetainWheel
-  /** A message was not retained; at most once in `warnMillis` for each limit, with the count of those since the last time. */
+  /**
+   * Called when a limit prevented a message from being retained, at most once in `warnMillis` for each limit.
+   * `rejected` is the number since the last call.
+   */
   readonly onLimit?: (limit: RetainLimit, rejected: number, message: Message) => void
   readonly warnMillis?: number
-  /** Where changes are kept for the next start; without one nothing is. */
+  /** Stores the changes for the next start. Without a journal nothing is stored. */
   readonly journal?: Journal
-  /** For tests: a tree that throws. */
+  /** Only for tests, to pass a tree that throws. */
   readonly tree?: RetainedTree
 }
 
-/** The sweep looks at so many nodes (about 0.2 ms), waits, goes on; after the end of the tree it rests. */
+/**
+ * Number of nodes in one step of the sweep, about 0.2 ms. A short pause follows each step, and a long one follows the
+ * end of the tree.
+ */
 const sweepSteps = 2_000
 const sweepPauseMillis = 100
 const sweepRestMillis = 5_000
@@ -61,21 +77,24 @@ interface Warning {
 
 export class Retainer extends MailboxActor<Message> {
   readonly counters = new RetainCounters()
-  /** Null: there are no other nodes. Set before the broker listens. */
+  /** Null if there are no other nodes. Set before the broker listens. */
   replicas: RetainedReplicas | null = null
   private tree: RetainedTree
-  /** What this node says of itself and of the others under `$SYS`: a handful, of this process alone. */
+  /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
   private readonly system: RetainedTree
   private readonly settings: RetainSettings
   private readonly options: RetainerOptions
   private readonly warnings = new Map<RetainLimit, Warning>()
-  /** A change of the tree has begun and not ended: after a crash the tree is made anew. */
+  /** True while the tree changes. If it is still true after a crash, the tree is rebuilt. */
   private changing = false
   private sweepScheduled = false
   private sweepDue = false
-  /** Topics of which a message of this batch was rejected: what was recorded of those behind it was overwritten. */
+  /**
+   * Topics whose message was rejected in this batch. The journal entries of later messages for these topics were
+   * overwritten and must be written again.
+   */
   private readonly rejectedNow = new Set<string>()
-  /** Trees made anew after a crash. */
+  /** How often the tree was rebuilt after a crash. */
   rebuilds = 0
 
   constructor(options: RetainerOptions) {
@@ -86,7 +105,7 @@ export class Retainer extends MailboxActor<Message> {
     this.system = new RetainedTree(() => this.scheduler.now)
   }
 
-  /** Retained messages; a few may have expired and wait to be swept. */
+  /** Number of retained messages. A few of them may have expired without being removed yet. */
   get count(): number {
     return this.tree.size
   }
@@ -99,19 +118,22 @@ export class Retainer extends MailboxActor<Message> {
     return this.tree.get(topic)
   }
 
-  /** Of all that is retained. */
+  /** All topics with a retained message. */
   topics(): Iterable<string> {
     return this.tree.topics()
   }
 
-  /** A filter that matches anything under `$SYS` says so: no wildcard stands for it [MQTT-4.7.2-1]. */
+  /**
+   * Only a filter that begins with `$SYS` can match topics under `$SYS`, because no wildcard matches them
+   * [MQTT-4.7.2-1].
+   */
   cursor(filter: string): RetainedCursor {
     return (isSystemTopic(filter) ? this.system : this.tree).cursor(filter)
   }
 
   /**
-   * A topic under `$SYS`, of the broker itself: neither counted, stored on disk nor given to other nodes; an empty payload deletes. The
-   * caller bounds how many there are.
+   * Retains a message of the broker itself under `$SYS`. An empty payload deletes it. These messages are neither
+   * counted, nor stored on disk, nor sent to other nodes. The caller limits their number.
    */
   keepSystem(message: Message): void {
     if (message.payloadLength === 0) this.system.delete(message.topic)
@@ -119,21 +141,23 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   /**
-   * Leaves a message with RETAIN 1 to be retained; an empty payload deletes what is retained. False: the mailbox is full, it will not be
-   * (counted). `isFull` tells before whether a limit is in the way.
+   * Sends a message with RETAIN 1 to the retainer. An empty payload deletes the retained message. Returns false and
+   * counts the message if it cannot be retained because the mailbox or the store is full. Call `limitFor` first to
+   * learn about other limits.
    */
   store(message: Message): boolean {
     const { journal } = this.options
-    if (journal !== undefined && journal.failing !== null && journal.isFull) {
+    const isFull = journal?.failing !== null && journal?.isFull === true
+    if (isFull || (journal?.isOverQuota === true && message.payloadLength > 0)) {
       this.counters.rejectedStore++
       this.warn("store", message)
       return false
     }
     if (this.cast(message)) {
       this.replicas?.taken(message)
-      // Recorded in the publisher's turn, so that its acknowledgement knows what to wait for.
+      // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
       journal?.retain(message.topic, message.payloadLength === 0 ? null : message)
-      // A SUBSCRIBE that comes after it must find it: it overtakes what is queued, as requests do.
+      // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
       this.wakeNext()
       return true
     }
@@ -142,17 +166,19 @@ export class Retainer extends MailboxActor<Message> {
     return false
   }
 
-  /** Whether a limit keeps this message from being retained, as things are now: for the 0x97 of its acknowledgement. */
-  isFull(message: Message): boolean {
-    // What waits in the mailbox is counted as if all of it were new: better refused than acknowledged and not kept.
+  /** The setting that prevents this message from being retained at the moment. For the acknowledgement with 0x97. */
+  limitFor(message: Message): string | undefined {
+    // Counts all waiting messages as new topics: a rejection is better than an acknowledgement for a message that is
+    // not retained.
     const waiting = this.mailbox.size
     if (waiting > 0 && this.tree.size + waiting >= this.settings.maxMessages && this.get(message.topic) === undefined) {
-      return message.payloadLength > 0
+      return message.payloadLength > 0 ? limitNames.max_messages : undefined
     }
-    return this.mailbox.isFull || this.limitOf(message) !== undefined
+    const limit = this.mailbox.isFull ? "mailbox" : this.limitOf(message)
+    return limit === undefined ? undefined : limitNames[limit]
   }
 
-  /** For the wheel. */
+  /** Called by the timer wheel. */
   onTimer(): void {
     this.sweepScheduled = false
     this.sweepDue = true
@@ -168,8 +194,8 @@ export class Retainer extends MailboxActor<Message> {
   protected override handle(message: Message): void {
     const { counters, tree } = this
     if (message.payloadLength === 0) {
-      // [MQTT-3.3.1-10] [MQTT-3.3.1-11] [MQTT5-3.3.1-6] [MQTT5-3.3.1-7] an empty payload deletes and is not itself
-      // retained
+      // [MQTT-3.3.1-10] [MQTT-3.3.1-11] [MQTT5-3.3.1-6] [MQTT5-3.3.1-7] An empty payload deletes the retained message
+      // and is not retained itself.
       this.changing = true
       if (tree.delete(message.topic) !== undefined) counters.deleted++
       this.changing = false
@@ -181,9 +207,10 @@ export class Retainer extends MailboxActor<Message> {
       this.reject(limit, message)
       return
     }
-    // It stays: it must not keep the chunk of the socket that it came in.
+    // The message is kept, so it must not keep the received chunk in memory.
     message.detach()
-    // [MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.1.2-7] whatever its QoS, and for longer than the session of its publisher
+    // [MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.1.2-7] A message is retained for any QoS, and longer than its publisher's
+    // session.
     this.changing = true
     const replaced = tree.set(message, this.expiryOf(message))
     this.changing = false
@@ -209,19 +236,21 @@ export class Retainer extends MailboxActor<Message> {
     if (bytes === 0) return undefined
     if (bytes > maxPayloadBytes) return "max_payload"
     const tree = this.tree
-    const total = tree.payloadBytes + bytes
+    // Topics and properties also need memory.
+    const total = tree.packetBytes + message.end - message.start
     if (tree.size < maxMessages && total <= maxTotalBytes) return undefined
     const held = tree.held(message.topic)
     if (held === undefined) return tree.size >= maxMessages ? "max_messages" : "max_total"
-    return total - held.payloadLength <= maxTotalBytes ? undefined : "max_total"
+    return total - (held.end - held.start) <= maxTotalBytes ? undefined : "max_total"
   }
 
-  private expiryOf(message: Message): number {
+  /** When a retained message expires, in ms. 0: never. */
+  expiryOf(message: Message): number {
     if (message.expiresAt !== 0 || this.settings.expiryMillis === Infinity) return message.expiresAt
     return message.receivedAt + this.settings.expiryMillis
   }
 
-  /** From the store, before the broker listens. */
+  /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
@@ -230,7 +259,7 @@ export class Retainer extends MailboxActor<Message> {
   private reject(limit: RetainLimit, message: Message): void {
     const { counters } = this
     this.rejectedNow.add(message.topic)
-    // It was recorded when it came: what is retained instead is what is retained still.
+    // The journal has recorded the rejected message already. This records the message that is still retained.
     this.options.journal?.retain(message.topic, this.tree.held(message.topic) ?? null)
     if (limit === "max_messages") counters.rejectedMaxMessages++
     else if (limit === "max_payload") counters.rejectedMaxPayload++

@@ -1,10 +1,11 @@
-// Who subscribed to one filter: the normal subscribers and the shared groups. Owned by the RouteTable, which has a bare Route where a
-// filter has one subscriber. Invariant: a subscriber stands in `routes` once, and the array that was handed out is never changed.
+// The subscribers of one filter: normal subscribers and shared groups. Owned by the RouteTable. A filter with one
+// subscriber has only a Route instead. Invariant: each subscriber is in `routes` once, and an array that was handed out
+// is never changed.
 import { noGroups } from "./Matches.ts"
 import type { Route, Subscriber } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
-/** Up to so many subscribers are searched one by one; more get an index. */
+/** Up to this many subscribers are searched one by one. With more there is an index. */
 const searched = 8
 
 export class FilterRoutes {
@@ -22,13 +23,13 @@ export class FilterRoutes {
     return this.list.length === 0 && this.shared === undefined
   }
 
-  /** To be kept: the next change is made in a copy. */
+  /** The caller may keep the array. The next change is made in a copy. */
   handOut(): ReadonlyArray<Route> {
     this.handedOut = true
     return this.list
   }
 
-  /** To be read now. */
+  /** The caller must read the array at once, because the next change is made in it. */
   get routes(): ReadonlyArray<Route> {
     return this.list
   }
@@ -37,7 +38,7 @@ export class FilterRoutes {
     return this.sharedList ??= this.shared === undefined ? noGroups : [...this.shared.values()]
   }
 
-  /** -1: no subscriber of this filter. */
+  /** Returns -1 if the session has not subscribed to this filter. */
   positionOf(subscriber: Subscriber): number {
     const positions = this.positions
     if (positions !== undefined) return positions.get(subscriber) ?? -1
@@ -52,7 +53,7 @@ export class FilterRoutes {
     return this.list[position]
   }
 
-  /** A subscriber that is not there yet. */
+  /** Adds a subscriber that is not in the list yet. */
   add(route: Route): void {
     const list = this.changeable()
     this.positions?.set(route.subscriber, list.length)
@@ -66,7 +67,7 @@ export class FilterRoutes {
     this.changeable()[position] = route
   }
 
-  /** O(1) but for the copy: the last one takes the place that becomes free. */
+  /** Moves the last route to the free position. This is O(1), unless the array has to be copied first. */
   remove(position: number): void {
     const list = this.changeable()
     const gone = list[position]

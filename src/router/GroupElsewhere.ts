@@ -2,10 +2,13 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "./Route.ts"
 
-/** A group that has some asks it for every message. */
+/** A group with members on other nodes asks it for every message. */
 export interface GroupElsewhere {
-  /** The member of this node that gets the message; undefined: nobody, or a member elsewhere, to whom `RemoteRoutes.publish` hands it. */
+  /**
+   * Returns the member of this node that gets the message. Undefined: no member gets it, or a member on another node
+   * does. `RemoteRoutes.publish` sends it there.
+   */
   pick(message: Message): Route | undefined
-  /** True: a connected member elsewhere gets the message, which a member here has not acknowledged. */
+  /** A member here has not acknowledged the message. Returns true if a connected member on another node gets it. */
   redispatch(message: Message): boolean
 }

@@ -1,6 +1,6 @@
-// The answer to "who gets a message on this topic?". Made by the RouteTable, remembered on the TopicName, read on the packet path.
-// Invariant: while `table` is set it is what that table would answer now; afterwards it is empty, so that a topic nobody publishes on
-// any more keeps no session in memory.
+// The subscribers of one topic. The RouteTable makes it, the TopicName keeps it, and the packet path reads it.
+// Invariant: while `table` is set, this is what that table would answer now. Afterwards it is empty, so that an unused
+// topic keeps no session in memory.
 import type { Route } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
@@ -11,9 +11,9 @@ export class Matches {
   readonly topic: string
   /** One for each session with a normal subscription. The array never changes: read the field once, then iterate. */
   routes: ReadonlyArray<Route>
-  /** One member of each gets the message. */
+  /** One member of each group gets the message. */
   groups: ReadonlyArray<SharedGroup>
-  /** Whose answer it is; undefined: no longer anybody's. */
+  /** The table that made this answer. Undefined: the answer is not valid any more. */
   table: object | undefined
 
   constructor(topic: string, routes: ReadonlyArray<Route>, groups: ReadonlyArray<SharedGroup>, table: object) {
@@ -31,7 +31,7 @@ export class Matches {
     return this.routes.length === 0 && this.groups.length === 0
   }
 
-  /** For the table alone. */
+  /** Only the table calls this. */
   invalidate(): void {
     this.table = undefined
     this.routes = noRoutes

@@ -1,78 +1,87 @@
-// The subscribers of other nodes, as the router sees them. Declared here, implemented by the cluster (floor 3); a node without one has
-// `noRemoteRoutes`. Invariant: whatever changes in the filters and shared groups that this node has, `changed`, `groupChanged` or `replaced`
-// has said it, so that who looks then sees all of it.
+// The subscribers on other nodes, as the router sees them. The interface is declared here and implemented by the
+// cluster; a node without a cluster has `noRemoteRoutes`. Invariant: the router reports each change of this node's
+// filters and shared groups by `changed`, `groupChanged` or `replaced`.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Forward } from "./Forward.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
-/** What the strongest normal subscription of a filter wants. */
+/** The highest need among the subscriptions with a filter. Shared subscriptions do not count. */
 export const RouteLevel = {
-  /** QoS 0 only: a message may be lost on its way. */
+  /** QoS 0 only: a message may get lost on its way. */
   QoS0: 1,
-  /** QoS 1 or 2 by sessions that end with their connection. */
+  /** QoS 1 or 2, for sessions that end with their connection. */
   Assured: 2,
-  /** QoS 1 or 2 by a session that outlives its connection: it is owed the message when its node comes back. */
-  Owed: 3
+  /**
+   * QoS 1 or 2, for a session that outlives its connection: its node gets the message even if it was down in between.
+   */
+  Durable: 3
 } as const
 export type RouteLevel = (typeof RouteLevel)[keyof typeof RouteLevel]
 
-/** Place of a message among those of its publisher's node: `epoch` of the node's start, then `sequence` from 1 on. */
+/**
+ * Position of a message among all that its publisher's node has published: `epoch` stands for the start of the node,
+ * and `sequence` counts from 1.
+ */
 export interface Place {
   readonly node: string
   readonly epoch: number
   readonly sequence: number
 }
 
+/** Says how many receivers a message has on other nodes, and what its acknowledgement waits for. */
+export interface ForwardResult {
+  /** How many other nodes get the message, and how many members of shared groups there. */
+  readonly receivers: number
+  /** The acknowledgement of the message waits for these answers; null: it waits for no other node. */
+  readonly forward: Forward | null
+}
+
 export interface RemoteRoutes {
-  /** What the acknowledgement of the message that was published last waits for; null: for nothing beyond this node. */
-  readonly awaited: Forward | null
   /**
-   * Of the message that is being given to sessions: the node that it came from; null: its publisher's node is this one; undefined: it is for that
-   * session alone, or for the group that has chosen it.
+   * Where the message comes from that is being delivered: the name of a node, or null for this node. It is undefined if
+   * the message is only for one session or shared group.
    */
   readonly origin: string | null | undefined
-  /** How far the messages of all nodes have come here, and this node's own. */
+  /** The position of the last message from each node that has arrived here, and the last position of this node. */
   places(): ReadonlyArray<Place>
-  /** The same where some node is away; null: all are there. */
+  /** As `places` while a node is away; null if all nodes are there. */
   placesInTrouble(): ReadonlyArray<Place> | null
-  /** Those that this node has not reached. */
+  /** Returns the positions that this node has not reached yet. */
   behind(places: ReadonlyArray<Place>): ReadonlyArray<Place>
-  /** Whether the message that is being given to sessions lies before one of these. */
+  /** Whether the message that is being delivered stands before one of these positions. */
   wasSeen(places: ReadonlyArray<Place>): boolean
   /**
-   * Set before a QoS 2 message is published: whether its publisher's packet identifier, or will, is on disk. Then a crash must neither lose the
-   * message nor send it twice.
+   * Hands the message to each peer that has a matching filter, or a shared group without a member here. It never blocks
+   * and never throws. The result is one object, used again for the next message: read it at once. `storeFirst`: the
+   * store gets a QoS 2 message before the peers do, as a crash of this node must neither lose it nor send it twice.
    */
-  publisherIsDurable: boolean
-  /**
-   * Hands the message to each peer that has a matching filter, or a group that has no member here; returns how many. Never blocks, never
-   * throws.
-   */
-  publish(message: Message): number
-  /** Whether some node may have a filter under `$SYS`: one that has gone may be counted still. */
+  publish(message: Message, storeFirst: boolean): ForwardResult
+  /** Whether another node may have a filter under `$SYS`. Nodes that are gone may still count. */
   readonly wantsSystem: boolean
   /** Whether a message on this topic would go to another node now. */
   concerns(topicName: TopicName): boolean
-  /** While the store takes nothing: whether a message on this topic could not be handed on. */
+  /** Whether a message on this topic has to be stored before it can go to other nodes. */
   needsStore(message: Message): boolean
-  /** A normal subscription with this filter came, changed or went; "$local/" ones are not told. */
+  /**
+   * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
+   */
   changed(filter: string): void
-  /** A member came to this shared group, or left it; `size` 0: the group has gone. */
+  /** A member has joined or left this shared group. With `size` 0 the group is gone. */
   groupChanged(group: SharedGroup): void
-  /** The router was rebuilt: anything may have changed, and the groups are other objects. */
+  /** The router has made a new table: every filter may have changed, and all groups are new objects. */
   replaced(): void
 }
 
+const forwardedToNone: ForwardResult = { receivers: 0, forward: null }
+
 export const noRemoteRoutes: RemoteRoutes = {
-  awaited: null,
   origin: null,
   places: () => [],
   placesInTrouble: () => null,
   behind: () => [],
   wasSeen: () => false,
-  publisherIsDurable: false,
-  publish: () => 0,
+  publish: () => forwardedToNone,
   wantsSystem: false,
   concerns: () => false,
   needsStore: () => false,

@@ -1,51 +1,61 @@
-// Who gets a message, and how: one subscriber with the options of one subscription, or of all its subscriptions that match a topic,
-// merged. Made by the RouteTable, read by everybody. Invariant: immutable while it is in the table, so it can be kept in queues; one
-// that has left the table delivers to nobody.
+// One subscriber with the options of its subscription. If several subscriptions of a client match a topic, their
+// options are merged. The RouteTable makes routes, and any part may read them. Invariant: a route does not change while
+// it is in the table, so queues can keep it. A route that was removed from the table delivers to no subscriber.
 import type { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 import type { Subscription } from "./Subscription.ts"
 
-/** What a session looks like from below: the router delivers to it and knows nothing else of it. The session (floor 3) implements it. */
+/** A session as the router sees it. The session (floor 3) implements this interface. */
 export interface Subscriber {
   readonly clientId: string
-  /** Has a connection now; read at each pick of a shared group, so it must be a plain field. */
+  /** True while the client is connected. It must be a plain field, because each pick of a shared group reads it. */
   readonly connected: boolean
-  /** Not null: what it is owed with QoS 1 and 2 goes to the store before it is acknowledged. */
+  /** Not null: messages with QoS 1 and 2 for this session are stored before the publisher gets its acknowledgement. */
   readonly durable?: object | null
-  /** One push, never blocks, never throws. `route` says with which QoS and identifiers; it may be kept. */
+  /**
+   * Puts the message into the inbox of the session. It never blocks and never throws. `route` has the QoS and the
+   * subscription identifiers, and may be kept.
+   */
   deliver(message: Message, route: Route): void
 }
 
-/** The shared group of a route, as a session sees it: where it gives back what it could not deliver. `SharedGroup` is the one there is. */
+/**
+ * The shared group of a route, as a session sees it. The session gives back messages that it could not deliver.
+ * `SharedGroup` implements it.
+ */
 export interface Share {
   readonly name: string
   readonly filter: string
-  /** True: another connected member has the message now. */
+  /** Returns true if another connected member gets the message. */
   redispatch(message: Message, from: Subscriber): boolean
+  /** Returns false if no other member of this node may read the message. */
+  passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean
 }
 
-/** Stands in for a subscriber that has gone, so that a stale answer keeps no session in memory. */
+/** Replaces a subscriber that has ended, so that an old answer keeps no session in memory. */
 const nobody: Subscriber = { clientId: "", connected: false, deliver: () => {} }
 
 export class Route {
   subscriber: Subscriber
   /**
-   * The granted QoS; the highest of the merged ones [MQTT-3.3.5-1] [MQTT5-3.3.4-2]. In a shared group that of the
-   * member [MQTT5-4.8.2-3].
+   * The granted QoS. For merged subscriptions it is the highest one [MQTT-3.3.5-1] [MQTT5-3.3.4-2]. In a shared group
+   * it is the QoS of the member [MQTT5-4.8.2-3].
    */
   readonly qos: QoS
-  /** Any of the merged subscriptions asked for it. */
+  /** True if any of the merged subscriptions has Retain As Published. */
   readonly retainAsPublished: boolean
   /**
-   * One for each matching subscription that has an identifier, in no particular order [MQTT5-3.3.4-3] [MQTT5-3.3.4-4];
-   * the same number twice when two
-   * subscriptions have it. undefined when there is none.
+   * The identifier of each matching subscription that has one, in no particular order [MQTT5-3.3.4-3] [MQTT5-3.3.4-4].
+   * If two subscriptions have the same number, it is here twice. Undefined: there is none.
    */
   readonly subscriptionIdentifiers: ReadonlyArray<number> | undefined
   readonly group: Share | undefined
-  /** As the client wrote it; of merged ones, the one with the highest QoS. */
+  /** The filter as the client wrote it. For merged subscriptions it is the filter with the highest QoS. */
   readonly topicFilter: string
-  /** The route of messages that the subscriber published itself: No Local subscriptions left out; undefined = it gets none. */
+  /**
+   * The route for messages that the subscriber has published itself. It leaves out subscriptions with No Local.
+   * Undefined: the subscriber does not get its own messages.
+   */
   readonly forOwn: Route | undefined
 
   private constructor(
@@ -66,7 +76,10 @@ export class Route {
     this.forOwn = forOwn === "self" ? this : forOwn
   }
 
-  /** `group` is given for a shared subscription: No Local means nothing there (asking for it is refused earlier [MQTT5-3.8.3-4]). */
+  /**
+   * `group` is set for a shared subscription. It cannot have No Local, because that was refused earlier
+   * [MQTT5-3.8.3-4].
+   */
   static of(subscriber: Subscriber, subscription: Subscription, group: Share | undefined): Route {
     const { noLocal, qos, retainAsPublished, subscriptionIdentifier, topicFilter } = subscription
     return new Route(
@@ -80,7 +93,9 @@ export class Route {
     )
   }
 
-  /** As a delivery was recorded before a restart; `group`: the shared one that it came from, where that is there. */
+  /**
+   * Makes the route of a delivery that was stored before a restart. `group` is its shared group, if that still exists.
+   */
   static stored(
     subscriber: Subscriber,
     row: {
@@ -96,26 +111,27 @@ export class Route {
     return new Route(subscriber, qos, retain, identifiers, group, topicFilter, "self")
   }
 
-  /** The one route of a subscriber whose filters overlap. */
-  static merge(a: Route, b: Route): Route {
-    const ownA = a.forOwn
-    const ownB = b.forOwn
-    const forOwn = ownA === a && ownB === b
-      ? "self"
-      : ownA === undefined || ownB === undefined
-      ? ownA ?? ownB
-      : Route.merge(ownA, ownB)
-    const best = b.qos > a.qos ? b : a
-    const idsA = a.subscriptionIdentifiers
-    const idsB = b.subscriptionIdentifiers
+  /** Merges the routes of a subscriber whose filters overlap. `routes` has at least one. */
+  static merge(routes: readonly [Route, ...ReadonlyArray<Route>]): Route {
+    let [best] = routes
+    let retainAsPublished = false
+    const identifiers: Array<number> = []
+    const own: Array<Route> = []
+    for (const route of routes) {
+      if (route.qos > best.qos) best = route
+      retainAsPublished ||= route.retainAsPublished
+      for (const identifier of route.subscriptionIdentifiers ?? []) identifiers.push(identifier)
+      if (route.forOwn !== undefined) own.push(route)
+    }
+    const [first, ...others] = own
     return new Route(
-      a.subscriber,
+      best.subscriber,
       best.qos,
-      a.retainAsPublished || b.retainAsPublished,
-      idsA === undefined ? idsB : idsB === undefined ? idsA : [...idsA, ...idsB],
+      retainAsPublished,
+      identifiers.length === 0 ? undefined : identifiers,
       undefined,
       best.topicFilter,
-      forOwn
+      own.length === routes.length ? "self" : first === undefined ? undefined : Route.merge([first, ...others])
     )
   }
 
@@ -123,20 +139,28 @@ export class Route {
     return this.forOwn === undefined
   }
 
-  /** Delivers the same way to the same subscriber; for routes that are not merged. */
+  /** Bridges subscribe with No Local and Retain As Published, and hardly any other client does. */
+  get isForBridge(): boolean {
+    return this.forOwn === undefined && this.retainAsPublished
+  }
+
+  /**
+   * Returns true if both routes deliver in the same way to the same subscriber. Only for routes that are not merged.
+   */
   equals(other: Route): boolean {
     return this.subscriber === other.subscriber && this.qos === other.qos && this.noLocal === other.noLocal &&
       this.retainAsPublished === other.retainAsPublished &&
       this.subscriptionIdentifiers?.[0] === other.subscriptionIdentifiers?.[0] && this.topicFilter === other.topicFilter
   }
 
-  /** For the table alone: this route has left it. */
+  /** Only the table calls this, when it removes the route. */
   release(): void {
     this.subscriber = nobody
   }
 }
 
-// A client uses one identifier for many filters, and all clients use the small ones: a list of one number is shared among its routes.
+// Routes with the same single identifier share one list, because clients often use one identifier for many filters, and
+// most use small numbers.
 const keptLists = 1024
 const identifierLists = new Map<number, ReadonlyArray<number>>()
 

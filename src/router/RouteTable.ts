@@ -1,13 +1,15 @@
-// All subscriptions of this node, by filter, and the answers that were given lately, by topic. Pure; owned by the Router, which alone
-// changes it; read by everybody. Invariant: an answer whose `table` is this one is what `match` would work out now.
+// All subscriptions of this node by topic filter, and a cache of recent answers by topic. Plain code, owned by the
+// Router: only the Router changes it, but any part may read it. Invariant: a cached answer whose `table` is this table
+// is what `match` would compute now.
 //
-// A change of a filter without wildcards makes the answer for that one topic invalid, a change of one with wildcards all answers: their
-// number is bounded, and each was paid for when it was made, so a storm of changes costs no more than the answers given in between.
+// A change of a filter without wildcards invalidates the answer for one topic. A change of a filter with wildcards
+// invalidates all answers. The cache is bounded, so even many changes cost no more than computing the answers did.
 import type { SharedStrategy } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import { FilterRoutes } from "./FilterRoutes.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
+import { groupsOf, type Leaf, mergedRoutes, searched } from "./mergedRoutes.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
 import { Route, type Subscriber } from "./Route.ts"
 import { type Random, SharedGroup } from "./SharedGroup.ts"
@@ -17,25 +19,32 @@ import { isWildcard, TopicTrie } from "./TopicTrie.ts"
 export interface RouteTableOptions {
   readonly strategy?: SharedStrategy
   readonly random?: Random
-  /** Topics whose answer is remembered; the oldest goes. About 200 bytes each. */
+  /**
+   * How many topics the cache holds. When it is full, the oldest answer is removed. An answer takes about 200 bytes.
+   */
   readonly topicCache?: number
   readonly remote?: RemoteRoutes
+  /** Called with the cost of an answer that was not in the cache: the nodes visited plus the subscriptions found. */
+  readonly spend?: (visits: number) => void
 }
 
-/** One subscriber and no group is by far the most common: then there is nothing but the route. */
-type Leaf = Route | FilterRoutes
-
-/** Up to so many routes overlaps are searched one by one. */
-const searched = 16
+export interface FilterUse {
+  readonly subscribers: number
+  /** The members of all shared groups of this filter. */
+  readonly sharedSubscribers: number
+  /** One of the subscriptions. It stays the same while none ends. */
+  readonly first: Route | undefined
+}
 
 export class RouteTable {
   private readonly strategy: SharedStrategy
   private readonly random: Random
   private readonly topicCache: number
-  /** Told of what changes. */
+  private readonly spend: ((visits: number) => void) | undefined
+  /** Gets a call for each filter and each group that changes. */
   remote: RemoteRoutes
   private readonly trie = new TopicTrie<Leaf>()
-  /** "$local/a" and "a" are two subscriptions of one session that match the same. */
+  /** A session may have both "$local/a" and "a". They match the same topics but are two subscriptions. */
   private readonly localTrie = new TopicTrie<Leaf>()
   private readonly answers = new Map<string, Matches>()
   private oldest: IterableIterator<string> | undefined
@@ -49,9 +58,10 @@ export class RouteTable {
     this.random = options.random ?? Math.random
     this.topicCache = Math.max(1, options.topicCache ?? 65_536)
     this.remote = options.remote ?? noRemoteRoutes
+    this.spend = options.spend
   }
 
-  /** Subscriptions, shared ones included. */
+  /** The number of subscriptions, including shared ones. */
   get size(): number {
     return this.subscriptions
   }
@@ -60,41 +70,54 @@ export class RouteTable {
     return this.sharedSubscriptions
   }
 
-  /** Whether any subscription is about `$SYS`. */
+  /** True if there is a subscription to topics under `$SYS`. */
   get wantsSystem(): boolean {
     return this.systemSubscriptions > 0
   }
 
-  /** Different filters that somebody subscribed to. */
+  /** The number of different filters that have subscriptions. */
   get filterCount(): number {
     return this.trie.size + this.localTrie.size
   }
 
-  /** Answers that are remembered. */
+  /** The number of answers in the cache. */
   get answerCount(): number {
     return this.answers.size
   }
 
-  /** Nodes of the tries: 0 when nothing with a wildcard is subscribed. */
+  /** The number of nodes in the tries. It is 0 if no subscription has a wildcard. */
   get nodeCount(): number {
     return this.trie.nodes + this.localTrie.nodes
   }
 
-  /** Filters that concern other nodes: without those of "$local/" subscriptions. */
+  /** The filters that other nodes have to know: all except those of "$local/" subscriptions. */
   filters(): IterableIterator<string> {
     return this.trie.filters()
   }
 
-  /** What the normal subscriptions of a filter want of other nodes; 0: there is none. Of many only a few are looked at. */
+  /**
+   * Returns what the normal subscriptions of a filter need from other nodes. 0: there are none. If there are many, it
+   * returns the highest level without reading them.
+   */
   levelOf(filter: string): RouteLevel | 0 {
     const leaf = this.trie.get(filter)
     if (leaf === undefined) return 0
     if (leaf instanceof Route) return levelOf(leaf)
-    if (leaf.size > searched) return RouteLevel.Owed
+    if (leaf.size > searched) return RouteLevel.Durable
     return leaf.routes.reduce<RouteLevel | 0>((level, route) => Math.max(level, levelOf(route)) as RouteLevel, 0)
   }
 
-  /** Shared groups that concern other nodes. */
+  /** Counts the subscribers of one filter, without its prefixes. Undefined: there are none. */
+  useOf(filter: string, local: boolean): FilterUse | undefined {
+    const leaf = (local ? this.localTrie : this.trie).get(filter)
+    if (leaf === undefined) return undefined
+    if (leaf instanceof Route) return { subscribers: 1, sharedSubscribers: 0, first: leaf }
+    const { groups, routes } = leaf
+    const sharedSubscribers = groups.reduce((sum, { size }) => sum + size, 0)
+    return { subscribers: routes.length, sharedSubscribers, first: routes[0] ?? groups[0]?.routes[0] }
+  }
+
+  /** The shared groups that other nodes have to know. */
   *sharedGroups(): IterableIterator<SharedGroup> {
     for (const filter of this.trie.filters()) {
       const leaf = this.trie.get(filter)
@@ -102,7 +125,10 @@ export class RouteTable {
     }
   }
 
-  /** Who gets a message on this topic. Two reads when nothing has changed since it was asked last. */
+  /**
+   * Returns the subscribers of a topic. This takes two reads if the topic still has a valid answer from an earlier
+   * call.
+   */
   match(topicName: TopicName): Matches {
     const memo = topicName.route
     if (memo instanceof Matches && memo.table === this) return memo
@@ -116,7 +142,7 @@ export class RouteTable {
     return matches
   }
 
-  /** For each whether it existed before: then its options are replaced [MQTT-3.8.4-3]. */
+  /** Says for each subscription whether it existed before. If it did, its options are replaced [MQTT-3.8.4-3]. */
   subscribe(subscriber: Subscriber, subscriptions: ReadonlyArray<Subscription>): Array<boolean> {
     const existed: Array<boolean> = []
     for (const subscription of subscriptions) existed.push(this.add(subscriber, subscription))
@@ -124,8 +150,8 @@ export class RouteTable {
   }
 
   /**
-   * Filters as the client wrote them; for each whether it existed. Later messages do not find it [MQTT-3.10.4-2]
-   * [MQTT5-3.10.4-2].
+   * Takes the filters as the client wrote them, and says for each whether it existed. Later messages do not match a
+   * removed filter [MQTT-3.10.4-2] [MQTT5-3.10.4-2].
    */
   unsubscribe(subscriber: Subscriber, topicFilters: Iterable<string>): Array<boolean> {
     const existed: Array<boolean> = []
@@ -133,12 +159,12 @@ export class RouteTable {
     return existed
   }
 
-  /** The session has ended: these are all the filters that it had. */
+  /** Removes a session that has ended. `topicFilters` are all its filters. */
   removeSubscriber(subscriber: Subscriber, topicFilters: Iterable<string>): void {
     for (const topicFilter of topicFilters) this.remove(subscriber, topicFilter)
   }
 
-  /** The group of this shared filter, as a client writes it. */
+  /** Returns the group of a shared filter, which is written as the client wrote it. */
   share(topicFilter: string): SharedGroup | undefined {
     const parsed = parseSharedFilter(topicFilter)
     if (parsed?.group === undefined) return undefined
@@ -146,7 +172,7 @@ export class RouteTable {
     return leaf instanceof FilterRoutes ? leaf.group(parsed.group) : undefined
   }
 
-  /** Another table takes over: no answer of this one is valid any more. */
+  /** Called when another table replaces this one. Invalidates all its answers. */
   retire(): void {
     this.forgetAll()
   }
@@ -210,7 +236,7 @@ export class RouteTable {
       several.addGroup(group)
       this.changed(filter)
     }
-    // Answers hold the group, not its members: who comes and goes within it makes none of them invalid.
+    // Answers contain the group and not its members, so they stay valid when members join or leave.
     const existed = group.join(subscriber, subscription)
     if (!existed) {
       this.count(filter, 1)
@@ -274,7 +300,7 @@ export class RouteTable {
     this.oldest = undefined
   }
 
-  /** The iterator goes on from where it stood: a Map keeps the order of insertion, and it skips what has been deleted. */
+  /** The iterator continues where it stopped, because a Map keeps the order of insertion. It skips deleted entries. */
   private forgetOldest(): void {
     let next = (this.oldest ??= this.answers.keys()).next()
     if (next.done === true) next = (this.oldest = this.answers.keys()).next()
@@ -284,10 +310,12 @@ export class RouteTable {
   }
 
   private answer(topic: string): Matches {
-    const found = this.found
+    const { found, localTrie, trie } = this
+    const before = trie.visits + localTrie.visits
     found.length = 0
-    this.trie.match(topic, found)
-    if (this.localTrie.size > 0) this.localTrie.match(topic, found)
+    trie.match(topic, found)
+    if (localTrie.size > 0) localTrie.match(topic, found)
+    this.spend?.(trie.visits + localTrie.visits - before + found.length)
     if (found.length === 0) return new Matches(topic, noRoutes, noGroups, this)
     const only = found.length === 1 ? found[0] : undefined
     const matches = only === undefined
@@ -300,58 +328,6 @@ export class RouteTable {
   }
 }
 
-/** What one subscription wants of other nodes. */
+/** Returns what one subscription needs from other nodes. */
 const levelOf = ({ qos, subscriber }: Route): RouteLevel =>
-  qos === 0 ? RouteLevel.QoS0 : (subscriber.durable ?? null) === null ? RouteLevel.Assured : RouteLevel.Owed
-
-const groupsOf = (found: ReadonlyArray<Leaf>): ReadonlyArray<SharedGroup> => {
-  let groups: ReadonlyArray<SharedGroup> = noGroups
-  for (const leaf of found) {
-    if (leaf instanceof Route || leaf.groups.length === 0) continue
-    groups = groups.length === 0 ? leaf.groups : [...groups, ...leaf.groups]
-  }
-  return groups
-}
-
-/**
- * One route per subscriber [MQTT-3.3.5-1]. The filter with the most subscribers is the base, which is copied (or handed out as it is,
- * when no other filter has one); each subscriber of the others is looked for in it.
- */
-const mergedRoutes = (found: ReadonlyArray<Leaf>): ReadonlyArray<Route> => {
-  let base: FilterRoutes | undefined
-  for (const leaf of found) {
-    if (leaf instanceof FilterRoutes && leaf.size > (base?.size ?? 0)) base = leaf
-  }
-  let merged: Array<Route> | undefined
-  let added: Map<Subscriber, number> | undefined
-  const baseCount = base?.size ?? 0
-  const take = (route: Route): void => {
-    merged ??= base === undefined ? [] : base.routes.slice()
-    let position = -1
-    if (merged.length <= searched) {
-      position = merged.findIndex((other) => other.subscriber === route.subscriber)
-    } else {
-      if (added === undefined) {
-        added = new Map()
-        for (let index = baseCount; index < merged.length; index++) {
-          const other = merged[index]
-          if (other !== undefined) added.set(other.subscriber, index)
-        }
-      }
-      position = added.get(route.subscriber) ?? base?.positionOf(route.subscriber) ?? -1
-    }
-    const other = merged[position]
-    if (other !== undefined) {
-      merged[position] = Route.merge(other, route)
-    } else {
-      added?.set(route.subscriber, merged.length)
-      merged.push(route)
-    }
-  }
-  for (const leaf of found) {
-    if (leaf === base) continue
-    if (leaf instanceof Route) take(leaf)
-    else for (const route of leaf.routes) take(route)
-  }
-  return merged ?? base?.handOut() ?? noRoutes
-}
+  qos === 0 ? RouteLevel.QoS0 : (subscriber.durable ?? null) === null ? RouteLevel.Assured : RouteLevel.Durable

@@ -1,7 +1,8 @@
-// The actor that owns the RouteTable. Sessions ask it to subscribe and unsubscribe by message and are answered by a plain callback;
-// publishing reads the table at once, in the caller's tick, and sends nothing to the mailbox. Invariants: what a session records before
-// it asks is in the table when it is answered, also when the router crashed in between; a crash loses neither a message that waits in the
-// mailbox nor a reader, who goes on with the old table until the new one is made of the sessions' subscriptions.
+// The actor that owns the RouteTable. Sessions send it requests to subscribe and unsubscribe, and it answers by a
+// callback. Publishing does not use the mailbox: it reads the table at once, in the publisher's turn. Invariants: when
+// the answer comes, the table has all subscriptions that the session recorded before its request, even if the router
+// crashed in between. After a crash, waiting requests are kept, and readers use the old table until the new one is
+// ready.
 import type { SharedStrategy } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
@@ -9,12 +10,15 @@ import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Matches } from "./Matches.ts"
 import { noRemoteRoutes, type RemoteRoutes, type RouteLevel } from "./RemoteRoutes.ts"
-import type { Share, Subscriber } from "./Route.ts"
-import { RouteTable, type RouteTableOptions } from "./RouteTable.ts"
+import type { Route, Share, Subscriber } from "./Route.ts"
+import { type FilterUse, RouteTable, type RouteTableOptions } from "./RouteTable.ts"
 import type { Random, SharedGroup } from "./SharedGroup.ts"
 import type { Subscription } from "./Subscription.ts"
 
-/** For each filter, in order, whether the session had it before; undefined: the router failed on it twice, nothing is subscribed. */
+/**
+ * Says for each filter, in order, whether the session had it before. Undefined: the router has failed on the request
+ * twice, and nothing was subscribed.
+ */
 export type RouterReply = (existed: ReadonlyArray<boolean> | undefined) => void
 
 interface Subscribe {
@@ -31,17 +35,48 @@ interface Unsubscribe {
   readonly reply: RouterReply
 }
 
-interface Remove {
-  readonly _tag: "Remove"
+/** The subscriptions of a session that has ended. */
+interface Removal {
   readonly subscriber: Subscriber
-  readonly topicFilters: Iterable<string>
+  readonly topicFilters: Iterator<string>
 }
 
-type Request = Subscribe | Unsubscribe | Remove
+type Request = Subscribe | Unsubscribe
+
+/** Bridges recognise copies of a message by its mark. publish/BridgeMarks.ts implements this. */
+export interface Marks {
+  /** Called before a message without a mark goes to a bridge. */
+  mark(message: Message): void
+  /**
+   * A message has come with a mark, and nothing refuses it any more. Returns false if it was in this broker before.
+   * `batch` is the batch of the journal that will have the message.
+   */
+  enter(message: Message, batch: number): boolean
+  /**
+   * Another node of the cluster has sent the message on. Returns false if this node has had it before: two nodes may get
+   * the same message over two bridges.
+   */
+  enterFromNode(message: Message): boolean
+  /**
+   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that copies over two of them
+   * have the same mark. Null: there are not two bridges.
+   */
+  concernsOthers: ((topic: string) => boolean) | null
+  /** The acknowledgement of a copy waits for this batch, because the first instance may not be stored yet. */
+  readonly batch: number
+}
+
+export const noMarks: Marks = {
+  mark: () => {},
+  enter: () => true,
+  enterFromNode: () => true,
+  concernsOthers: null,
+  batch: 0
+}
 
 export interface RouterOptions {
   readonly scheduler: Scheduler
-  /** What the sessions have recorded: the source of a table after a crash. */
+  /** The subscriptions that the sessions have recorded. The router makes a new table of them after a crash. */
   readonly subscriptionsOfSessions: () => Iterable<readonly [Subscriber, Iterable<Subscription>]>
   readonly strategy?: SharedStrategy
   /** `router.topic_cache` */
@@ -50,43 +85,61 @@ export interface RouterOptions {
   readonly mailboxCapacity?: number
   readonly remote?: RemoteRoutes
   readonly random?: Random
+  readonly marks?: Marks
   /**
-   * A table was made anew; `failed` subscriptions could not be taken into it. `defect`: why, where no supervisor has heard of it (the
-   * old table threw at a reader), or else what the first that failed was thrown.
+   * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the reason for the new
+   * table if no supervisor has reported it, or else the first error of a failed subscription.
    */
   readonly onRebuild?: (
     report: { readonly subscriptions: number; readonly failed: number; readonly defect: unknown }
   ) => void
-  /** For tests: a table that throws. */
+  /** For tests, which need a table that throws. */
   readonly makeTable?: (options: RouteTableOptions) => RouteTable
 }
 
 const repairPauseMillis = 10_000
 
+/** Costs for `Scheduler.spend`. */
+const stepsPerDelivery = 1
+const stepsPerVisit = 4
+const stepsPerFilter = 16
+
 export class Router extends MailboxActor<Request> {
+  readonly marks: Marks
   private table: RouteTable
   private readonly options: RouterOptions
-  /** Of the other nodes. */
+  /**
+   * Subscribers that are no sessions, such as event streams. They add themselves before they subscribe, because the
+   * router makes a new table of them after a crash.
+   */
+  readonly others = new Map<Subscriber, ReadonlyArray<Subscription>>()
+  /** The subscribers on other nodes. */
   readonly remote: RemoteRoutes
   /**
-   * Requests to take something away that met a full mailbox, oldest first: refused, they would leave routes behind for ever. Bounded by
-   * the subscriptions there are.
+   * Requests to unsubscribe that met a full mailbox, oldest first. The router never refuses them, because their routes
+   * would stay for ever. There are never more than subscriptions.
    */
-  private readonly overflow: Array<Unsubscribe | Remove> = []
-  /** What was being handled when this life crashed. */
+  private readonly overflow: Array<Unsubscribe> = []
+  /**
+   * Subscriptions of ended sessions. Nobody waits for their removal, so the order does not matter, and the last entry
+   * comes first.
+   */
+  private readonly removals: Array<Removal> = []
+  /** The request that the router was working on when it crashed. */
   private handling: Request | undefined
   private noRepairBefore = 0
-  /** Tables made anew so far. */
+  /** How many new tables the router has made. */
   rebuilds = 0
 
   constructor(options: RouterOptions) {
     super("router", options.scheduler, options.mailboxCapacity ?? 65_536)
     this.options = options
+    this.marks = options.marks ?? noMarks
     this.remote = options.remote ?? noRemoteRoutes
     this.table = this.makeTable(this.remote)
   }
 
-  /** Subscriptions of this node, shared ones included. */
+  /** The number of subscriptions on this node, including shared ones. */
   get subscriptionCount(): number {
     return this.table.size
   }
@@ -95,25 +148,25 @@ export class Router extends MailboxActor<Request> {
     return this.table.sharedSize
   }
 
-  /** Different filters. */
+  /** The number of different filters. */
   get filterCount(): number {
     return this.table.filterCount
   }
 
-  /** Whether anybody here or on another node may have subscribed to something under `$SYS`. */
+  /** Whether a client of any node may have subscribed to something under `$SYS`. */
   get wantsSystem(): boolean {
     return this.table.wantsSystem || this.remote.wantsSystem
   }
 
-  /** Whether a message on this topic would find anybody, here or on another node. */
+  /** Whether a message on this topic would reach a subscriber on any node. */
   concerns(topicName: TopicName): boolean {
     const { groups, routes } = this.match(topicName)
     return routes.length > 0 || groups.length > 0 || this.remote.concerns(topicName)
   }
 
   /**
-   * Who gets a message on this topic, now. A table that throws is made anew on the spot; throws only when the new one does too, or when
-   * that was tried a short while ago: a topic that no table can answer must cost its own publisher and nobody else.
+   * Returns the subscribers of a topic. If the table throws, the router makes a new one at once. If that one throws
+   * too, or is only a short while old, so does this method: then the error reaches only the publisher on this topic.
    */
   match(topicName: TopicName): Matches {
     try {
@@ -128,17 +181,19 @@ export class Router extends MailboxActor<Request> {
   }
 
   /**
-   * Delivers to all who are owed it [MQTT-4.5.0-1] [MQTT5-4.5.0-1] [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: each session once,
-   * one member of each shared group, each peer once. Returns how many got it.
+   * Delivers a message to the sessions of this node that have a matching subscription [MQTT-4.5.0-1] [MQTT5-4.5.0-1]
+   * [MQTT-3.3.2-3] [MQTT5-3.3.2-3]: to each session once, and to one member of each shared group. Returns how many got
+   * it. `publish/publish.ts` calls it, and hands the message to other nodes afterwards.
    */
   publish(message: Message): number {
     const { groups, routes } = this.match(message.topicName)
     let receivers = 0
     for (let route of routes) {
-      // [MQTT5-3.8.3-3] compared only where a No Local subscription is among those that match
-      if (route.forOwn !== route && route.subscriber.clientId === message.publisher) {
-        if (route.forOwn === undefined) continue
-        route = route.forOwn
+      // [MQTT5-3.8.3-3] `forOwn` differs only if a matching subscription has No Local
+      if (route.forOwn !== route) {
+        const way = this.withNoLocal(route, message)
+        if (way === undefined) continue
+        route = way
       }
       route.subscriber.deliver(message, route)
       receivers++
@@ -149,21 +204,32 @@ export class Router extends MailboxActor<Request> {
       route.subscriber.deliver(message, route)
       receivers++
     }
-    return receivers + this.remote.publish(message)
+    this.scheduler.spend(receivers * stepsPerDelivery)
+    return receivers
   }
 
-  /** The group of this shared filter, "$share/name/filter", as things are now. */
+  /** Counts the subscribers of one filter, for the management API. */
+  useOf(filter: string, local: boolean): FilterUse | undefined {
+    return this.table.useOf(filter, local)
+  }
+
+  /** Returns the group of a shared filter, "$share/name/filter". */
   share(topicFilter: string): Share | undefined {
     return this.table.share(topicFilter)
   }
 
-  /** A message that another node has handed on: to the sessions of this node alone, shared groups left out. */
+  /**
+   * Delivers a message to the sessions of this node, but not to shared groups: for messages that come from another
+   * node.
+   */
   publishHere(message: Message): number {
+    if (message.mark !== undefined && !this.marks.enterFromNode(message)) return 0
     let receivers = 0
     for (let route of this.match(message.topicName).routes) {
-      if (route.forOwn !== route && route.subscriber.clientId === message.publisher) {
-        if (route.forOwn === undefined) continue
-        route = route.forOwn
+      if (route.forOwn !== route) {
+        const way = this.withNoLocal(route, message)
+        if (way === undefined) continue
+        route = way
       }
       route.subscriber.deliver(message, route)
       receivers++
@@ -171,17 +237,27 @@ export class Router extends MailboxActor<Request> {
     return receivers
   }
 
-  /** The same, to these sessions alone. */
+  /**
+   * Returns undefined if the publisher gets nothing of its own by this route. A message gets its mark before it goes to a
+   * bridge.
+   */
+  private withNoLocal(route: Route, message: Message): Route | undefined {
+    if (route.subscriber.clientId === message.publisher) return route.forOwn
+    if (message.mark === undefined && route.isForBridge) this.marks.mark(message)
+    return route
+  }
+
+  /** Delivers a message to these sessions only. */
   publishTo(message: Message, clientIds: ReadonlySet<string>): void {
     for (const route of this.match(message.topicName).routes) {
       const { clientId } = route.subscriber
       if (!clientIds.has(clientId)) continue
-      const own = clientId === message.publisher ? route.forOwn : route
-      own?.subscriber.deliver(message, own)
+      const way = this.withNoLocal(route, message)
+      way?.subscriber.deliver(message, way)
     }
   }
 
-  // What the cluster tells the peers.
+  // The cluster tells the other nodes what these methods return.
 
   filters(): IterableIterator<string> {
     return this.table.filters()
@@ -195,22 +271,32 @@ export class Router extends MailboxActor<Request> {
     return this.table.sharedGroups()
   }
 
-  /** Record the subscriptions first. False: the mailbox is full, nothing was done and no reply comes. */
+  /**
+   * The session records the subscriptions before it calls this. Returns false if the mailbox is full: then nothing is
+   * subscribed and `reply` is not called.
+   */
   subscribe(subscriber: Subscriber, subscriptions: ReadonlyArray<Subscription>, reply: RouterReply): boolean {
     if (this.overflow.length > 0 || !this.cast({ _tag: "Subscribe", subscriber, subscriptions, reply })) return false
-    // A message that another client sends after this must find the subscription.
+    // The router runs before other actors, so that a later message of another client finds the subscription.
     this.wakeNext()
     return true
   }
 
-  /** Filters as the client wrote them; strike them from the record first. Never refused: always true. */
+  /**
+   * Takes the filters as the client wrote them. The session removes them from its own record first. The router always
+   * accepts this request, and returns true.
+   */
   unsubscribe(subscriber: Subscriber, topicFilters: ReadonlyArray<string>, reply: RouterReply): boolean {
     return this.take({ _tag: "Unsubscribe", subscriber, topicFilters, reply })
   }
 
-  /** The session has ended; these are all its filters, as the client wrote them. Never refused; done after all it asked for before. */
+  /**
+   * The session has ended. Takes all its filters, as the client wrote them. The router always accepts this, and removes
+   * them after the session's earlier requests.
+   */
   removeSubscriber(subscriber: Subscriber, topicFilters: Iterable<string>): void {
-    this.take({ _tag: "Remove", subscriber, topicFilters })
+    this.removals.push({ subscriber, topicFilters: topicFilters[Symbol.iterator]() })
+    this.wakeLast()
   }
 
   protected override receive(): void {
@@ -225,13 +311,14 @@ export class Router extends MailboxActor<Request> {
     } finally {
       overflow.splice(0, taken)
     }
+    this.removeEnded()
   }
 
   protected override handle(request: Request): void {
     this.handling = request
     const existed = this.apply(request)
     this.handling = undefined
-    if (request._tag !== "Remove") request.reply(existed)
+    request.reply(existed)
   }
 
   protected override restarted(): void {
@@ -242,8 +329,8 @@ export class Router extends MailboxActor<Request> {
     if (request !== undefined) this.retry(request)
   }
 
-  private take(request: Unsubscribe | Remove): true {
-    // What is waiting in the overflow is older.
+  private take(request: Unsubscribe): true {
+    // Requests in the overflow are older than this one.
     if (this.overflow.length > 0 || !this.cast(request)) this.overflow.push(request)
     return true
   }
@@ -255,12 +342,26 @@ export class Router extends MailboxActor<Request> {
         return this.table.subscribe(subscriber, request.subscriptions)
       case "Unsubscribe":
         return this.table.unsubscribe(subscriber, request.topicFilters)
-      case "Remove":
-        return this.table.unsubscribe(subscriber, request.topicFilters)
     }
   }
 
-  /** The request that the last life crashed on: once more, against a sound table. If it is to blame it must not crash this life too. */
+  /**
+   * A session may have had a million subscriptions. The router removes them in many runs, and serves other requests in
+   * between.
+   */
+  private removeEnded(): void {
+    for (let last = this.removals.at(-1); last !== undefined; last = this.removals.at(-1)) {
+      if (this.scheduler.spend(stepsPerFilter)) return this.wakeLast()
+      const next = last.topicFilters.next()
+      if (next.done === true) this.removals.pop()
+      else this.table.unsubscribe(last.subscriber, [next.value])
+    }
+  }
+
+  /**
+   * Repeats the request that the router has crashed on, with a new table. If the request itself is to blame, it must
+   * not crash the router again.
+   */
   private retry(request: Request): void {
     let existed: ReadonlyArray<boolean> | undefined
     try {
@@ -268,7 +369,7 @@ export class Router extends MailboxActor<Request> {
     } catch (defect) {
       this.rebuild(defect)
     }
-    if (request._tag !== "Remove") request.reply(existed)
+    request.reply(existed)
   }
 
   private rebuild(cause: unknown): void {
@@ -277,9 +378,9 @@ export class Router extends MailboxActor<Request> {
     let subscriptions = 0
     let failed = 0
     let firstDefect = cause
-    for (const [subscriber, recorded] of this.options.subscriptionsOfSessions()) {
+    for (const [subscriber, recorded] of this.allSubscriptions()) {
       for (const subscription of recorded) {
-        // One that the table cannot take must not keep all others out.
+        // A subscription that makes the table throw must not keep the others out.
         try {
           table.subscribe(subscriber, [subscription])
           subscriptions++
@@ -296,10 +397,16 @@ export class Router extends MailboxActor<Request> {
     this.options.onRebuild?.({ subscriptions, failed, defect: firstDefect })
   }
 
+  private *allSubscriptions(): Iterable<readonly [Subscriber, Iterable<Subscription>]> {
+    yield* this.options.subscriptionsOfSessions()
+    yield* this.others
+  }
+
   private makeTable(remote: RemoteRoutes): RouteTable {
     const { makeTable, random, strategy, topicCache } = this.options
     const options: RouteTableOptions = {
       remote,
+      spend: (visits) => this.scheduler.spend(visits * stepsPerVisit),
       ...(strategy === undefined ? {} : { strategy }),
       ...(topicCache === undefined ? {} : { topicCache }),
       ...(random === undefined ? {} : { random })

@@ -1,5 +1,6 @@
-// The members of one share name on one filter, and whose turn it is. Owned by the RouteTable; sessions keep a reference (in a route)
-// to give back what they could not deliver. Invariant: a message goes to one member, each session is a member once.
+// A shared group: the sessions that subscribed to one filter with one share name. It chooses the member that gets a
+// message. Owned by the RouteTable. Sessions keep a reference in their routes, to give back messages that they could
+// not deliver. Invariant: a message goes to one member, and each session is a member once.
 import type { SharedStrategy } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { GroupElsewhere } from "./GroupElsewhere.ts"
@@ -10,7 +11,7 @@ import { fnv1a } from "./textHash.ts"
 /** A random number in [0, 1). */
 export type Random = () => number
 
-/** So many draws before a random pick that meets disconnected members takes the next connected one in the list. */
+/** After this many random draws of disconnected members, the next connected member in the list is taken. */
 const randomDraws = 8
 
 export class SharedGroup implements Share {
@@ -23,7 +24,7 @@ export class SharedGroup implements Share {
   private readonly positions = new Map<Subscriber, number>()
   private turn = 0
   private favourite: Subscriber | undefined
-  /** The cluster's, where other nodes have members too. */
+  /** The members on other nodes. The cluster sets it. */
   elsewhere: GroupElsewhere | undefined
 
   constructor(name: string, filter: string, strategy: SharedStrategy, random: Random) {
@@ -37,7 +38,7 @@ export class SharedGroup implements Share {
     return this.members.length
   }
 
-  /** In no particular order; do not change it. */
+  /** The members in no particular order. Do not change the array. */
   get routes(): ReadonlyArray<Route> {
     return this.members
   }
@@ -46,7 +47,10 @@ export class SharedGroup implements Share {
     return this.positions.has(subscriber)
   }
 
-  /** True: it was a member, its options are replaced and its place is kept [MQTT-3.8.4-3]. */
+  /**
+   * Returns true if the session was a member already. Then its options are replaced and it keeps its position
+   * [MQTT-3.8.4-3].
+   */
   join(subscriber: Subscriber, subscription: Subscription): boolean {
     const route = Route.of(subscriber, subscription, this)
     const position = this.positions.get(subscriber)
@@ -59,7 +63,7 @@ export class SharedGroup implements Share {
     return false
   }
 
-  /** False: it was no member. O(1): the last member takes the place that becomes free. */
+  /** Returns false if the session was not a member. The last member moves to the free position, so this is O(1). */
   leave(subscriber: Subscriber): boolean {
     const position = this.positions.get(subscriber)
     if (position === undefined) return false
@@ -76,19 +80,19 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Who gets the message: a connected member, else one with a session, which queues it; undefined: nobody is left, or it goes to another
-   * node.
+   * Returns the member that gets the message. If no member is connected, it is one whose session queues the message.
+   * Undefined: there is no member, or a member on another node gets it.
    */
   pick(message: Message, except?: Subscriber): Route | undefined {
     return this.elsewhere === undefined ? this.pickHere(message, except) : this.elsewhere.pick(message)
   }
 
-  /** Among the members of this node. */
+  /** Like `pick`, but only among the members of this node. */
   pickHere(message: Message, except?: Subscriber): Route | undefined {
     return this.pickConnected(message, except) ?? this.pickAny(message, except)
   }
 
-  /** Members with a client that is there, exact up to `enough`. O(members that are away). */
+  /** Counts the connected members and stops at `enough`. The cost grows with the number of disconnected members. */
   connectedCount(enough = Infinity): number {
     let count = 0
     for (const { subscriber } of this.members) if (subscriber.connected && ++count >= enough) break
@@ -96,8 +100,9 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Gives a message that `from` has not acknowledged to another connected member; false: there is none, `from` keeps it. Not for QoS 2
-   * that has been sent once: it stays with its session [MQTT-4.8.2-5].
+   * Gives a message that `from` has not acknowledged to another connected member. Returns false if there is none: then
+   * `from` keeps the message. Do not call it for a QoS 2 message that was sent once, because that stays with its
+   * session [MQTT-4.8.2-5].
    */
   redispatch(message: Message, from: Subscriber): boolean {
     const route = this.pickConnected(message, from)
@@ -106,12 +111,35 @@ export class SharedGroup implements Share {
     return true
   }
 
+  /**
+   * Gives a message that `from` may not read to another member of this node, if possible to a connected one. `refused`
+   * has all members that may not read it, including `from`. Returns false if no other member is left.
+   */
+  passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean {
+    const { members } = this
+    const count = members.length
+    // The search starts behind `from`, because the members before it may have refused the message already.
+    const start = (this.positions.get(from) ?? -1) + 1
+    let away: Route | undefined
+    for (let step = 0; step < count; step++) {
+      const route = members[(start + step) % count]
+      if (route === undefined || refused.has(route.subscriber)) continue
+      if (route.subscriber.connected) {
+        route.subscriber.deliver(message, route)
+        return true
+      }
+      away ??= route
+    }
+    away?.subscriber.deliver(message, away)
+    return away !== undefined
+  }
+
   pickConnected(message: Message, except: Subscriber | undefined): Route | undefined {
     const count = this.members.length
     if (count === 0) return undefined
     switch (this.strategy) {
       case "round_robin":
-      case "local": { // between nodes it means this one, here it means nothing
+      case "local": { // Prefers this node to others. Within a node it is like round_robin.
         const position = this.nextConnected(this.turn, except)
         if (position < 0) return undefined
         this.turn = position + 1
@@ -136,7 +164,7 @@ export class SharedGroup implements Share {
     }
   }
 
-  /** Nobody is connected: the same order, whoever it is. */
+  /** For the case that no member is connected. Uses the order of the strategy. */
   private pickAny(message: Message, except: Subscriber | undefined): Route | undefined {
     const count = this.members.length
     if (count === 0) return undefined
@@ -168,7 +196,10 @@ export class SharedGroup implements Share {
     return route
   }
 
-  /** The position of the first connected member from `start` on, around the end; -1 when there is none. O(members that are away). */
+  /**
+   * Returns the position of the first connected member from `start` on. The search continues at the beginning of the
+   * list. Returns -1 if no member is connected. The cost grows with the number of disconnected members.
+   */
   private nextConnected(start: number, except: Subscriber | undefined): number {
     const members = this.members
     const count = members.length
@@ -191,7 +222,10 @@ export class SharedGroup implements Share {
   }
 }
 
-/** FNV-1a over UTF-16 units, with the high bits mixed into the low ones that the remainder looks at; never negative. */
+/**
+ * FNV-1a over UTF-16 units. The high bits are mixed into the low bits, because the callers use the remainder. Never
+ * negative.
+ */
 const hash = (text: string): number => {
   let h = fnv1a(text)
   h = Math.imul(h ^ (h >>> 15), 0x85ebca6b)

@@ -1,20 +1,21 @@
-// One subscription of one session, as plain data. The session keeps it; the router makes its routes out of it, and again after a crash.
+// One subscription of one session, as plain data. The session keeps it. The router makes its routes from it, and makes
+// them again after a crash.
 import type { QoS } from "../mqtt/Packet.ts"
 
-/** Immutable: subscribing again is another object. */
+/** Immutable: if the client subscribes again, that makes a new object. */
 export interface Subscription {
-  /** As the client wrote it: "$share/g/a/+" whole. The key of UNSUBSCRIBE. */
+  /** The complete filter as the client wrote it, such as "$share/g/a/+". UNSUBSCRIBE names it. */
   readonly topicFilter: string
-  /** The part that is matched: "a/+". */
+  /** The part that topics are matched with, such as "a/+". */
   readonly filter: string
-  /** The share name; "$queue" for "$queue/…"; undefined when the subscription is not shared. */
+  /** The share name, or "$queue" for "$queue/…". Undefined: the subscription is not shared. */
   readonly group: string | undefined
-  /** "$local/…": never announced to other nodes. */
+  /** True for "$local/…". Other nodes never learn of this subscription. */
   readonly local: boolean
   readonly qos: QoS
   readonly noLocal: boolean
   readonly retainAsPublished: boolean
   readonly retainHandling: 0 | 1 | 2
-  /** 0 = none. */
+  /** 0: the subscription has no identifier. */
   readonly subscriptionIdentifier: number
 }

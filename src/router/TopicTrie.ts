@@ -1,26 +1,26 @@
-// One value per topic filter, and the values of all filters that match a topic. Pure; the RouteTable puts routes in. A filter without
-// wildcards is an entry of a Map and nothing else, the others share a trie of their levels. Invariant: no node without a value below it.
-import { hashOf, TrieNode } from "./TrieNode.ts"
+// Maps topic filters to values, and finds the values of all filters that match a topic. Plain code; the RouteTable
+// stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a trie of their levels.
+// Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
+// filters, even if filters have many levels.
+import { TopicLevels } from "./TopicLevels.ts"
+import { sharedLevels, TrieNode } from "./TrieNode.ts"
 
-const slash = 47
 const dollar = 36
 
 export const isWildcard = (filter: string): boolean => filter.includes("+") || filter.includes("#")
 
-/** `V` is an object; undefined means "no value". Filters and topics are valid ones: that was checked where they came in. */
+/** Filters and topics have to be valid: the decoder has checked them. */
 export class TopicTrie<V extends object> {
   private readonly exact = new Map<string, V>()
-  private readonly root = new TrieNode<V>("", 0)
+  private readonly root = new TrieNode<V>("")
   private wildcards = 0
-  /** Nodes below the root. */
+  /** The number of nodes below the root. */
   nodes = 0
+  /** The number of nodes that all calls of `match` have visited. */
+  visits = 0
 
-  // The topic that is being matched, split once: level n is topic[starts[n]..starts[n + 1] - 1).
-  private topic = ""
-  private levels = 0
-  private starts = new Int32Array(17)
-  private hashes = new Int32Array(16)
-  private readonly path: Array<TrieNode<V>> = []
+  /** The levels of the current topic. */
+  private readonly levels = new TopicLevels()
 
   get size(): number {
     return this.exact.size + this.wildcards
@@ -32,7 +32,7 @@ export class TopicTrie<V extends object> {
     return endsInHash(filter) ? node?.rest : node?.value
   }
 
-  /** In place of the value that is there, if any. */
+  /** Replaces the present value, if there is one. */
   set(filter: string, value: V): void {
     if (!isWildcard(filter)) {
       this.exact.set(filter, value)
@@ -48,10 +48,11 @@ export class TopicTrie<V extends object> {
     }
   }
 
-  /** False: there was none. Nodes that no other filter needs go with it. */
+  /** Returns false if the filter had no value. Also removes nodes that no other filter needs. */
   delete(filter: string): boolean {
     if (!isWildcard(filter)) return this.exact.delete(filter)
-    const node = this.find(filter)
+    const path: Array<TrieNode<V>> = []
+    const node = this.find(filter, path)
     if (node === undefined) return false
     if (endsInHash(filter)) {
       if (node.rest === undefined) return false
@@ -61,26 +62,27 @@ export class TopicTrie<V extends object> {
       node.value = undefined
     }
     this.wildcards--
-    this.prune()
+    this.prune(node, path)
     return true
   }
 
   /**
-   * Appends the value of each filter that matches, level by level as they are written [MQTT-4.7.3-4] [MQTT5-4.7.3-4].
-   * About 20 ns for each node that is looked at; with "+" beside a level at every step
-   * that can be 2 to the power of levels, of those that exist. Allocates nothing.
+   * Appends the value of each filter that matches. Levels are compared character by character [MQTT-4.7.3-4]
+   * [MQTT5-4.7.3-4]. It visits only nodes whose levels match the beginning of the topic, about 20 ns each. Allocates
+   * nothing.
    */
   match(topic: string, found: Array<V>): void {
     const exact = this.exact.get(topic)
     if (exact !== undefined) found.push(exact)
     if (this.wildcards === 0) return
-    this.split(topic)
+    const { levels, root } = this
+    levels.split(topic)
     if (topic.charCodeAt(0) === dollar) {
-      // [MQTT-4.7.2-1] a leading wildcard does not match a topic that begins with "$"
-      const node = this.childAt(this.root, 0)
-      if (node !== undefined) this.walk(node, 1, found)
+      // [MQTT-4.7.2-1] A leading wildcard does not match a topic that begins with "$".
+      const node = root.childFor(levels, 0)
+      if (node !== undefined) this.walk(node, node.span, found)
     } else {
-      this.walk(this.root, 0, found)
+      this.walk(root, 0, found)
     }
   }
 
@@ -91,122 +93,109 @@ export class TopicTrie<V extends object> {
   }
 
   private walk(from: TrieNode<V>, depth: number, found: Array<V>): void {
+    const { levels } = this
     let node = from
     for (;;) {
-      // [MQTT-4.7.1-2] "#" also matches the level it stands under
+      this.visits++
+      // [MQTT-4.7.1-2] "#" also matches the parent level.
       if (node.rest !== undefined) found.push(node.rest)
-      if (depth === this.levels) {
+      if (depth === levels.count) {
         if (node.value !== undefined) found.push(node.value)
         return
       }
-      const plus = node.plus
-      const child = this.childAt(node, depth)
-      depth++
-      if (child === undefined) {
-        if (plus === undefined) return
-        node = plus
-      } else {
-        if (plus !== undefined) this.walk(plus, depth, found)
-        node = child
+      const { plus } = node
+      const child = node.childFor(levels, depth)
+      if (plus !== undefined && plus.matches(levels, depth)) {
+        if (child === undefined) {
+          node = plus
+          depth += plus.span
+          continue
+        }
+        this.walk(plus, depth + plus.span, found)
       }
+      if (child === undefined) return
+      node = child
+      depth += child.span
     }
   }
 
-  private childAt(node: TrieNode<V>, depth: number): TrieNode<V> | undefined {
-    const start = this.starts[depth] ?? 0
-    const end = (this.starts[depth + 1] ?? 0) - 1
-    return node.child(this.topic, start, end, this.hashes[depth] ?? 0)
-  }
-
-  private split(topic: string): void {
-    this.topic = topic
-    let level = 0
-    let start = 0
-    for (let index = 0; index <= topic.length; index++) {
-      if (index < topic.length && topic.charCodeAt(index) !== slash) continue
-      if (level === this.hashes.length) this.makeRoom()
-      this.starts[level] = start
-      this.hashes[level] = hashOf(topic, start, index)
-      level++
-      start = index + 1
-    }
-    this.starts[level] = start
-    this.levels = level
-  }
-
-  private makeRoom(): void {
-    const starts = new Int32Array(this.hashes.length * 2 + 1)
-    const hashes = new Int32Array(this.hashes.length * 2)
-    starts.set(this.starts)
-    hashes.set(this.hashes)
-    this.starts = starts
-    this.hashes = hashes
-  }
-
-  /** The node at which the filter ends (the one above "#"); leaves the way to it in `path`. */
-  private find(filter: string): TrieNode<V> | undefined {
-    this.split(filter)
-    const path = this.path
-    path.length = 0
-    path.push(this.root)
-    const count = endsInHash(filter) ? this.levels - 1 : this.levels
+  /**
+   * Returns the node at which the filter ends, without "#". Adds the nodes above it to `path`, beginning with the root.
+   */
+  private find(filter: string, path?: Array<TrieNode<V>>): TrieNode<V> | undefined {
     let node = this.root
-    for (let depth = 0; depth < count; depth++) {
-      const next = this.isPlus(depth) ? node.plus : this.childAt(node, depth)
-      if (next === undefined) return undefined
-      path.push(node = next)
+    const end = endOf(filter)
+    for (let start = 0; start <= end;) {
+      const next = node.childOf(filter, start, end)
+      if (next === undefined || sharedLevels(next.label, filter, start, end) < next.label.length) return undefined
+      path?.push(node)
+      node = next
+      start += next.label.length + 1
     }
     return node
   }
 
   private grow(filter: string): TrieNode<V> {
-    this.split(filter)
-    const count = endsInHash(filter) ? this.levels - 1 : this.levels
     let node = this.root
-    for (let depth = 0; depth < count; depth++) {
-      let next = this.isPlus(depth) ? node.plus : this.childAt(node, depth)
+    const end = endOf(filter)
+    for (let start = 0; start <= end;) {
+      let next = node.childOf(filter, start, end)
       if (next === undefined) {
+        next = new TrieNode<V>(filter.slice(start, end))
+        node.add(next)
         this.nodes++
-        if (this.isPlus(depth)) {
-          next = node.plus = new TrieNode<V>("+", 0)
-        } else {
-          const level = filter.slice(this.starts[depth], (this.starts[depth + 1] ?? 0) - 1)
-          next = new TrieNode<V>(level, this.hashes[depth] ?? 0)
-          node.add(next)
-        }
+      } else {
+        const shared = sharedLevels(next.label, filter, start, end)
+        if (shared < next.label.length) next = this.part(node, next, shared)
       }
       node = next
+      start += next.label.length + 1
     }
     return node
   }
 
-  /** Takes away what has become empty at the end of `path`. */
-  private prune(): void {
-    const path = this.path
-    for (let depth = path.length - 1; depth > 0; depth--) {
-      const node = path[depth]
-      const parent = path[depth - 1]
-      if (node === undefined || parent === undefined || !node.isEmpty) break
-      if (parent.plus === node) parent.plus = undefined
-      else parent.remove(node)
-      this.nodes--
-    }
-    path.length = 0
+  /** Inserts a node between two others. Its label is the first `shared` characters of the lower node's label. */
+  private part(above: TrieNode<V>, below: TrieNode<V>, shared: number): TrieNode<V> {
+    const between = new TrieNode<V>(below.label.slice(0, shared))
+    above.replace(below, between)
+    below.relabel(below.label.slice(shared + 1))
+    between.add(below)
+    this.nodes++
+    return between
   }
 
-  private isPlus(depth: number): boolean {
-    const start = this.starts[depth] ?? 0
-    return this.starts[depth + 1] === start + 2 && this.topic.charCodeAt(start) === 43
+  /** Removes a node that has no value any more, if no other filter needs it. `path` has the nodes above it. */
+  private prune(node: TrieNode<V>, path: ReadonlyArray<TrieNode<V>>): void {
+    const above = path[path.length - 1]
+    if (above === undefined || node.hasValue) return
+    if (node.childCount > 0) return this.join(above, node)
+    above.remove(node)
+    this.nodes--
+    const higher = path[path.length - 2]
+    if (higher !== undefined) this.join(higher, above)
+  }
+
+  /** Joins a node that has no value and only one child with this child. */
+  private join(above: TrieNode<V>, node: TrieNode<V>): void {
+    if (node.hasValue || node.childCount !== 1) return
+    const child = node.anyChild
+    if (child === undefined) return
+    child.relabel(`${node.label}/${child.label}`)
+    above.replace(node, child)
+    this.nodes--
   }
 }
 
 const endsInHash = (filter: string): boolean => filter.endsWith("#") && (filter.length === 1 || filter.endsWith("/#"))
 
-/** `prefix` is undefined at the root: a first level may be empty. */
+/** Returns the end of the levels that have nodes, which is before "/#". Returns -1 if there are none. */
+const endOf = (filter: string): number => endsInHash(filter) ? filter.length - 2 : filter.length
+
+/** `prefix` is undefined at the root, because an empty text could also be an empty first level. */
 function* filtersBelow<V>(node: TrieNode<V>, prefix: string | undefined): IterableIterator<string> {
   if (prefix !== undefined && node.value !== undefined) yield prefix
   const join = prefix === undefined ? "" : prefix + "/"
   if (node.rest !== undefined) yield join + "#"
-  if (node.plus !== undefined) yield* filtersBelow(node.plus, join + "+")
-  for (const child of node.children()) yield* filtersBelow(child, join + child.level)
+  if (node.plus !== undefined) yield* filtersBelow(node.plus, join + node.plus.label)
+  for (const child of node.children()) yield* filtersBelow(child, join + child.label)
 }

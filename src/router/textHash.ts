@@ -1,15 +1,16 @@
-// A number for a text, the same on every node and in every version: for choosing a member, a bucket, a node, and for digests. Plain functions.
+// Hashes of texts that are the same on every node and in every version. They are used to choose a group member, a
+// bucket or a node, and for digests. Plain functions.
 
 export const fnvBasis = 0x811c9dc5
 
-/** FNV-1a over UTF-16 units; may be negative. */
+/** FNV-1a over UTF-16 units. The result may be negative. */
 export const fnv1a = (text: string, seed = fnvBasis): number => {
   let h = seed
   for (let index = 0; index < text.length; index++) h = Math.imul(h ^ text.charCodeAt(index), 0x01000193)
   return h
 }
 
-/** Every bit of the answer depends on every bit of `h` (the finalizer of MurmurHash3); never negative. */
+/** The finalizer of MurmurHash3: every bit of the result depends on every bit of `h`. Never negative. */
 export const mixed = (h: number): number => {
   let x = Math.imul(h ^ (h >>> 16), 0x85ebca6b)
   x = Math.imul(x ^ (x >>> 13), 0xc2b2ae35)

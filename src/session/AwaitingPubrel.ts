@@ -1,31 +1,43 @@
-// Packet identifiers of QoS 2 messages that came from a client, were handed on, and wait for PUBREL. It belongs to the
-// session, so that a duplicate is known as one across a reconnect; the connection that is attached reads and writes it.
-// Invariant: an identifier in here has been published exactly once [MQTT-4.3.3-2] [MQTT5-4.3.3-10].
+// The packet identifiers of QoS 2 messages from the client that were published and wait for PUBREL. The set belongs to
+// the session, so that it recognises a duplicate after a reconnect. The attached connection reads and writes it.
+// Invariant: a message whose identifier is in the set was published exactly once [MQTT-4.3.3-2] [MQTT5-4.3.3-10].
 import type { DurableState } from "./DurableState.ts"
+
+/**
+ * Up to this number, each identifier has its own time. Further ones take one bit each (8 KiB for all that are possible)
+ * and share one time.
+ */
+const timedAtMost = 256
 
 export class AwaitingPubrel {
   readonly capacity: number
   private readonly durable: DurableState | null
-  /** Packet identifier → when it came, ms; made by the first one. */
+  /** Maps a packet identifier to the time when it came, ms. The first identifier makes the map. */
   private since: Map<number, number> | undefined
+  private bits: Uint32Array | undefined
+  private bitCount = 0
+  /** The time when the last identifier of `bits` came, ms. */
+  private bitsSince = 0
+  /** The batch of the store that has the last change of this set. 0: there was none. */
+  changedIn = 0
 
-  /** `capacity`: most exchanges that a client may leave open at a time. */
+  /** `capacity` is the number of exchanges that a client may leave open at a time. */
   constructor(capacity: number, durable: DurableState | null = null) {
     this.capacity = capacity
     this.durable = durable
   }
 
-  /** Whether its identifiers outlive the process. */
+  /** True if the identifiers outlive the process. */
   get isDurable(): boolean {
     return this.durable !== null
   }
 
   get size(): number {
-    return this.since?.size ?? 0
+    return (this.since?.size ?? 0) + this.bitCount
   }
 
   has(packetIdentifier: number): boolean {
-    return this.since?.has(packetIdentifier) === true
+    return this.since?.has(packetIdentifier) === true || (this.bits !== undefined && this.hasBit(packetIdentifier))
   }
 
   get isFull(): boolean {
@@ -33,46 +45,84 @@ export class AwaitingPubrel {
   }
 
   add(packetIdentifier: number, now: number): void {
-    this.since ??= new Map()
-    this.since.set(packetIdentifier, now)
-    this.durable?.awaitingPubrel(packetIdentifier, now)
+    this.keep(packetIdentifier, now)
+    this.record(packetIdentifier, now)
   }
 
-  /** What the store has of an earlier life, oldest first. */
+  /** Takes the identifiers that the store has from before a restart. */
   restore(exchanges: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>): void {
-    if (exchanges.length === 0) return
-    this.since = new Map(
-      exchanges.toSorted((a, b) => a.since - b.since).map(({ packetIdentifier, since }) => [packetIdentifier, since])
-    )
+    for (const { packetIdentifier, since } of exchanges.toSorted((a, b) => a.since - b.since)) {
+      this.keep(packetIdentifier, since)
+    }
   }
 
-  /** What another node had of its session. */
+  /** Takes the identifiers that another node has for this session. */
   takeOver(exchanges: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>): void {
     this.restore(exchanges)
-    for (const { packetIdentifier, since } of exchanges) this.durable?.awaitingPubrel(packetIdentifier, since)
+    for (const { packetIdentifier, since } of exchanges) this.record(packetIdentifier, since)
   }
 
   toArray(): ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }> {
-    return [...this.since ?? []].map(([packetIdentifier, since]) => ({ packetIdentifier, since }))
+    const timed = [...this.since ?? []].map(([packetIdentifier, since]) => ({ packetIdentifier, since }))
+    return [...timed, ...this.bitIdentifiers().map((packetIdentifier) => ({ packetIdentifier, since: this.bitsSince }))]
   }
 
-  /** False: no such exchange is open. */
+  /** Returns false if no such exchange is open. */
   release(packetIdentifier: number): boolean {
-    if (this.since?.delete(packetIdentifier) !== true) return false
-    this.durable?.awaitingPubrel(packetIdentifier, 0)
+    if (this.since?.delete(packetIdentifier) !== true && !this.clearBit(packetIdentifier)) return false
+    this.record(packetIdentifier, 0)
     return true
   }
 
-  /** Gives up exchanges that began before `before` (ms); returns how many. Oldest first, stops at the first young one. */
+  /**
+   * Forgets exchanges that began before `before` (ms) and returns their number. Identifiers that share one time are
+   * forgotten together.
+   */
   expire(before: number): number {
-    let expired = 0
-    if (this.since === undefined) return expired
-    for (const [packetIdentifier, at] of this.since) {
+    const expired = this.bitsSince < before ? this.bitIdentifiers() : []
+    for (const [packetIdentifier, at] of this.since ?? []) {
       if (at >= before) break
-      this.since.delete(packetIdentifier)
-      this.durable?.awaitingPubrel(packetIdentifier, 0)
-      expired++
+      expired.push(packetIdentifier)
     }
-    return expired
+    for (const packetIdentifier of expired) this.release(packetIdentifier)
+    return expired.length
+  }
+
+  private record(packetIdentifier: number, since: number): void {
+    if (this.durable !== null) this.changedIn = this.durable.awaitingPubrel(packetIdentifier, since)
+  }
+
+  private keep(packetIdentifier: number, since: number): void {
+    this.since ??= new Map()
+    if (this.since.size < timedAtMost) {
+      this.since.set(packetIdentifier, since)
+      return
+    }
+    this.bits ??= new Uint32Array(65_536 / 32)
+    const word = packetIdentifier >>> 5
+    this.bits[word] = (this.bits[word] ?? 0) | (1 << (packetIdentifier & 31))
+    this.bitCount++
+    this.bitsSince = Math.max(this.bitsSince, since)
+  }
+
+  private hasBit(packetIdentifier: number): boolean {
+    return ((this.bits?.[packetIdentifier >>> 5] ?? 0) & (1 << (packetIdentifier & 31))) !== 0
+  }
+
+  private clearBit(packetIdentifier: number): boolean {
+    const { bits } = this
+    if (bits === undefined || !this.hasBit(packetIdentifier)) return false
+    const word = packetIdentifier >>> 5
+    bits[word] = (bits[word] ?? 0) & ~(1 << (packetIdentifier & 31))
+    if (--this.bitCount === 0) this.bits = undefined
+    return true
+  }
+
+  private bitIdentifiers(): Array<number> {
+    const identifiers: Array<number> = []
+    this.bits?.forEach((word, index) => {
+      for (let bit = 0; word !== 0 && bit < 32; bit++) if ((word & (1 << bit)) !== 0) identifiers.push(index * 32 + bit)
+    })
+    return identifiers
   }
 }

@@ -1,5 +1,6 @@
-// What makes one session durable: its number in the store, and the record of what it changes. Plain state of one Session, lent to the
-// parts of it that are owed something (Outgoing, AwaitingPubrel). Invariant: nothing is recorded of a session that was ended.
+// Records the changes of one durable session under its number in the store. Plain state of one Session. The session
+// lends it to the parts that record changes too (Outgoing, AwaitingPubrel). Invariant: nothing is recorded after the
+// end of the session.
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
@@ -7,14 +8,24 @@ import type { DurableDelivery } from "../store/DurableDelivery.ts"
 import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
+/**
+ * The user name in a session's row. A row from an earlier version has none, which is not the same as a client without
+ * one.
+ */
+export const userNameColumn = (userName: string | null | undefined): { readonly userName?: string | null } =>
+  userName === undefined ? {} : { userName }
+
 export class DurableState {
   readonly journal: Journal
   readonly number: number
-  /** The group of the last change of the session itself or its subscriptions: what CONNACK, SUBACK and UNSUBACK wait for. */
+  /**
+   * The batch that has the last change of the session itself or its subscriptions. CONNACK, SUBACK and UNSUBACK wait
+   * for it.
+   */
   changedIn = 0
-  /** The group of the last delivery. */
+  /** The batch that has the last delivery. */
   deliveredIn = 0
-  /** The highest sequence that was in the store when it was read. */
+  /** The highest sequence that the store had when the broker started. */
   readonly storedSequence: number
   private sequence: number
   private over = false
@@ -26,7 +37,7 @@ export class DurableState {
     this.sequence = lastSequence
   }
 
-  /** Of the youngest delivery. */
+  /** The sequence of the youngest delivery. */
   get lastSequence(): number {
     return this.sequence
   }
@@ -52,7 +63,7 @@ export class DurableState {
     if (!this.over) this.changedIn = this.journal.unsubscription(this.number, topicFilter)
   }
 
-  /** Null: it goes with QoS 0, or the session is over. `retain`: as the client will get it. */
+  /** Returns null for QoS 0 and after the end of the session. `retain` is the flag that the client will get. */
   deliver(message: Message, route: Route, retain: boolean): DurableDelivery | null {
     const qos = message.qos < route.qos ? message.qos : route.qos
     if (qos === 0 || this.over) return null
@@ -66,23 +77,26 @@ export class DurableState {
       topicFilter,
       subscriptionIdentifiers
     )
-    this.deliveredIn = delivery.group
+    this.deliveredIn = delivery.batch
     return delivery
   }
 
-  /** `since` 0: released. */
-  awaitingPubrel(packetIdentifier: number, since: number): void {
-    if (!this.over) this.journal.awaitingPubrel(this.number, packetIdentifier, since)
+  /**
+   * `since` 0 releases the identifier. Returns the batch that has the change. 0: the session is over, and nothing is
+   * recorded.
+   */
+  awaitingPubrel(packetIdentifier: number, since: number): number {
+    return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, since)
   }
 
-  /** It is over, and nobody waits for it to be so in the store. */
+  /** The session is over, and nobody waits until the store knows it. */
   leave(): void {
     if (this.over) return
     this.over = true
     this.journal.sessionExpired(this.number)
   }
 
-  /** Returns the group that ends it. */
+  /** Ends the session in the store. Returns the batch that has its end. */
   end(): number {
     if (this.over) return this.changedIn
     this.over = true

@@ -1,23 +1,27 @@
-// CONNACK, SUBACK and UNSUBACK of a durable session that wait until what they say is committed. Plain state of one Session.
-// Invariant: they leave in the order in which they came, or, while the store takes nothing, as a refusal.
+// CONNACK, SUBACK and UNSUBACK of a durable session wait here until the store has committed the changes that they
+// confirm. Plain state of one Session. Invariant: answers leave in the order in which they came. While the store
+// accepts no changes, they leave as refusals.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import type { Journal, Waiter } from "../store/Journal.ts"
-import type { ClientLink, LinkEvent, SessionCommand } from "./ClientLink.ts"
+import { AdministratorRequest, type ConnectionEvent, type Requester, type SessionCommand } from "./ClientConnection.ts"
 
 export interface HeldAnswer {
-  readonly link: ClientLink
-  readonly event: LinkEvent
-  /** Subscriptions whose retained messages follow it. */
+  readonly connection: Requester
+  readonly event: ConnectionEvent
+  /** The client gets the retained messages of these subscriptions after the answer. */
   readonly replays: ReadonlyArray<Subscription>
-  /** CONNACK was refused: the connection never had its session, and one that was made for it ends. */
+  /**
+   * A refused CONNACK means that the connection never had its session. This command ends a session that was made for
+   * it.
+   */
   readonly undo?: Extract<SessionCommand, { readonly _tag: "Detach" }>
 }
 
 export class HeldAnswers {
   private readonly journal: Journal
   private readonly owner: Waiter
-  private held: Array<{ readonly answer: HeldAnswer; readonly group: number }> = []
+  private held: Array<{ readonly answer: HeldAnswer; readonly batch: number }> = []
 
   constructor(journal: Journal, owner: Waiter) {
     this.journal = journal
@@ -28,9 +32,9 @@ export class HeldAnswers {
     return this.held.length === 0
   }
 
-  hold(answer: HeldAnswer, group: number): void {
-    this.held.push({ answer, group })
-    // A store that takes nothing refuses it in the next turn.
+  hold(answer: HeldAnswer, batch: number): void {
+    this.held.push({ answer, batch })
+    // If the store accepts no changes, the next turn refuses the answer.
     if (this.journal.failing === null) this.journal.wait(this.owner)
     else this.owner.wake()
   }
@@ -40,7 +44,7 @@ export class HeldAnswers {
     const ready: Array<HeldAnswer> = []
     const left: typeof this.held = []
     for (const one of this.held) {
-      if (left.length === 0 && one.group <= committed) ready.push(one.answer)
+      if (left.length === 0 && one.batch <= committed) ready.push(one.answer)
       else if (failing === null) left.push(one)
       else ready.push(refused(one.answer))
     }
@@ -50,10 +54,12 @@ export class HeldAnswers {
   }
 }
 
-const refused = ({ event, link }: HeldAnswer): HeldAnswer => {
+const refused = ({ event, connection }: HeldAnswer): HeldAnswer => {
   const why = { reasonCode: ReasonCode.QuotaExceeded, reason: "the store takes no changes" }
-  if (event._tag !== "Attached") return { link, replays: [], event: { _tag: "Close", ...why } }
+  if (event._tag !== "Attached" || connection instanceof AdministratorRequest) {
+    return { connection, replays: [], event: { _tag: "Close", ...why } }
+  }
   const expiryMillis = event.sessionPresent ? undefined : 0
-  const undo = { _tag: "Detach", link, publishWill: false, expiryMillis } as const
-  return { link, replays: [], event: { _tag: "Refused", ...why }, undo }
+  const undo = { _tag: "Detach", connection, publishWill: false, expiryMillis } as const
+  return { connection, replays: [], event: { _tag: "Refused", ...why }, undo }
 }

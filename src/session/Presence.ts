@@ -1,10 +1,10 @@
-// Who is told of clients that come and go, declared here for the connection and implemented by `$SYS`. Called in the connection's turn, after
-// CONNACK and after the end. Invariant: of each client that was told to have come it is told once that it has gone.
+// Reports clients that connect and disconnect. `$SYS` implements it, and the connection calls it after CONNACK and
+// after its end. Invariant: each client that was reported as connected is reported once as disconnected.
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 
 export interface PresentClient {
   readonly clientId: string
-  /** Never a token. */
+  /** "(a token)" if the client sends a token as its user name. */
   readonly userName: string | undefined
   /** "address:port" */
   readonly peer: string
@@ -18,9 +18,9 @@ export interface PresentTerms {
 }
 
 export interface Presence {
-  /** Whether anybody may want to know: asked before anything is put together. */
+  /** False: nobody subscribes to these messages, so the caller need not make them. */
   readonly isWanted: boolean
   connected(client: PresentClient, terms: PresentTerms): void
-  /** `reason`: one word, as the original has them: normal, closed, keepalive_timeout, conflict, kick and the like. */
+  /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
   disconnected(client: PresentClient, reason: string): void
 }

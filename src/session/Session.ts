@@ -1,133 +1,321 @@
-// One client's session: its subscriptions, what it is owed, its will and its deadline; it outlives connections. The router
-// delivers to it, the attached connection hands it acknowledgements and requests, Sessions opens and ends it.
-// Invariant: at most one connection is attached, and nobody else writes this state.
-import type { Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
-import { Permissions } from "../access/rules/Permissions.ts"
+// The session of one client: its subscriptions, the messages for the client, its will and its expiry. It may outlive
+// its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
+// registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
+// its end. Invariant: at most one connection is attached, and only the session changes this state.
+import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { Timer } from "../otp/TimerWheel.ts"
+import { Actor } from "../otp/Actor.ts"
+import { invariant } from "../otp/invariant.ts"
+import type { Timed, Timer } from "../otp/TimerWheel.ts"
+import type { RetainedReading } from "../retain/RetainedCursor.ts"
+import type { Place } from "../router/RemoteRoutes.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
+import { applyRules, type JudgedSession } from "./access/applyRules.ts"
+import type { ClientIdentity } from "./access/ClientIdentity.ts"
+import { awaitedPermissions, deniedSubscriptions } from "./access/deniedSubscriptions.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
-import type { ClientLink, LinkEvent, SessionCommand, SessionHandle } from "./ClientLink.ts"
-import { awaitedPermissions, deniedNow, type JudgedWhen } from "./deniedNow.ts"
-import { DurableState } from "./DurableState.ts"
-import { type Holder, sameHolder } from "./Holder.ts"
-import { LastWill } from "./LastWill.ts"
-import { Outgoing } from "./Outgoing.ts"
-import { ReadJudge } from "./ReadJudge.ts"
-import type { Services, Timed } from "./Services.ts"
-import { isShared, StoredHandOver } from "./StoredHandOver.ts"
+import {
+  AdministratorRequest,
+  type ClientConnection,
+  type ConnectionEvent,
+  type SessionCommand,
+  type SessionHandle
+} from "./ClientConnection.ts"
+import { DurableState, userNameColumn } from "./DurableState.ts"
 import { type HeldAnswer, HeldAnswers } from "./HeldAnswers.ts"
-import { MovingSession, ownerOf } from "./MovingSession.ts"
-import { judgeSubscribe, routerIsFull } from "./subscribe.ts"
-import { Subscriptions } from "./Subscriptions.ts"
+import { Inbox } from "./Inbox.ts"
+import { type DepartingSession, Departure } from "./move/Departure.ts"
+import { type SessionHead, type SessionState, takenOverElsewhere } from "./move/RemoteSessions.ts"
+import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
+import { Outgoing } from "./outgoing/Outgoing.ts"
+import { StoredHandOver } from "./outgoing/StoredHandOver.ts"
+import { countDrop } from "./outgoing/ZoneDrops.ts"
+import { countDropped, recordEnd } from "./reportEnd.ts"
+import type { SessionServices } from "./SessionServices.ts"
+import { isForBridge } from "./subscriptions/isForBridge.ts"
+import { isShared } from "./subscriptions/isShared.ts"
+import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./subscriptions/subscriptionRequests.ts"
+import { storedSubscription, Subscriptions } from "./subscriptions/Subscriptions.ts"
+import { KeptWill } from "./will/KeptWill.ts"
+import { LastWill } from "./will/LastWill.ts"
 
 /** The registry, as its sessions see it. */
 export interface SessionOwner {
   sessionEnded(session: Session): void
-  /** It was to go to another node, which has not taken it. */
+  /**
+   * The other node has not taken the session. `done` is called in a turn of the registry, which has the session again.
+   */
   stays(session: Session, done: () => void): void
-  /** An Attach met a session that was over by then: open another one. */
+  /** An Attach met a session that had ended: the registry opens another one. */
   reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void
 }
 
 const crashesAllowed = 3
 
-const sentAway: LinkEvent = {
+/** The connection that is attached gets this when its client connects again. */
+const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
   _tag: "Close",
   reasonCode: ReasonCode.SessionTakenOver,
-  reason: "taken over by a new connection"
-}
+  reason: "taken over by a new connection",
+  detail: sameClientId(peer)
+})
 
-export class Session extends MovingSession implements SessionHandle, Timed {
+export const sameClientId = (peer: string): string => `the same client id connected from ${peer}`
+
+export class Session extends Actor
+  implements DepartingSession, JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
+  readonly clientId: string
+  readonly services: SessionServices
   private readonly owner: SessionOwner
-  private timer: Timer<Timed> | undefined
-  private crashes = 0
-  private answering = false
-  private answers: HeldAnswers | null = null
-  /** It waits for answers of the access rules about the subscriptions that are here. */
-  private judged: ClientLink | null = null
-  /** Whose it was when what it is owed was judged last, and under which rules. */
-  private holder: Holder | null = null
-  private judgedUnder = 0
+  readonly inbox = new Inbox()
+  subscriptions: Subscriptions | null = null
+  /** Null: the session does not outlive the process. */
+  durable: DurableState | null = null
 
-  constructor(clientId: string, services: Services, owner: SessionOwner) {
-    super(clientId, services)
+  private connection: ClientConnection | null = null
+  /** True while a connection is attached. A plain field, because the router reads it at each pick of a shared group. */
+  connected = false
+  /**
+   * The user of the client. Null: the client gave no user name. Undefined: not known, because an earlier version stored
+   * the session.
+   */
+  userName: string | null | undefined = undefined
+  /** How long the session outlives its connection, ms. 0: it ends with its connection. Infinity: it never expires. */
+  expiryMillis = 0
+  expiresAt = Infinity
+  private timer: Timer<Timed> | undefined
+  /**
+   * True if the session began with a clean start. Then the client does not want messages that another node still has
+   * for it.
+   */
+  startedClean = false
+  /** True once the session has ended. The registry may not know this yet. */
+  isFinished = false
+
+  private lastWill: LastWill | null = null
+  private keptWill: KeptWill | null = null
+  /** True after a crash of the broker, until the client is back. */
+  private isCutOff = false
+
+  // Most sessions of a large broker are idle, so these parts are made when they are first needed.
+  lazyOutgoing: Outgoing | null = null
+  private lazyAwaitingPubrel: AwaitingPubrel | null = null
+  private lazyMove: SessionMove | null = null
+  /** How many deliveries are in the store and not in memory, as long as there is no `lazyOutgoing`. */
+  private stored = 0
+  /** CONNACK, SUBACK and UNSUBACK that wait for the store. */
+  private answers: HeldAnswers | null = null
+  /** Retained messages go in the next turn, after the connection has written SUBACK. */
+  private awaitsSuback = false
+
+  /** The connection that waits until the access rules have answered about the subscriptions that are here. */
+  private resuming: ClientConnection | null = null
+  /** The client for which the session was checked last, and the serial number of the rules. */
+  checkedFor: ClientIdentity | null = null
+  checkedUnder = 0
+
+  /** The token under which the cluster gave this node the client id (RemoteSessions.ts). 0: there was none. */
+  token = 0
+  /**
+   * How far the messages of all nodes had come when the client subscribed last while a node was away. Null: no node was
+   * away.
+   */
+  subscribedAt: ReadonlyArray<Place> | null = null
+  private crashes = 0
+
+  constructor(clientId: string, services: SessionServices, owner: SessionOwner) {
+    super(clientId, services.scheduler)
+    this.clientId = clientId
+    this.services = services
     this.owner = owner
   }
 
   get outgoing(): Outgoing {
-    if (this.sending !== null) return this.sending
+    if (this.lazyOutgoing !== null) return this.lazyOutgoing
     const outgoing = new Outgoing(this.services, this, this.durable, this.stored)
     this.stored = 0
-    if (this.link !== null) outgoing.attach(this.link)
-    return this.sending = outgoing
+    this.prepare(outgoing)
+    if (this.connection !== null) outgoing.attach(this.connection)
+    return this.lazyOutgoing = outgoing
+  }
+
+  /** Called before the first message goes out. */
+  protected prepare(_outgoing: Outgoing): void {}
+
+  /**
+   * True if the client keeps its exchanges although this node has begun a new session for it. Those of another node then
+   * go on with their packet identifiers.
+   */
+  get keepsExchanges(): boolean {
+    return false
   }
 
   get awaitingPubrel(): AwaitingPubrel {
-    return this.awaiting ??= new AwaitingPubrel(this.services.settings.session.maxAwaitingPubrel, this.durable)
+    return this.lazyAwaitingPubrel ??= new AwaitingPubrel(
+      this.services.settings.session.maxAwaitingPubrel,
+      this.durable
+    )
   }
 
-  /** Messages that wait for its client or are in flight. */
+  /** Only the code that moves sessions between nodes uses this. */
+  get move(): SessionMove {
+    return this.lazyMove ??= new SessionMove(this, this.services)
+  }
+
+  /** How many messages wait for the client or are in flight. */
   get owed(): number {
-    return this.sending?.owed ?? this.stored
+    return this.lazyOutgoing?.owed ?? this.stored
   }
 
-  protected stays(done: () => void): void {
-    this.owner.stays(this, done)
+  /** For the management API and for the parts of the session, which only read. */
+  get client(): ClientConnection | null {
+    return this.connection
+  }
+
+  /** The QoS 2 messages of the client whose PUBREL has not come, for another node. */
+  get openReceipts(): SessionHead["awaitingPubrel"] {
+    return this.lazyAwaitingPubrel?.toArray() ?? []
+  }
+
+  /** For the management API, which only reads. `stored` messages are on disk, and `outgoing` has all others. */
+  get details() {
+    const { expiresAt, lastWill: will, lazyOutgoing: outgoing, stored } = this
+    return { expiresAt, outgoing, stored, will }
+  }
+
+  /** True while the client that is attached has not got its CONNACK. */
+  get awaitsConnack(): boolean {
+    return this.connection !== null && !this.connection.accepting
+  }
+
+  // --- what others leave in the inbox ------------------------------------------------------------------------------
+
+  /** The router delivers a message, in the turn of its publisher. */
+  deliver(message: Message, route: Route): void {
+    if (this.isFinished) return this.deliverTooLate(message, route)
+    // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
+    // the session on its new node.
+    if (this.lazyMove !== null && route.group === undefined && this.lazyMove.isElsewhere()) return
+    const { durable, inbox } = this
+    const waiting = inbox.messageCount
+    if (waiting >= this.services.settings.session.mailboxCapacity && !this.makesRoom(message, waiting)) return
+    // The publisher's acknowledgement waits for this record, so the journal gets it now.
+    const record = durable === null
+      ? undefined
+      : durable.deliver(message, route, route.retainAsPublished && message.retain)
+    inbox.addMessage(message, route, record)
+    if (waiting === 0) this.wake()
+  }
+
+  /**
+   * The inbox has reached `session.mailbox_capacity`. The session runs next, before any other sender gets a turn.
+   * Returns false at twice the capacity: the message is dropped. While the session holds messages during a move, they
+   * wait as in its queue, so as many may wait here.
+   */
+  private makesRoom(message: Message, waiting: number): boolean {
+    const { counters, log, settings: { queue, session: { mailboxCapacity } } } = this.services
+    const isHolding = this.lazyMove?.isHolding === true
+    if (waiting < (isHolding ? Math.max(mailboxCapacity * 2, queue.capacity) : mailboxCapacity * 2)) {
+      if (waiting === mailboxCapacity) this.wakeNext()
+      return true
+    }
+    if (!message.topicName.isSystem) counters.deliveries_dropped_mailbox_full_total++
+    countDrop(this.services.drops, "mailbox_full")
+    const limit = isHolding ? "queue.capacity" : "session.mailbox_capacity"
+    log.warning("mailbox of a session full: message dropped", {
+      client_id: this.clientId,
+      topic: message.topic,
+      limit
+    })
+    log.history.record(this.clientId, { event: "messages_dropped", reason: "the mailbox is full", by: limit })
+    return false
+  }
+
+  /** The session has ended, but the router does not know this yet. */
+  private deliverTooLate(message: Message, route: Route): void {
+    if (route.group?.redispatch(message, this) === true) return
+    this.services.counters.deliveries_dropped_session_ended_total++
+  }
+
+  /** The client has sent a PUBACK, PUBREC or PUBCOMP: packet identifier | reason code << 16 | packet type << 24. */
+  acknowledge(packed: number): void {
+    this.inbox.addAcknowledgement(packed)
+    if (this.inbox.acknowledgementCount === this.services.settings.store.maxHeldAnswers) {
+      this.services.counters.connections_held_total++
+    }
+    this.wake()
+  }
+
+  /**
+   * See `SessionHandle.isBehind`. During a turn of the connection this may be true only because the session has not run
+   * yet.
+   */
+  get isBehind(): boolean {
+    return this.inbox.acknowledgementCount >= this.services.settings.store.maxHeldAnswers
+  }
+
+  get isForBridge(): boolean {
+    // A bridge subscribes to all its topics in this way, so the first one is enough.
+    for (const subscription of this.subscriptions?.values() ?? []) return isForBridge(subscription)
+    return false
+  }
+
+  command(command: SessionCommand): void {
+    if (this.isFinished) return this.refuse(command)
+    this.inbox.addCommand(command)
+    // No part waits for a Detach. It stays before the commands of the client's next connection.
+    if (command._tag === "Detach") return this.wakeLast()
+    // A request has to take effect before later packets of other clients, so this session runs next.
+    this.wakeNext()
   }
 
   onTimer(): void {
     this.wake()
   }
 
-  /** Over for good, although the registry may not have heard of it. */
-  get isFinished(): boolean {
-    return this.finished
-  }
-
-  override crash(defect: unknown): void {
-    this.services.log.error("session crashed", { client_id: this.clientId, defect: String(defect) })
-    super.crash(defect)
-  }
-
   // --- one turn ----------------------------------------------------------------------------------------------------
 
   protected receive(): void {
-    if (this.finished) return
+    if (this.isFinished) return
+    const { inbox } = this
     if (this.answers !== null) this.releaseAnswers(this.answers)
-    this.sending?.readBack()
-    if (this.acknowledgements !== null && this.sending?.exchangesUnread !== true) {
-      if (this.isBehind) this.link?.wake()
-      this.takeAcknowledgements(this.acknowledgements)
+    this.lazyOutgoing?.readBack()
+    if (inbox.acknowledgementCount > 0 && this.lazyOutgoing?.exchangesUnread !== true) {
+      if (this.isBehind) this.connection?.wake()
+      inbox.acknowledgeTo(this.outgoing)
     }
-    if (this.commands !== null) {
-      const commands = this.commands
-      this.commands = null
-      for (let i = 0; i < commands.length; i++) {
-        const command = commands[i]
-        if (command === undefined) continue
-        try {
-          this.handle(command)
-        } catch (defect) {
-          this.commands = [...commands.slice(i + 1), ...(this.commands ?? [])]
-          throw defect
-        }
-        if (this.finished) return commands.slice(i + 1).forEach((late) => this.refuse(late))
-      }
-    }
-    // [MQTT-3.2.0-1] [MQTT5-3.2.0-1] nothing goes out before CONNACK: the connection wakes its session after it
-    if (this.link !== null && !this.link.accepting) return
-    if (this.deferred !== null) this.takeDeferred(this.deferred)
-    if (!this.holding && this.messages !== null && this.messages.length > 0) {
-      this.takeMessages(this.messages, this.routes)
-    }
+    const commands = inbox.takeCommands()
+    if (commands !== null) this.handleAll(commands)
+    // [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing goes out before CONNACK. The connection wakes its session after it.
+    if (this.isFinished || this.awaitsConnack) return
+    this.lazyMove?.runDeferred()
+    this.takeMessages()
     if (this.timer !== undefined && !this.timer.active) this.onDeadline(this.scheduler.now)
-    if (this.finished) return
-    if (this.answering) this.answering = false
-    else if (this.sending?.pump() !== true) return
+    if (this.isFinished) return
+    if (this.awaitsSuback) this.awaitsSuback = false
+    else if (this.lazyOutgoing?.pump() !== true) return
     this.wake()
+  }
+
+  private takeMessages(): void {
+    if (this.inbox.messageCount > 0 && this.lazyMove?.isHolding !== true) this.inbox.deliverTo(this.outgoing)
+  }
+
+  private handleAll(commands: ReadonlyArray<SessionCommand>): void {
+    let handled = 0
+    try {
+      for (const command of commands) {
+        if (this.isFinished) break
+        handled++
+        this.handle(command)
+      }
+    } finally {
+      const left = commands.slice(handled)
+      if (this.isFinished) { for (const late of left) this.refuse(late) }
+      else this.inbox.returnCommands(left)
+    }
   }
 
   private handle(command: SessionCommand): void {
@@ -135,186 +323,132 @@ export class Session extends MovingSession implements SessionHandle, Timed {
       case "Attach":
         return this.attach(command)
       case "Detach":
-        return this.detach(command.link, command.publishWill, command.expiryMillis)
+        return this.detach(command.connection, command.publishWill, command.expiryMillis)
       case "Subscribe":
-        return this.subscribe(command.link, command.packet)
+        return subscribe(this, command.connection, command.packet)
       case "Subscribed":
-        return this.subscribed(command)
+        return subscribed(this, command)
       case "Unsubscribe":
-        return this.unsubscribe(command.link, command.packet)
+        return unsubscribe(this, command.connection, command.packet)
       case "Unsubscribed":
-        return this.answer({ link: command.link, event: command, replays: [] }, 0)
+        return this.answer({ connection: command.connection, event: command, replays: [] })
       case "Depart":
         return command.reply(this.depart())
       case "Step":
         return command.run()
       case "End":
-        return this.terminate(command.reasonCode, command.reason)
+        return this.terminate(command.reasonCode, command.reason, command.detail)
       default:
         return command satisfies never
     }
   }
 
-  /** Too late for this session: a connection that wanted to attach gets another one, the rest has nobody to answer to. */
-  protected refuse(command: SessionCommand): void {
+  /**
+   * The command came too late for this session. A connection that wanted to attach gets another session, the other
+   * commands need no answer.
+   */
+  private refuse(command: SessionCommand): void {
     if (command._tag === "Attach") this.owner.reopen(command, this.clientId)
     else if (command._tag === "Depart") command.reply(null)
+    else if ("connection" in command && command.connection instanceof AdministratorRequest) {
+      command.connection.post({
+        _tag: "Close",
+        reasonCode: ReasonCode.UnspecifiedError,
+        reason: "the session has ended"
+      })
+    }
   }
 
   // --- connections -------------------------------------------------------------------------------------------------
 
   private attach(command: Extract<SessionCommand, { readonly _tag: "Attach" }>): void {
-    const { expiryMillis, link, sessionPresent } = command
+    const { expiryMillis, connection, sessionPresent } = command
     const { will } = command.connect
-    const takenOver = this.link !== null || command.takenOver === true
-    // Of two that wait for answers the later one is served.
-    if (this.judged !== null && this.judged !== link) this.judged.post(sentAway)
-    this.judged = link
-    if (this.link !== null) {
-      // [MQTT-3.1.4-2] [MQTT5-3.1.4-3] the client that is there has to go
+    const takenOver = this.connection !== null || command.takenOver === true
+    // If two connections wait for the access rules, the later one gets the session.
+    if (this.resuming !== null && this.resuming !== connection) this.resuming.post(sentAway(connection))
+    this.resuming = connection
+    if (this.connection !== null) {
+      // [MQTT-3.1.4-2] [MQTT5-3.1.4-3] The client that is connected now is disconnected.
       this.services.counters.sessions_taken_over_total++
-      this.link.post(sentAway)
-      this.loseLink()
+      this.connection.post(sentAway(connection))
+      this.loseConnection()
     }
-    const permissions = awaitedPermissions(link)
-    const denied = this.deniedTo(link, permissions, "the session was resumed", () => {
-      if (this.judged === link) this.command({ ...command, takenOver })
+    const permissions = awaitedPermissions(connection)
+    const denied = deniedSubscriptions(connection, this.subscriptions, permissions, "the session was resumed", () => {
+      if (this.resuming === connection) this.command({ ...command, takenOver })
     })
     if (denied === undefined) return
-    this.judged = null
-    this.giveUp(link, denied, permissions)
+    this.resuming = null
+    applyRules(this, connection, denied, permissions)
     const formerWill = takenOver ? this.lastWill : null
-    this.link = link
-    this.accepts = null
-    this.userName = link.subject.userName ?? null
+    invariant(this.connection === null, "at most one connection is attached to a session")
+    this.connection = connection
+    if (this.lazyMove !== null) this.lazyMove.accepts = null
+    this.userName = connection.subject.userName ?? null
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
     if (!sessionPresent) this.startedClean = command.connect.cleanStart
-    this.lastWill = will === undefined ? null : new LastWill(will, link.subject, link.mountpoint) // [MQTT-3.1.2-8] [MQTT-3.1.2-12] [MQTT5-3.1.2-7]
+    // [MQTT-3.1.2-8] [MQTT-3.1.2-12] [MQTT5-3.1.2-7]
+    this.lastWill = will === undefined ? null : new LastWill(will, connection.subject, connection.mountpoint)
     const { journal } = this.services
-    if (journal.enabled && expiryMillis > 0) this.durable ??= new DurableState(journal, journal.nextSession(), 0)
+    if (journal.enabled && expiryMillis > 0 && this.durable === null) {
+      invariant(this.inbox.messageCount === 0, "a session is durable before it gets its first message")
+      this.durable = new DurableState(journal, journal.nextSession(), 0)
+    }
     this.save()
-    this.answer({ link, event: { _tag: "Attached", session: this, sessionPresent }, replays: [] }, command.group) // What it is owed from before a restart is read from now on.
-    ;(this.stored > 0 ? this.outgoing : this.sending)?.attach(link)
+    this.keepWill()
+    this.answer({ connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: [] }, command.batch)
+    // From now on the session reads the messages that were stored before a restart.
+    if (this.stored > 0) this.outgoing.attach(connection)
+    else this.lazyOutgoing?.attach(connection)
     this.setTimer()
-    // [MQTT5-3.1.3-9] within its delay the new connection cancels the will of the old one; without a delay it is published
+    // [MQTT5-3.1.3-9] Within its delay the new connection cancels the will of the old one. A will without a delay is
+    // published.
     formerWill?.arm(this.services, this.clientId, this.scheduler.now, Infinity)
   }
 
-  /** Undefined: answers have to be fetched first. */
-  private deniedTo(
-    link: ClientLink,
-    permissions: Permissions,
-    why: JudgedWhen,
-    answered: () => void
-  ): ReadonlyArray<string> | undefined {
-    return this.subscriptions === null ? [] : deniedNow(link, this.subscriptions, permissions, why, answered)
+  /**
+   * The store keeps the will of a session that ends with its connection, so that a crash of the broker does not lose
+   * it.
+   */
+  private keepWill(): void {
+    this.isCutOff = false
+    this.keptWill?.forget()
+    this.keptWill = this.durable === null ? KeptWill.of(this.services, this, this.lastWill) : null
   }
 
-  /** What is denied to who is there now: subscriptions at once, what it is owed when its turn comes. */
-  private giveUp(link: ClientLink, denied: ReadonlyArray<string>, permissions: Permissions): void {
-    const holder = { subject: link.subject, mountpoint: link.mountpoint }
-    const { serial } = this.services.rules.authorization
-    const isAsBefore = this.judgedUnder === serial && this.holder !== null && sameHolder(this.holder, holder)
-    this.judgedUnder = serial
-    this.holder = holder
-    if (denied.length === 0 && (isAsBefore || (this.owed === 0 && (this.messages?.length ?? 0) === 0))) return
-    const judge = this.outgoing.judge = new ReadJudge(link, permissions, () => this.subscriptions)
-    if (denied.length === 0) return
-    judge.settled = false
-    this.remove(denied, () => {
-      judge.settled = true
-    })
-  }
-
-  /** In its turn: the rules have changed under a client that is there. */
-  rejudge(whenRevoked: "unsubscribe" | "disconnect", permissions?: Permissions): void {
-    const { link } = this
-    if (link === null || this.departing || this.judgedUnder === this.services.rules.authorization.serial) return
-    const asked = permissions ?? new Permissions(link.services.rules, link.subject, 0)
-    const denied = this.deniedTo(
-      link,
-      asked,
-      "the rules have changed",
-      () => this.command({ _tag: "Step", run: () => this.rejudge(whenRevoked, this.link === link ? asked : undefined) })
-    )
-    if (denied === undefined) return
-    this.giveUp(link, denied, asked)
-    if (denied.length === 0 || whenRevoked === "unsubscribe") return
-    link.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: "a subscription is denied now" })
-  }
-
-  private detach(link: ClientLink, publishWill: boolean, expiryMillis: number | undefined): void {
-    if (this.link !== link) return
-    this.loseLink()
+  private detach(connection: ClientConnection, publishWill: boolean, expiryMillis: number | undefined): void {
+    if (this.connection !== connection) return
+    this.loseConnection()
     if (expiryMillis !== undefined) this.expiryMillis = expiryMillis
     const now = this.scheduler.now
     if (publishWill) this.lastWill?.arm(this.services, this.clientId, now, this.expiryMillis)
-    else this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] gone after DISCONNECT 0x00
-    // [MQTT-4.1.0-1] [MQTT-4.1.0-2] [MQTT5-3.1.2-23] [MQTT5-4.1.0-1] [MQTT5-4.1.0-2] it lives as long as its
-    // connection, and then for its expiry
+    else this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] DISCONNECT 0x00 removes the will
+    // [MQTT-4.1.0-1] [MQTT-4.1.0-2] [MQTT5-3.1.2-23] [MQTT5-4.1.0-1] [MQTT5-4.1.0-2] The session lives as long as its
+    // connection, and then until it expires.
     if (this.expiryMillis === 0) return this.terminate(ReasonCode.Success, "")
     this.expiresAt = now + this.expiryMillis
     this.save()
     this.setTimer()
   }
 
-  // --- the store ---------------------------------------------------------------------------------------------------
-
-  /** What outlives the process: a node that starts finds this session as it is now. */
-  protected save(): void {
-    const { clientId, connected, durable, expiresAt, expiryMillis, token, userName } = this
-    const { zone } = this.services
-    const will = this.lastWill?.row(clientId) ?? null
-    const cluster = token === 0 ? {} : { token }
-    durable?.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...ownerOf(userName), ...cluster })
+  private loseConnection(): void {
+    this.connection = null
+    this.connected = false
+    this.lazyOutgoing?.detach()
+    // Messages that wait in the inbox belong to the queue now, and may be handed over with it.
+    this.takeMessages()
+    this.lazyOutgoing?.handOver(false)
   }
 
-  /** Before the broker listens: as it was when the last group was committed. `begin` follows once all are read. */
-  restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): void {
-    const { row } = stored
-    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence)
-    this.restoredTo = stored.lastSequence
-    this.userName = row.userName
-    this.token = row.token ?? 0
-    this.expiryMillis = row.expiryMillis
-    this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
-    this.stored = stored.owed
-    if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
-    for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions()).set(subscription)
-    if (row.will === null) return
-    this.lastWill = LastWill.restore(row.will, row.clientId, this.services)
-    // The node has crashed under a client that was there: its connection ended when the last group was committed.
-    if (row.connected) this.lastWill?.armAt(committedAt, this.expiryMillis, this.services)
-  }
+  // --- answers that wait for the store -----------------------------------------------------------------------------
 
-  /** Its deadlines run; what has passed meanwhile is dealt with at the next tick. */
-  begin(crashed: boolean): void {
-    if (this.finished) return
-    if (this.expiresAt <= this.scheduler.now) {
-      return this.command({ _tag: "End", reasonCode: ReasonCode.Success, reason: "" })
-    }
-    if (crashed) this.save()
-    this.setTimer()
-  }
-
-  /** Another session takes its place: at once, so that the other one's CONNACK knows the group. */
-  forget(): number {
-    // What it has to hand over is read first; a start in between knows of two sessions of one client which is the later one.
-    return this.leavesShared ? 0 : this.durable?.end() ?? 0
-  }
-
-  /** Deliveries of shared subscriptions may be in the store and not in memory. */
-  private get leavesShared(): boolean {
-    if (this.durable === null || (this.stored === 0 && this.sending?.hasBacklog !== true)) return false
-    return this.subscriptions !== null && this.subscriptions.topicFilters().some(isShared)
-  }
-
-  /** Goes when what it says is committed. */
-  private answer(answer: HeldAnswer, group: number): void {
+  /** Sends an answer to the connection as soon as the store has committed the changes that it confirms. */
+  answer(answer: HeldAnswer, batch = 0): void {
     const { journal } = this.services
-    const needed = Math.max(group, this.durable?.changedIn ?? 0)
+    const needed = answer.connection.asksMore === true ? 0 : Math.max(batch, this.durable?.changedIn ?? 0)
     if (this.answers === null && needed <= journal.committed) return this.give(answer)
     this.answers ??= new HeldAnswers(journal, this)
     this.answers.hold(answer, needed)
@@ -325,111 +459,77 @@ export class Session extends MovingSession implements SessionHandle, Timed {
     if (answers.isEmpty) this.answers = null
   }
 
-  private give({ event, link, replays, undo }: HeldAnswer): void {
-    link.post(event)
+  private give({ event, connection, replays, undo }: HeldAnswer): void {
+    connection.post(event)
     if (undo !== undefined) return this.command(undo)
-    if (this.link !== link || replays.length === 0) return
+    if (replays.length === 0 || (this.connection !== connection && !(connection instanceof AdministratorRequest))) {
+      return
+    }
     for (const subscription of replays) {
-      this.outgoing.replay(this.services.retainer.cursor(subscription.filter), Route.of(this, subscription, undefined))
+      this.outgoing.replay(this.retained(subscription.filter), Route.of(this, subscription, undefined))
     }
-    // Retained messages go in the next turn of this session, after the connection has written its SUBACK.
-    this.answering = true
+    this.awaitsSuback = true
   }
 
-  protected loseLink(): void {
-    this.link = null
-    this.connected = false
-    this.sending?.detach()
-    // What the router gave and nobody has looked at belongs to the queue now, and may be handed over with it.
-    if (!this.holding && this.messages !== null && this.messages.length > 0) {
-      this.takeMessages(this.messages, this.routes)
+  /** The retained messages for a new subscription. */
+  protected retained(topicFilter: string): RetainedReading {
+    return this.services.retainer.cursor(topicFilter)
+  }
+
+  // --- the store ---------------------------------------------------------------------------------------------------
+
+  /** Records the session as it is now, for the next start of the node. */
+  private save(): void {
+    const { clientId, connected, durable, expiresAt, expiryMillis, token, userName } = this
+    const { zone } = this.services
+    const will = this.lastWill?.row(clientId) ?? null
+    const cluster = token === 0 ? {} : { token }
+    durable?.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userNameColumn(userName), ...cluster })
+  }
+
+  /**
+   * Restores the session from the last committed batch, before the broker listens. `begin` follows once all sessions
+   * are read.
+   */
+  restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): void {
+    const { row } = stored
+    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence)
+    this.userName = row.userName
+    this.token = row.token ?? 0
+    this.expiryMillis = row.expiryMillis
+    this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
+    this.stored = stored.owed
+    if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
+    for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions()).set(subscription)
+    if (row.will === null) return
+    this.lastWill = LastWill.restore(row.will, row.clientId, this.services)
+    // The node has crashed while the client was connected: its connection ended when the last batch was committed.
+    if (row.connected) this.lastWill?.armAt(committedAt, this.expiryMillis, this.services)
+  }
+
+  /**
+   * The deadlines of a restored session run from now on. `hadClient`: its client was connected when the broker crashed.
+   */
+  begin(hadClient: boolean): void {
+    if (this.isFinished) return
+    this.isCutOff = hadClient
+    if (hadClient) this.expiresAt = Math.max(this.expiresAt, this.lastWill?.awaitReturn(this.scheduler.now) ?? 0)
+    if (this.expiresAt <= this.scheduler.now) {
+      return this.command({ _tag: "End", reasonCode: ReasonCode.Success, reason: "" })
     }
-    this.sending?.handOver(false)
+    if (hadClient) this.save()
+    this.setTimer()
   }
 
-  /** The session is over: subscriptions go, a will that waits is published [MQTT5-3.1.2-8], shared messages find another member. */
-  protected terminate(reasonCode: number, reason: string): void {
-    if (this.link !== null) {
-      this.link.post({ _tag: "Close", reasonCode, reason })
-      this.loseLink()
-    } else if (this.messages !== null && this.messages.length > 0) this.takeMessages(this.messages, this.routes)
-    this.conclude()
+  /**
+   * The client is back after a crash of the broker, and it gets a new session. The will of this session is not
+   * published.
+   */
+  returned(): void {
+    if (this.isCutOff) this.lastWill = null
   }
 
-  protected conclude(): void {
-    // First what must not be left undone, should anything after it throw.
-    const handOver = this.leavesShared && this.durable !== null
-      ? new StoredHandOver(this.services, this, this.durable)
-      : undefined
-    this.finished = true
-    if (handOver === undefined) this.durable?.leave()
-    this.dropTaken()
-    this.owner.sessionEnded(this)
-    for (const late of this.commands ?? []) this.refuse(late)
-    this.commands = null
-    if (this.deferred !== null) this.takeDeferred(this.deferred)
-    if (this.subscriptions !== null) {
-      this.services.router.removeSubscriber(this, this.subscriptions.topicFilters())
-      this.subscriptions = null
-    }
-    if (handOver === undefined) this.sending?.end()
-    handOver?.begin()
-    this.lastWill?.publish(this.services, this.clientId)
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
-    this.timer = undefined
-    this.services.counters.sessions_ended_total++
-    this.stop()
-  }
-
-  // --- subscriptions -----------------------------------------------------------------------------------------------
-
-  private subscribe(link: ClientLink, packet: Subscribe): void {
-    const { clientId, services } = this
-    const subscriptions = this.subscriptions ??= new Subscriptions()
-    const { granted, reasonCodes, replays, takeBack } = judgeSubscribe(services, clientId, subscriptions, packet)
-    const { packetIdentifier } = packet
-    const done = { _tag: "Subscribed", link, packetIdentifier, reasonCodes, granted, replays } as const
-    if (granted.length === 0) return this.handle(done)
-    const refused = () => ({ ...done, reasonCodes: takeBack(), granted: [], replays: [] })
-    if (services.router.subscribe(this, granted, (had) => this.command(had === undefined ? refused() : done))) return
-    routerIsFull(services, clientId, granted.length)
-    this.handle(refused())
-  }
-
-  private subscribed(command: Extract<SessionCommand, { readonly _tag: "Subscribed" }>): void {
-    const { granted, link, packetIdentifier, reasonCodes, replays } = command
-    this.subscribedAt = this.services.router.remote.placesInTrouble() ?? this.subscribedAt
-    for (const subscription of granted) {
-      if (this.subscriptions?.get(subscription.topicFilter) === subscription) this.durable?.subscribed(subscription)
-    }
-    // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
-    this.answer({ link, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays }, 0)
-  }
-
-  private unsubscribe(link: ClientLink, packet: Unsubscribe): void {
-    // [MQTT-3.10.4-4] [MQTT-3.10.4-5] [MQTT5-3.10.4-4] [MQTT5-3.10.4-5] answered even if there was nothing to delete
-    const reasonCodes = this.remove(packet.topicFilters, () => this.command(done))
-    const done = { _tag: "Unsubscribed", link, packetIdentifier: packet.packetIdentifier, reasonCodes } as const
-    if (!reasonCodes.includes(ReasonCode.Success)) this.handle(done)
-  }
-
-  /** Their reason codes; `removed` is called when the router has heard of those that were there. */
-  private remove(topicFilters: ReadonlyArray<string>, removed: () => void): ReadonlyArray<number> {
-    const known: Array<string> = []
-    // [MQTT-3.10.4-6] [MQTT5-3.10.4-6] one after the other
-    const reasonCodes = topicFilters.map((topicFilter) => {
-      // [MQTT-3.10.4-1] [MQTT5-3.10.4-1] compared character by character
-      if (this.subscriptions?.delete(topicFilter) !== true) return ReasonCode.NoSubscriptionExisted
-      known.push(topicFilter)
-      this.durable?.unsubscribed(topicFilter)
-      this.sending?.stopReplay(topicFilter) // [MQTT-3.10.4-2] [MQTT5-3.10.4-2]
-      return ReasonCode.Success
-    })
-    if (known.length > 0) this.services.router.unsubscribe(this, known, removed)
-    return reasonCodes
-  }
-
-  // --- time --------------------------------------------------------------------------------------------------------
+  // --- deadlines ---------------------------------------------------------------------------------------------------
 
   private onDeadline(now: number): void {
     this.timer = undefined
@@ -443,23 +543,184 @@ export class Session extends MovingSession implements SessionHandle, Timed {
     this.setTimer()
   }
 
-  /** Only 3.1 and 3.1.1 clients are sent a message again on a live connection, and only where that is configured [MQTT5-4.4.0-1]. */
+  /**
+   * Only 3.1 and 3.1.1 clients get a message again on a live connection, and only if that is configured
+   * [MQTT5-4.4.0-1].
+   */
   private get retries(): boolean {
-    return this.services.settings.session.retryIntervalMillis > 0 && this.link !== null && this.link.version !== 5
+    return this.services.settings.session.retryIntervalMillis > 0 && this.connection !== null &&
+      this.connection.version !== 5
   }
 
-  protected setTimer(): void {
+  private setTimer(): void {
     const retryAt = this.retries ? this.scheduler.now + this.services.settings.session.retryIntervalMillis : Infinity
     const next = Math.min(this.expiresAt, this.lastWill?.dueAt ?? Infinity, retryAt)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
-    this.timer = next === Infinity || this.departing ? undefined : this.services.wheel.schedule(next, this)
+    this.timer = next === Infinity || this.isLeaving ? undefined : this.services.wheel.schedule(next, this)
+  }
+
+  // --- the move to another node, and from one ----------------------------------------------------------------------
+
+  get isLeaving(): boolean {
+    return this.lazyMove?.isLeaving === true
+  }
+
+  /**
+   * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Returns null if nothing of the session
+   * outlives its connection.
+   */
+  private depart(): Departure | null {
+    const { clientId, connection, services } = this
+    const { counters, scheduler } = services
+    if (connection !== null) counters.sessions_taken_over_total++
+    if (this.expiryMillis === 0 || this.isLeaving) {
+      this.terminate(ReasonCode.SessionTakenOver, takenOverElsewhere)
+      return null
+    }
+    const { move } = this
+    // The session takes the messages that it holds with it, even if others are still missing.
+    move.isHolding = false
+    const will = connection === null ? null : this.lastWill
+    this.lastWill = null
+    if (connection !== null) {
+      connection.post({ _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
+      this.loseConnection()
+      this.expiresAt = scheduler.now + this.expiryMillis
+    }
+    move.isLeaving = true
+    this.save()
+    this.setTimer()
+    will?.arm(services, clientId, scheduler.now, Infinity)
+    return new Departure(this, services)
+  }
+
+  /** The other node has not taken the session, so it stays here. */
+  stay(done: () => void): void {
+    this.move.isLeaving = false
+    this.setTimer()
+    this.owner.stays(this, done)
+  }
+
+  /**
+   * The other node has the complete session. Here it ends without publishing its will and without handing over
+   * messages. Returns the batch of its end.
+   */
+  departed(): number {
+    this.services.counters.sessions_moved_out_total++
+    this.services.log.history.record(this.clientId, { event: "session_left" })
+    this.lazyOutgoing?.release()
+    this.lazyOutgoing = null
+    this.stored = 0
+    // The end has to be on disk soon: until then a crash would bring back a session that is on another node.
+    const batch = this.durable?.end() ?? 0
+    this.conclude()
+    return batch
+  }
+
+  /**
+   * Makes the session as it was on another node, before its client attaches. When the router has its subscriptions,
+   * `done` gets the batch that stores it.
+   */
+  install(state: SessionState, done: (batch: number) => void): void {
+    invariant(
+      this.connection === null && this.owed === 0,
+      "a session from another node starts without a connection and without messages"
+    )
+    const { awaitingPubrel, row, subscriptions } = state
+    const { counters, journal } = this.services
+    counters.sessions_moved_in_total++
+    this.services.log.history.record(this.clientId, { event: "session_arrived" })
+    this.userName = row.userName
+    this.expiryMillis = row.expiryMillis
+    this.expiresAt = row.expiresAt
+    if (journal.enabled) this.durable = new DurableState(journal, journal.nextSession(), 0)
+    this.save()
+    const all = subscriptions.flatMap(storedSubscription)
+    for (const subscription of all) {
+      ;(this.subscriptions ??= new Subscriptions()).set(subscription)
+      this.durable?.subscribed(subscription)
+    }
+    if (awaitingPubrel.length > 0) this.awaitingPubrel.takeOver(awaitingPubrel)
+    this.move.install(state)
+    this.setTimer()
+    const { batch } = journal
+    if (all.length === 0) return done(batch)
+    this.route(all, () => done(batch))
+  }
+
+  /** If the mailbox of the router is full, the session asks again. */
+  private route(subscriptions: ReadonlyArray<Subscription>, done: () => void): void {
+    if (this.services.router.subscribe(this, subscriptions, done)) return
+    this.command({ _tag: "Step", run: () => this.route(subscriptions, done) })
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /**
+   * Ends the session: its subscriptions go, a will that waits is published [MQTT5-3.1.2-8], shared messages find
+   * another member.
+   */
+  private terminate(reasonCode: number, reason: string, detail = reason): void {
+    recordEnd(this, reasonCode, detail)
+    if (this.connection !== null) {
+      this.connection.post({ _tag: "Close", reasonCode, reason, detail })
+      this.loseConnection()
+    } else if (this.inbox.messageCount > 0) this.inbox.deliverTo(this.outgoing)
+    this.conclude()
+  }
+
+  private conclude(): void {
+    // The most important steps come first, because a later step may throw.
+    const handOver = this.leavesShared && this.durable !== null
+      ? new StoredHandOver(this.services, this, this.durable, (dropped) => countDropped(this, dropped))
+      : undefined
+    this.isFinished = true
+    if (handOver === undefined) this.durable?.leave()
+    this.keptWill?.forget()
+    this.lazyMove?.dropTaken()
+    this.owner.sessionEnded(this)
+    for (const late of this.inbox.takeCommands() ?? []) this.refuse(late)
+    this.lazyMove?.runDeferred()
+    if (this.subscriptions !== null) {
+      this.services.router.removeSubscriber(this, this.subscriptions.keys())
+      this.subscriptions = null
+    }
+    if (handOver === undefined) countDropped(this, this.lazyOutgoing?.end() ?? this.stored)
+    this.lazyOutgoing?.release()
+    handOver?.begin()
+    this.lastWill?.publish(this.services, this.clientId)
+    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    this.timer = undefined
+    this.services.counters.sessions_ended_total++
+    this.stop()
+  }
+
+  /**
+   * A new session replaces this one. Ends this one in the store at once and returns the batch, because the CONNACK for
+   * the new session waits for it.
+   */
+  forget(): number {
+    // If the session has messages of shared subscriptions, it first reads them to hand them over. If the broker
+    // restarts in between, the store has two sessions of one client, and the later one counts.
+    return this.leavesShared ? 0 : this.durable?.end() ?? 0
+  }
+
+  /** Deliveries of shared subscriptions may be in the store and not in memory. */
+  private get leavesShared(): boolean {
+    if (this.durable === null || (this.stored === 0 && this.lazyOutgoing?.hasBacklog !== true)) return false
+    return this.subscriptions !== null && this.subscriptions.topicFilters().some(isShared)
   }
 
   // --- after a crash -----------------------------------------------------------------------------------------------
 
+  override crash(defect: unknown): void {
+    this.services.log.error("session crashed", { client_id: this.clientId, defect: String(defect) })
+    super.crash(defect)
+  }
+
   /**
-   * What was being handled is gone; subscriptions, queue and exchanges are kept, and the client has to connect again. A session
-   * that crashes again and again is ended: it must not cost its neighbours their supervisor.
+   * The step that crashed is lost. Subscriptions, queue and exchanges are kept, and the client has to connect again. A
+   * session that crashes too often is ended, so that its supervisor does not give up and end the other sessions.
    */
   protected override restarted(): void {
     this.services.counters.sessions_crashed_total++
@@ -467,9 +728,9 @@ export class Session extends MovingSession implements SessionHandle, Timed {
     const reason = "its session crashed"
     if (this.crashes > crashesAllowed) return this.terminate(ReasonCode.ImplementationSpecificError, reason)
     // [MQTT-4.8.0-2] a transient error closes the connection
-    const link = this.link
-    if (link === null) return
-    link.post({ _tag: "Close", reasonCode: ReasonCode.ImplementationSpecificError, reason })
-    this.detach(link, true, undefined)
+    const connection = this.connection
+    if (connection === null) return
+    connection.post({ _tag: "Close", reasonCode: ReasonCode.ImplementationSpecificError, reason })
+    this.detach(connection, true, undefined)
   }
 }

@@ -1,103 +1,128 @@
-// The registry: client id → session. Connections ask it to open one; it decides between a new one, the one that is there,
-// and its end. Invariant: a client id names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
+// The registry maps each client id to its session. A connection asks it to open a session. The registry then makes a
+// new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
+// names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
+import { isBridgeZone } from "../config/bridgeNames.ts"
+import { withMadeBridges } from "../config/madeBridges.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { invariant } from "../otp/invariant.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Subscriber, Subscription } from "../router/Subscriber.ts"
 import type { StoredSession } from "../store/Engine.ts"
-import type { ClientLink, LinkEvent, SessionCommand } from "./ClientLink.ts"
+import { BridgeRegister } from "./bridges/BridgeRegister.ts"
+import type { ClientConnection, ConnectionEvent, SessionCommand } from "./ClientConnection.ts"
 import {
   type Claimed,
   type RemoteSessions,
   type SessionDeparture,
   type SessionState,
   takenOverElsewhere
-} from "./RemoteSessions.ts"
-import { type Services, zonedServices } from "./Services.ts"
-import { Session, type SessionOwner } from "./Session.ts"
+} from "./move/RemoteSessions.ts"
+import { type SessionServices, zonedServices } from "./SessionServices.ts"
+import { sameClientId, Session, type SessionOwner } from "./Session.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
-import { decodeTaken, takenKind } from "./TakenNotes.ts"
+import type { SessionMove } from "./move/SessionMove.ts"
+import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
 import { userMark } from "./userMark.ts"
 
 export type SessionsMessage =
   | {
     readonly _tag: "Open"
     readonly clientId: string
-    readonly link: ClientLink
+    readonly connection: ClientConnection
     readonly connect: Connect
     readonly expiryMillis: number
   }
   | { readonly _tag: "Claimed"; readonly clientId: string; readonly claimed: Claimed }
-  /** Another node has claimed it. `end`: it only has to end here. */
+  /** Another node has claimed the client id. With `end`, the session only has to end here. */
   | {
     readonly _tag: "Yield"
     readonly clientId: string
     readonly end: boolean
     readonly reply: (departure: SessionDeparture | null) => void
   }
-  /** Another node wants it for this user (userMark.ts). */
+  /** Another node wants the session for this user (userMark.ts). */
   | {
     readonly _tag: "Judge"
     readonly clientId: string
     readonly mark: string
     readonly reply: (may: boolean) => void
   }
-  /** For the session of this client id, in its turn; undefined: there is none. */
-  | { readonly _tag: "With"; readonly clientId: string; readonly run: (session: Session | undefined) => void }
-  /** From another node, without a client that waits for it here. */
-  | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (group: number) => void }
+  /** Runs in the turn of the session. Undefined: there is no session of this client id. */
+  | { readonly _tag: "With"; readonly clientId: string; readonly run: (move: SessionMove | undefined) => void }
+  /** A session comes from another node, although no client waits for it here. */
+  | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
 
-const superseded: LinkEvent = { _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere }
+const superseded: ConnectionEvent = {
+  _tag: "Close",
+  reasonCode: ReasonCode.SessionTakenOver,
+  reason: takenOverElsewhere
+}
+
+export type MakeSession = (clientId: string, services: SessionServices, owner: SessionOwner) => Session
+
+const makeSession: MakeSession = (clientId, services, owner) => new Session(clientId, services, owner)
 
 type Open = Extract<SessionsMessage, { readonly _tag: "Open" }>
 
 const mailboxCapacity = 1_048_576
 
-const anotherUsers: LinkEvent = {
+const anotherUsers: ConnectionEvent = {
   _tag: "Refused",
   reasonCode: ReasonCode.ClientIdentifierNotValid,
-  reason: "the session of this client id is another user's (authentication.takeover)"
+  reason: "another user has the session of this client id (authentication.takeover)"
 }
 
-const isByUser = (link: ClientLink): boolean => link.services.settings.authentication.takeover === "same_user"
+const isByUser = (connection: ClientConnection): boolean =>
+  connection.services.settings.authentication.takeover === "same_user"
 
-const userOf = (link: ClientLink): string | null => link.subject.userName ?? null
+const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
 
-const mayTakeOver = ({ userName }: Session, link: ClientLink): boolean =>
-  !isByUser(link) || userName === undefined || userName === userOf(link)
+const mayTakeOver = ({ userName }: Session, connection: ClientConnection): boolean =>
+  !isByUser(connection) || userName === undefined || userName === userOf(connection)
 
 export class Sessions extends MailboxActor<SessionsMessage> implements SessionOwner {
-  private readonly services: Services
+  readonly bridges: BridgeRegister
+  private readonly services: SessionServices
   private readonly supervisor: Supervisor
   private serial = 0
-  /** Whose CONNECT is being looked at; after a crash it is refused instead of left waiting. */
-  private opening: ClientLink | null = null
+  /** The connection whose CONNECT is being handled. After a crash it gets a refusal instead of waiting for ever. */
+  private opening: ClientConnection | null = null
   private readonly byClientId = new Map<string, Session>()
-  /** Of restored sessions, one for all of a zone. */
-  private readonly zones = new Map<string, Services>()
+  /**
+   * Bridges and message rules have sessions of their own kind, which take only some of the messages. The key is the first
+   * word of their zone, as in "bridge:cloud". Set before sessions are restored.
+   */
+  readonly makers = new Map<string, MakeSession>()
+  /** Restored sessions of one zone share their services. */
+  private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
-  /** CONNECTs whose client id has been claimed and not granted yet: the one it was claimed for, and the last that came. */
+  /**
+   * CONNECTs that wait until the cluster has granted their client id: the one for which it was claimed, and the last
+   * one.
+   */
   private readonly claiming = new Map<string, { readonly first: Open; last: Open }>()
-  /** On their way to another node. */
+  /** Sessions that are leaving for another node. */
   private readonly departing = new Set<Session>()
 
-  /** `supervisor`: of the sessions, one child each. */
-  constructor(services: Services, supervisor: Supervisor) {
+  /** Each session is a child of `supervisor`. */
+  constructor(services: SessionServices, supervisor: Supervisor) {
     super("sessions", services.scheduler, mailboxCapacity)
     this.services = services
     this.supervisor = supervisor
+    this.bridges = new BridgeRegister(services.journal)
   }
 
   get size(): number {
     return this.byClientId.size
   }
 
-  /** On their way to other nodes, and not over yet. */
+  /** How many sessions are leaving for other nodes. */
   get departingCount(): number {
     return this.departing.size
   }
@@ -106,7 +131,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.byClientId.get(clientId)
   }
 
-  /** For the router's rebuild: who has which subscriptions. */
+  /** All sessions with their subscriptions, from which a router that has crashed rebuilds its table. */
   *subscriptions(): Iterable<[Subscriber, Iterable<Subscription>]> {
     for (const session of this.byClientId.values()) {
       if (session.subscriptions !== null) yield [session, session.subscriptions.values()]
@@ -124,16 +149,16 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.byClientId.values()
   }
 
-  /** Of clients that are connected, whose sessions outlive their connections. */
+  /** The ids of connected clients whose sessions outlive their connections. */
   keptOfClients(): ReadonlyArray<string> {
     const found: Array<string> = []
-    for (const { clientId, connected, expiryMillis } of this.byClientId.values()) {
-      if (connected && expiryMillis > 0) found.push(clientId)
+    for (const { clientId, connected, expiryMillis, services: { zone } } of this.byClientId.values()) {
+      if (connected && expiryMillis > 0 && !isBridgeZone(zone)) found.push(clientId)
     }
     return found
   }
 
-  /** A CONNECT: it overtakes what is queued, as a take-over is about now. False: the mailbox is full. */
+  /** A CONNECT overtakes other requests, because a take-over has to be quick. Returns false if the mailbox is full. */
   request(message: Open): boolean {
     if (!this.cast(message)) return false
     this.wakeNext()
@@ -149,33 +174,44 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void {
-    this.cast({ _tag: "Open", clientId, link: attach.link, connect: attach.connect, expiryMillis: attach.expiryMillis })
+    this.cast({
+      _tag: "Open",
+      clientId,
+      connection: attach.connection,
+      connect: attach.connect,
+      expiryMillis: attach.expiryMillis
+    })
   }
 
-  /** Its client is at another node. Null: there is nothing to move. `end`: it only has to end. */
+  /**
+   * The client has connected to another node. The reply is null if there is nothing to move. With `end`, the session
+   * only has to end here.
+   */
   yieldTo(clientId: string, end: boolean, reply: (departure: SessionDeparture | null) => void): void {
     if (!this.cast({ _tag: "Yield", clientId, end, reply })) reply(null)
   }
 
-  /** Whether another node may have it for this user (userMark.ts). Too busy to look: no. */
+  /**
+   * Asks whether another node may have the session for this user (userMark.ts). A registry that is too busy says no.
+   */
   judge(clientId: string, mark: string, reply: (may: boolean) => void): void {
     if (!this.cast({ _tag: "Judge", clientId, mark, reply })) reply(false)
   }
 
-  /** For the session of this client id, in its turn; undefined: there is none. */
-  with(clientId: string, run: (session: Session | undefined) => void): void {
+  /** Runs in the turn of the session. Undefined: there is no session of this client id. */
+  with(clientId: string, run: (move: SessionMove | undefined) => void): void {
     this.cast({ _tag: "With", clientId, run })
   }
 
-  /** From another node, without a client that waits for it here. `done`: with the group that it is recorded in. */
-  adopt(state: SessionState, done: (group: number) => void): void {
+  /** Takes a session from another node, although no client waits for it here. `done` gets the batch that has it. */
+  adopt(state: SessionState, done: (batch: number) => void): void {
     this.cast({ _tag: "Adopt", state, done })
   }
 
   protected handle(message: SessionsMessage): void {
     switch (message._tag) {
       case "Open":
-        this.opening = message.link
+        this.opening = message.connection
         if (this.remote !== null && !this.remote.holds(message.clientId)) this.claim(this.remote, message)
         else this.open(message)
         this.opening = null
@@ -189,7 +225,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       case "With":
         return this.runWith(message.clientId, message.run)
       case "Adopt":
-        return this.install(message.state, this.services, message.done)
+        return this.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
       case "Stays":
         return this.stayed(message.session, message.done)
       case "Ended":
@@ -213,12 +249,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.opening = null
   }
 
-  /** True: it was answered. */
-  private refused({ clientId, expiryMillis, link }: Open): boolean {
+  /** Returns true if the CONNECT was refused. */
+  private refused({ clientId, expiryMillis, connection }: Open): boolean {
     const { counters, journal, log, settings } = this.services
     if (journal.failing !== null && expiryMillis > 0) {
       counters.sessions_refused_total++
-      link.post({
+      connection.post({
         _tag: "Refused",
         reasonCode: ReasonCode.QuotaExceeded,
         reason: "the store takes no changes: no session can be kept"
@@ -226,49 +262,51 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       return true
     }
     const present = this.byClientId.get(clientId)
-    if (present !== undefined && !present.isFinished && !mayTakeOver(present, link)) {
-      this.refuseStranger(link)
+    if (present !== undefined && !present.isFinished && !mayTakeOver(present, connection)) {
+      this.refuseOtherUser(connection)
       return true
     }
     if (present !== undefined || this.byClientId.size < settings.session.maxSessions) return false
     counters.sessions_refused_total++
     log.warning("connection refused: too many sessions", { client_id: clientId, limit: "session.max_sessions" })
-    link.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason: "too many sessions" })
+    connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason: "too many sessions" })
     return true
   }
 
-  private refuseStranger(link: ClientLink): void {
+  private refuseOtherUser(connection: ClientConnection): void {
     const { counters } = this.services
     counters.sessions_refused_total++
     counters.takeovers_refused_total++
-    link.post(anotherUsers)
+    connection.post(anotherUsers)
   }
 
-  /** `token`: of its claim; 0: there was none. */
+  /** `token` is that of the claim. 0: there was none. */
   private open(message: Open, token = 0): void {
     if (this.refused(message)) return
-    const { clientId, connect, expiryMillis, link } = message
+    const { clientId, connect, expiryMillis, connection } = message
     const { counters } = this.services
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
-    // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] a clean start ends what is there; so does a
-    // session that was to end with its connection
-    let group = 0
+    // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. So does a
+    // CONNECT if the present session was to end with its connection.
+    let batch = 0
     const resume = session !== undefined && !connect.cleanStart && session.expiryMillis > 0
     if (session !== undefined && !resume) {
+      session.returned()
       session.command({
         _tag: "End",
         reasonCode: ReasonCode.SessionTakenOver,
-        reason: "taken over by a new connection"
+        reason: "taken over by a new connection",
+        detail: sameClientId(connection.peer)
       })
       this.byClientId.delete(clientId)
       session = undefined
     }
-    if (!resume && present !== undefined) group = present.forget()
+    if (!resume && present !== undefined) batch = present.forget()
     if (session === undefined) {
-      // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] no session: a new one
-      session = this.create(clientId, link.services)
-      session.userName = link.subject.userName ?? null
+      // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
+      session = this.create(clientId, connection.services)
+      session.userName = connection.subject.userName ?? null
       counters.sessions_created_total++
     } else {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
@@ -276,7 +314,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     }
     session.token = Math.max(session.token, token > 0 ? token : this.remote?.attached(clientId) ?? 0)
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
-    session.command({ _tag: "Attach", link, connect, expiryMillis, sessionPresent: resume, group })
+    session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
   }
 
   // --- other nodes -------------------------------------------------------------------------------------------------
@@ -285,23 +323,23 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { clientId } = message
     const waiting = this.claiming.get(clientId)
     if (waiting !== undefined) {
-      // Of two users the one who came first, of two that wait the later one is served.
-      if (isByUser(message.link) && userOf(waiting.last.link) !== userOf(message.link)) {
-        return this.refuseStranger(message.link)
+      // If two users wait, the first one gets the session. If one user waits twice, the later connection gets it.
+      if (isByUser(message.connection) && userOf(waiting.last.connection) !== userOf(message.connection)) {
+        return this.refuseOtherUser(message.connection)
       }
-      waiting.last.link.post(superseded)
+      waiting.last.connection.post(superseded)
       waiting.last = message
       return
     }
     if (this.refused(message)) return
     this.claiming.set(clientId, { first: message, last: message })
     this.services.counters.sessions_claimed_total++
-    // One that only has to end elsewhere comes here all the same where it matters whose it is.
-    const byUser = isByUser(message.link)
+    // The session has to come here even if it only has to end, because this node checks its user.
+    const byUser = isByUser(message.connection)
     remote.claim(
       clientId,
       !message.connect.cleanStart || byUser,
-      byUser ? userMark(userOf(message.link)) : null,
+      byUser ? userMark(userOf(message.connection)) : null,
       (claimed) => this.cast({ _tag: "Claimed", clientId, claimed })
     )
   }
@@ -312,34 +350,37 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const message = waiting?.last
     if (claimed._tag !== "Granted") {
       if (message === undefined) return
-      // Whoever has come after the claim was made is claimed for anew.
+      // Another CONNECT has come after the claim, so it needs a claim of its own.
       if (waiting?.first !== message && this.remote !== null) return this.claim(this.remote, message)
-      return claimed._tag === "Refused" ? this.refuseStranger(message.link) : message.link.post(superseded)
+      return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
     }
     if (claimed.state !== null) {
       this.install(
         claimed.state,
-        message?.link.services ?? this.services,
-        (group) => this.remote?.installed(clientId, claimed.token, group)
+        message?.connection.services ?? this.services,
+        (batch) => this.remote?.installed(clientId, claimed.token, batch)
       )
     }
     if (message === undefined) return
-    this.opening = message.link
+    this.opening = message.connection
     this.open(message, claimed.token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
   }
 
-  /** Or nobody's: who waits here for a session that has not come yet is somebody. */
+  /**
+   * Returns true if the session belongs to this user or to nobody. A client that waits here for its session counts as
+   * its user.
+   */
   private isUsers(clientId: string, mark: string): boolean {
     const session = this.byClientId.get(clientId)
-    const waiting = this.claiming.get(clientId)?.last.link
+    const waiting = this.claiming.get(clientId)?.last.connection
     const there = session !== undefined && !session.isFinished
     const userName = there ? session.userName : waiting === undefined ? undefined : userOf(waiting)
     return userName === undefined || userMark(userName) === mark
   }
 
-  private install(state: SessionState, services: Services, done: (group: number) => void): void {
+  private install(state: SessionState, services: SessionServices, done: (batch: number) => void): void {
     const { clientId } = state.row
     const present = this.byClientId.get(clientId)
     if (present === undefined || present.isFinished) {
@@ -348,7 +389,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       return session.install(state, done)
     }
     if (this.isAnothers(present, state)) return this.giveUp(present, state, done)
-    present.command({ _tag: "Step", run: () => present.merge(state, done) })
+    present.command({ _tag: "Step", run: () => present.move.merge(state, done) })
   }
 
   private isAnothers({ userName }: Session, { row }: SessionState): boolean {
@@ -356,20 +397,23 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       userName !== undefined && row.userName !== userName
   }
 
-  /** Two users had a session of this client id while their nodes did not see each other: nobody gets what another one is owed. */
-  private giveUp(present: Session, { deliveries, row }: SessionState, done: (group: number) => void): void {
+  /**
+   * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
+   * the other.
+   */
+  private giveUp(present: Session, { deliveries, row }: SessionState, done: (batch: number) => void): void {
     const { counters, log } = this.services
     counters.deliveries_dropped_denied_total += deliveries.length
-    log.warning("session of another user given up: its client id has been taken meanwhile", () => ({
+    log.warning("session of another user dropped: its client id was taken meanwhile", () => ({
       client_id: row.clientId,
       user_name: row.userName ?? undefined,
-      thenby: present.userName ?? undefined,
+      current_user_name: present.userName ?? undefined,
       deliveries: deliveries.length
     }))
     present.command({
       _tag: "Step",
       run: () => {
-        present.keepOut()
+        present.move.keepOut()
         done(this.services.journal.barrier())
       }
     })
@@ -387,13 +431,15 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     session.command({ _tag: "Depart", reply })
   }
 
-  private runWith(clientId: string, run: (session: Session | undefined) => void): void {
+  private runWith(clientId: string, run: (move: SessionMove | undefined) => void): void {
     const session = this.byClientId.get(clientId)
     if (session === undefined || session.isFinished) return run(undefined)
-    session.command({ _tag: "Step", run: () => run(session) })
+    session.command({ _tag: "Step", run: () => run(session.move) })
   }
 
-  /** It could not leave. Its client may have come back meanwhile: then that session gets what this one is owed. */
+  /**
+   * The session could not leave. If its client has come back meanwhile, the new session gets the messages of this one.
+   */
   private stayed(session: Session, done: () => void): void {
     if (!this.departing.delete(session) || session.isFinished) return
     const { clientId } = session
@@ -403,63 +449,67 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     } else session.command({ _tag: "Depart", reply: (departure) => this.mergeAtHome(clientId, departure) })
   }
 
-  /** It ends once the store has all of it with the other one. */
+  /**
+   * Merges a session into the one that its client has now. It ends once the store has all its deliveries with the other
+   * one.
+   */
   private mergeAtHome(clientId: string, departure: SessionDeparture | null): void {
     departure?.read((page, more) => {
       const at = this.byClientId.get(clientId)
       if (at === undefined || at.isFinished) return departure.finish()
       const { head: { restored, taken }, session } = departure
-      // It may have come back with what was taken of this one.
+      // The new session may have come back with deliveries that were taken from this one.
       const from = { node: this.services.settings.node.name, session }
       const state = { deliveries: page, from, restored, taken }
-      const then = (group: number) =>
-        whenCommitted(this.services.journal, group, () => {
+      const then = (batch: number) =>
+        whenCommitted(this.services.journal, batch, () => {
           if (more) return this.mergeAtHome(clientId, departure)
-          at.command({ _tag: "Step", run: () => at.release() })
+          at.command({ _tag: "Step", run: () => at.move.release() })
           departure.finish((ended) =>
             whenCommitted(this.services.journal, ended, () => {
-              at.command({ _tag: "Step", run: () => at.forgetTaken(from) })
+              at.command({ _tag: "Step", run: () => at.move.forgetTaken(from) })
             })
           )
         })
-      at.command({ _tag: "Step", run: () => at.merge(state, then) })
+      at.command({ _tag: "Step", run: () => at.move.merge(state, then) })
     })
   }
 
-  /** Before the broker listens: a session that the store has. Its deadlines run from `begin` on. */
+  /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `begin` on. */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): Session {
-    // The later one has taken its place, when the broker was killed.
-    this.byClientId.get(stored.row.clientId)?.command({
-      _tag: "End",
-      reasonCode: ReasonCode.SessionTakenOver,
-      reason: ""
-    })
-    const session = this.create(stored.row.clientId, this.servicesOf(stored.row.zone ?? ""))
+    const { clientId, zone } = stored.row
+    // The broker was killed when this session had just taken the place of another one.
+    this.byClientId.get(clientId)?.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: "" })
+    this.byClientId.delete(clientId)
+    const session = this.create(clientId, this.servicesOf(zone ?? ""))
     session.restore(stored, subscriptions, committedAt)
     return session
   }
 
-  /** Before the broker listens: what a session has taken of those of other nodes. */
+  /** Before the broker listens, restores what a session has taken from sessions of other nodes. */
   restoreTaken(number: string, value: Uint8Array): void {
     const { clientId, notes } = decodeTaken(value)
     const session = this.byClientId.get(clientId)
-    if (String(session?.durable?.number) === number) session?.restoreTaken(notes)
+    if (String(session?.durable?.number) === number) session?.move.restoreTaken(notes)
     else this.services.journal.deleteRecordLazily(takenKind, number)
   }
 
-  /** A zone that is gone from the settings: the node's own limits. */
-  private servicesOf(zone: string): Services {
+  /** If this node's settings do not have the zone, the limits of the node apply. */
+  private servicesOf(zone: string): SessionServices {
     if (zone === "") return this.services
     const known = this.zones.get(zone)
     if (known !== undefined) return known
-    const services = zonedServices(this.services, this.services.settings, zone)
+    const services = zonedServices(this.services, withMadeBridges(this.services.settings, this.bridges.made), zone)
     this.zones.set(zone, services)
     return services
   }
 
-  private create(clientId: string, services: Services): Session {
-    const session = new Session(clientId, services, this)
-    // A number: names are the clients' to choose, and one that has ended may still be on its way out.
+  private create(clientId: string, services: SessionServices): Session {
+    invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
+    const [kind = ""] = services.zone.split(":", 1)
+    const make = services.zone === "" ? makeSession : this.makers.get(kind) ?? makeSession
+    const session = make(clientId, services, this)
+    // The child's id is a number, because a former session of the same client may still be ending.
     this.supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "transient", start: session })
     this.byClientId.set(clientId, session)
     return session

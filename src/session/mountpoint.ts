@@ -1,27 +1,32 @@
-// A mount point: what is put before every topic that a client names, and taken away from those it is sent, so that clients of
-// different mount points never meet. Plain functions; "" is none, and who has none pays one comparison. Invariant: within the broker
-// every topic is whole; it is cut only on the way to the client.
+// A mount point is a prefix that the broker puts before every topic that a client names, and removes from the topics
+// that the client gets. So clients of different mount points never get messages of each other. "" means none and costs
+// one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed only on
+// the way to the client.
 import type { Settings } from "../config/Settings.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { Translation } from "./Translation.ts"
 
 /**
- * The mount point of one client; undefined: its name cannot stand in a topic as one level, and then it could be taken for somebody
- * else's.
+ * Returns the mount point of one client. Undefined: its name cannot stand in a topic as one level, so it could be taken
+ * for the mount point of another client.
  */
 export const mountpointFor = (template: string, clientId: string, userName: string | undefined): string | undefined => {
   if (!/%[cu]/.test(template)) return template
   for (const [sign, name] of [["%c", clientId], ["%u", userName ?? ""]] as const) {
     if (template.includes(sign) && (name === "" || /[/+#\0]/.test(name))) return undefined
-    // It must not open what wildcards hide, `$SYS` above all.
+    // The name must not give access to topics that wildcards do not match, such as `$SYS`.
     if (template.startsWith(sign) && name.startsWith("$")) return undefined
   }
   return template.replace(/%[cu]/g, (sign) => sign === "%c" ? clientId : userName ?? "")
 }
 
-/** Prefixes of shared and local subscriptions stay in front; what is no filter, or is refused by name, stays as it is, to be refused. */
+/**
+ * Prefixes of shared and local subscriptions stay in front. Invalid filters, and those that are refused by name, stay
+ * as they are and are refused later.
+ */
 export const mountedFilter = (settings: Settings, mountpoint: string, topicFilter: string): string => {
   const parsed = parseSharedFilter(topicFilter)
   if (parsed === undefined || !validateTopicFilter(parsed.filter)) return topicFilter
@@ -29,17 +34,13 @@ export const mountedFilter = (settings: Settings, mountpoint: string, topicFilte
   return topicFilter.slice(0, topicFilter.length - parsed.filter.length) + mountpoint + parsed.filter
 }
 
-/** As its client would write it; undefined: it lies outside of the mount point. */
+/** Returns the filter as its client would write it. Undefined: it lies outside of the mount point. */
 export const unmountedFilter = (mountpoint: string, topicFilter: string): string | undefined => {
   if (mountpoint === "") return topicFilter
   const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
   if (!filter.startsWith(mountpoint)) return undefined
   return topicFilter.slice(0, topicFilter.length - filter.length) + filter.slice(mountpoint.length)
 }
-
-/** Of a topic that was mounted. */
-export const unmountedTopic = (mountpoint: string, topic: string): string =>
-  mountpoint === "" ? topic : topic.slice(mountpoint.length)
 
 export const mountSubscribe = (settings: Settings, mountpoint: string, packet: Subscribe): Subscribe =>
   mountpoint === "" ? packet : {
@@ -61,23 +62,36 @@ export const mountedConnect = (mountpoint: string, connect: Connect): Connect =>
     ? connect
     : { ...connect, will: { ...connect.will, topic: mountpoint + connect.will.topic } }
 
-const renamed = (message: Message, topic: string, topics: TopicTable): Message =>
-  Message.make({
-    topic: topics.of(topic),
-    payload: message.payload,
-    qos: message.qos,
-    retain: message.retain,
-    publisher: message.publisher,
-    properties: message.properties,
-    now: message.receivedAt
-  })
+/** For clients below a mount point. */
+export class MountTranslation implements Translation {
+  readonly maximumQoS = 2
+  readonly sendsRetain = true
+  private readonly mountpoint: string
+  private readonly topics: TopicTable
 
-/** Throws ProtocolError when the whole topic is too long. */
-export const mountedMessage = (mountpoint: string, message: Message, topics: TopicTable): Message =>
-  renamed(message, mountpoint + message.topic, topics)
+  constructor(mountpoint: string, topics: TopicTable) {
+    this.mountpoint = mountpoint
+    this.topics = topics
+  }
 
-/** For the client. A message from elsewhere, that a session got under another mount point, stays as it is. */
-export const unmountedMessage = (mountpoint: string, message: Message, topics: TopicTable): Message =>
-  message.topic.startsWith(mountpoint) && message.topic.length > mountpoint.length
-    ? renamed(message, message.topic.slice(mountpoint.length), topics)
-    : message
+  /** A message that the session got under another mount point stays as it is. */
+  toClient(message: Message): Message {
+    const { mountpoint, topics } = this
+    const { topic } = message
+    if (!topic.startsWith(mountpoint) || topic.length === mountpoint.length) return message
+    return message.withTopic(topics.of(topic.slice(mountpoint.length)))
+  }
+
+  /** Throws ProtocolError if the whole topic is too long. */
+  toBroker(message: Message): Message {
+    return renamedMessage(message, this.mountpoint + message.topic, this.topics)
+  }
+}
+
+/** Returns a message of its own, which may be published. Throws ProtocolError if the topic is too long or not valid. */
+export const renamedMessage = (message: Message, topic: string, topics: TopicTable): Message => {
+  const { mark, payload, properties, publisher, qos, receivedAt: now, retain } = message
+  const renamed = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
+  renamed.mark = mark
+  return renamed
+}

@@ -1,7 +1,7 @@
-// Whose a session is, in a form that travels between nodes and has a bound: by it two user names are told apart, whatever is in them. Plain.
-// Invariant: two have the same mark if and only if they are the same name, or both have none.
+// Marks the user of a session in a form of bounded length that travels between nodes. Plain. Invariant: two marks are
+// equal if and only if the user names are equal, or neither client gave one.
 import { createHash } from "node:crypto"
 
-/** At most 45 characters. `userName`: null where the client gave none. */
+/** At most 45 characters. `userName` is null if the client gave none. */
 export const userMark = (userName: string | null): string =>
   userName === null ? "-" : `+${createHash("sha256").update(userName, "utf16le").digest("base64")}`

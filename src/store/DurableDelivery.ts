@@ -1,5 +1,6 @@
-// One message that one durable session is owed, as its session and the Journal know it: kept in the session's queue or inflight
-// window for as long as it is owed. Invariant: once its group has gone to the writer only the journal's later groups change it on disk.
+// One QoS 1 or 2 message for one durable session. The session keeps it in its queue or inflight window until the client
+// has acknowledged it.
+// Invariant: after its batch went to the writer, only later batches of the Journal change it on disk.
 import type { Recorded } from "../mqtt/Message.ts"
 import { type DeliveryRow, DeliveryState } from "./Engine.ts"
 
@@ -14,9 +15,9 @@ export class DurableDelivery {
   state: DeliveryState = DeliveryState.Queued
   packetIdentifier = 0
   done = false
-  /** The group that it is recorded in; 0: it was read from the store. */
-  readonly group: number
-  /** The group whose states name it. */
+  /** The batch that records it; 0 if it was read from the store. */
+  readonly batch: number
+  /** The last batch that records a new state of this delivery. */
   notedIn = 0
 
   constructor(
@@ -27,7 +28,7 @@ export class DurableDelivery {
     retain: boolean,
     topicFilter: string,
     subscriptionIdentifiers: ReadonlyArray<number> | undefined,
-    group: number
+    batch: number
   ) {
     this.session = session
     this.sequence = sequence
@@ -36,15 +37,15 @@ export class DurableDelivery {
     this.retain = retain
     this.topicFilter = topicFilter
     this.subscriptionIdentifiers = subscriptionIdentifiers
-    this.group = group
+    this.batch = batch
   }
 
-  /** One that was read back. */
+  /** Creates a delivery from a stored row. */
   static stored(row: DeliveryRow): DurableDelivery {
     const delivery = new DurableDelivery(
       row.session,
       row.sequence,
-      { group: 0, number: row.message, users: 1, withdrawn: false },
+      { batch: 0, number: row.message, users: 1, withdrawn: false },
       row.qos,
       row.retain,
       row.topicFilter,

@@ -1,134 +1,151 @@
-// What a durable store is to the broker: it takes groups of changes, each whole or not at all, and reads back what was committed.
-// Declared here, implemented by the memory, SQLite and PostgreSQL engines, which pass one contract test. The Journal collects the changes
-// and decides when a group goes; an engine never blocks the event loop. Invariant: a group is committed before the next one begins, and
-// a change that is committed survives what the durability says it survives.
+// The interface of a durable store. It commits batches of changes, each completely or not at all, and reads them back.
+// The memory, SQLite and PostgreSQL engines implement it and pass the same tests. The Journal collects the changes and
+// decides when a batch is committed.
+// Invariants: an engine never blocks the event loop. A batch is committed before the next one begins. A committed
+// change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
 
-/** The will as a PUBLISH packet of MQTT 5, its delay, and when it is due (Infinity: not armed). */
+/**
+ * A will: its PUBLISH packet in MQTT 5 form, its delay, and when it is due. Infinity = it is not due, because the
+ * client is connected.
+ */
 export interface WillRow {
   readonly packet: Uint8Array
   readonly delaySeconds: number
   readonly dueAt: number
-  /** Who it is to the access rules, and the mount point in its topic: text that only `session/` reads; "" or missing: the client id alone. */
+  /**
+   * The publisher for the access rules, and the mount point in the will's topic. Only `session/` reads this text. "" or
+   * missing: only the client id counts.
+   */
   readonly by?: string
 }
 
-/** Times are ms since 1970, so that they go on while the broker is down. Infinity (never) is stored as such by each engine. */
+/** Times are ms since 1970, so that they continue while the broker is down. Each engine can store Infinity (never). */
 export interface SessionRow {
-  /** Chosen by the broker, never given again: a session that was replaced has another one than its successor. */
+  /** Chosen by the broker and never used again. If a session replaces another one, it gets a new number. */
   readonly session: number
   readonly clientId: string
-  /** How long it lives without a connection, ms; Infinity: for ever. */
+  /** How long the session lives without a connection, in ms. Infinity = for ever. */
   readonly expiryMillis: number
-  /** When it ends; Infinity while its client is connected, and for ever ones. */
+  /** When the session ends. Infinity while its client is connected, or if the session never expires. */
   readonly expiresAt: number
-  /** True from CONNACK to the end of the connection: found true at a start, the broker has crashed and the will is due. */
+  /** True while the client is connected. If this is true at a start, the broker has crashed, and the will is due. */
   readonly connected: boolean
-  /** Null: none. */
+  /** Null if there is no will. */
   readonly will: WillRow | null
-  /** Whose limits it has; "" or missing: the node's. */
+  /** The zone whose limits apply. "" or missing: the limits of the node. */
   readonly zone?: string
-  /** Of the client that it belongs to; null: it had none; missing: not known, in a row of an earlier version. */
+  /**
+   * The user name of the client. Null if it had none; missing in a row of an earlier version, which does not know it.
+   */
   readonly userName?: string | null
-  /** Under which its node was given its client id in the cluster: the greater one is the later session; 0 or missing: none was. */
+  /**
+   * The token with which the cluster gave the client id to this node. The session with the greater token is the newer
+   * one. 0 or missing: there was no cluster.
+   */
   readonly token?: number
 }
 
 export interface SubscriptionRow {
   readonly session: number
-  /** As the client wrote it; the key within its session. */
+  /** As the client wrote it. It identifies the subscription within its session. */
   readonly topicFilter: string
   readonly qos: 0 | 1 | 2
   readonly noLocal: boolean
   readonly retainAsPublished: boolean
   readonly retainHandling: 0 | 1 | 2
-  /** 0: none. */
+  /** 0 = none. */
   readonly subscriptionIdentifier: number
 }
 
-/** The bytes of a PUBLISH as `Message` keeps them; one row however many sessions are owed it. */
+/** The bytes of a PUBLISH as in `Message`. All sessions that must get the message share one row. */
 export interface MessageRow {
-  /** Chosen by the broker, growing. */
+  /** Chosen by the broker, in ascending order. */
   readonly message: number
   readonly packet: Uint8Array
-  /** `Message.shape`: how the packet is to be read. */
+  /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
   readonly publisher: string
   readonly receivedAt: number
-  /** 0: never. */
+  /** 0 = never. */
   readonly expiresAt: number
 }
 
-/** Where a delivery stands, as `InflightWindow.ExchangeState`; Queued: no PUBLISH has been sent. */
+/** The state of a delivery, as in `InflightWindow.ExchangeState`. Queued = no PUBLISH has been sent. */
 export const DeliveryState = { Queued: 0, AwaitingPuback: 1, AwaitingPubrec: 2, AwaitingPubcomp: 3 } as const
 export type DeliveryState = (typeof DeliveryState)[keyof typeof DeliveryState]
 
-/** One message that one session is owed (QoS 1 and 2). */
+/** One QoS 1 or 2 message that one session must still get. */
 export interface DeliveryRow {
   readonly session: number
-  /** Grows within the session: the order in which it is owed them. */
+  /** Ascending within the session. This is the order of delivery. */
   readonly sequence: number
   readonly message: number
   readonly qos: 1 | 2
   readonly retain: boolean
-  /** Of the route: the filter that led here (a shared one names its group), and its subscription identifiers. */
+  /**
+   * The subscription that matched, and its subscription identifiers. The filter of a shared subscription includes its
+   * batch.
+   */
   readonly topicFilter: string
   readonly subscriptionIdentifiers: ReadonlyArray<number>
   readonly state: DeliveryState
-  /** 0: none yet. */
+  /** 0 = none yet. */
   readonly packetIdentifier: number
 }
 
 /**
- * What else has to survive, one row a thing: users, rules, bans, positions in the cluster. What stands in a value is its owner's business;
- * `kind` and `key` hold no U+0000.
+ * Other data that must survive, such as users, rules, bans and positions in the cluster. Only the owner of a record
+ * understands its value. `kind` and `key` must not contain U+0000.
  */
 export interface RecordRow {
-  /** Whose it is: "user", "ban". */
+  /** The kind of data, such as "user" or "ban". */
   readonly kind: string
-  /** The key within its kind. */
+  /** Unique within its kind. */
   readonly key: string
-  /** Belongs to the store from here on: it is never written again. */
+  /** Belongs to the store from now on: nobody may write to it again. */
   readonly value: Uint8Array
 }
 
-/** Parts of a group may name the same thing: they are applied in the order of the fields here. */
+/** Parts of a batch may change the same row. They are applied in the order of the fields here. */
 export interface Changes {
-  /** Each ended session takes everything with it: subscriptions, deliveries, awaiting PUBREL. */
+  /** An ended session is deleted with its subscriptions, deliveries and awaited PUBRELs. */
   readonly sessionsEnded: ReadonlyArray<number>
   readonly sessions: ReadonlyArray<SessionRow>
   readonly unsubscriptions: ReadonlyArray<{ readonly session: number; readonly topicFilter: string }>
   readonly subscriptions: ReadonlyArray<SubscriptionRow>
-  /** Every message that a delivery of this group names, also when an earlier group had it: then it changes nothing. */
+  /**
+   * Each message that a delivery of this batch refers to. A message that an earlier batch has stored is not changed.
+   */
   readonly messages: ReadonlyArray<MessageRow>
   readonly deliveries: ReadonlyArray<DeliveryRow>
-  /** Exchange state and identifier of deliveries that are there. */
+  /** New state and packet identifier of stored deliveries. */
   readonly deliveryStates: ReadonlyArray<{
     readonly session: number
     readonly sequence: number
     readonly state: DeliveryState
     readonly packetIdentifier: number
   }>
-  /** The engine removes a message with the last delivery that needs it. */
+  /** Finished deliveries. The engine deletes a message with the last delivery that refers to it. */
   readonly deliveriesDone: ReadonlyArray<{ readonly session: number; readonly sequence: number }>
   readonly awaitingPubrel: ReadonlyArray<{
     readonly session: number
     readonly packetIdentifier: number
-    /** 0: released. */
+    /** 0 = the PUBREL has arrived. */
     readonly since: number
   }>
-  /** By topic; null: none is retained any more. */
+  /** By topic. Null deletes the retained message. */
   readonly retained: ReadonlyArray<{ readonly topic: string; readonly message: Omit<MessageRow, "message"> | null }>
-  /** Null: there is no such record any more. */
+  /** A null value deletes the record. */
   readonly records: ReadonlyArray<Omit<RecordRow, "value"> & { readonly value: Uint8Array | null }>
 }
 
-/** What was read of one session that had not been read before. */
+/** A stored session as it is read at the start. */
 export interface StoredSession {
   readonly row: SessionRow
   readonly subscriptions: ReadonlyArray<SubscriptionRow>
   readonly awaitingPubrel: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>
-  /** Deliveries that are stored, and the highest sequence among them (0: none). */
+  /** The number of stored deliveries, and the highest sequence among them (0 = none). */
   readonly owed: number
   readonly lastSequence: number
 }
@@ -138,21 +155,33 @@ export interface StoredDelivery extends DeliveryRow {
 }
 
 /**
- * Deliveries of one session. `more`: whether there may be others behind it, where their number does not say so: a page is cut short
- * when it has `deliveryPageBytes`, and is short where rows of it were damaged.
+ * Deliveries of one session. `more` says whether others may follow, because the length does not always tell: a page
+ * ends early after `deliveryPageBytes`, and damaged rows are missing in it.
  */
 export type DeliveryPage = ReadonlyArray<StoredDelivery> & { readonly more?: boolean }
 
-/** A session with large messages is read in small pages: each is in memory at once, and decoded in one go. */
+/** Pages of large messages are kept small, because a page is in memory as a whole and decoded in one go. */
 export const deliveryPageBytes = 1024 * 1024
 
 export const pageOf = (rows: Array<StoredDelivery>, more: boolean): DeliveryPage => Object.assign(rows, { more })
 
 export const hasMore = (page: DeliveryPage, limit: number): boolean => page.more ?? page.length >= limit
 
-export type StoreFailureKind = "full" | "read_only" | "damaged" | "newer_version" | "locked" | "unreachable" | "other"
+/**
+ * "failing": a fault of the disk, the file system or the database server that has no kind of its own. "other": an
+ * invalid change, or a defect.
+ */
+export type StoreFailureKind =
+  | "full"
+  | "read_only"
+  | "damaged"
+  | "newer_version"
+  | "locked"
+  | "unreachable"
+  | "failing"
+  | "other"
 
-/** One clear line for the operator. */
+/** `message` is one clear line for the operator. */
 export interface StoreFailure {
   readonly _tag: "StoreFailure"
   readonly kind: StoreFailureKind
@@ -165,15 +194,24 @@ export const storeFailure = (kind: StoreFailureKind, message: string): StoreFail
   message
 })
 
-/** It is the store as a whole, and nothing has to be done to what was asked of it but to ask again. */
+/** True if the store as a whole does not answer at the moment. The same page can be read later. */
 export const mayPass = ({ kind }: StoreFailure): boolean =>
   kind === "full" || kind === "read_only" || kind === "unreachable" || kind === "locked"
 
-/** Counters that outlast the process: new rows start above these. */
+/**
+ * True if the store may never accept this change but accepts others. After any other failure the same change is tried
+ * again.
+ */
+export const isOfTheChange = ({ kind }: StoreFailure): boolean => kind === "other"
+
+/** The highest stored numbers. New rows continue above them. */
 export interface StoredHighest {
   readonly session: number
   readonly message: number
-  /** When the last group was committed, ms: what was connected then was disconnected at this time at the latest. */
+  /**
+   * When the last batch was committed, in ms. Clients that were connected at that time count as disconnected since
+   * then.
+   */
   readonly committedAt: number
 }
 
@@ -184,29 +222,40 @@ export interface StoreStats {
   readonly deliveries: number
   readonly retained: number
   readonly records: number
-  /** On disk; 0 where it is not known. */
+  /** Size on disk; 0 if unknown. */
   readonly bytes: number
 }
 
-/** Pages are asked for by the key after which they begin; an empty page is the end. */
+/** To read a page, pass the last key of the previous page. An empty page means the end. */
 export interface Engine {
-  /** "sqlite ./data/store.sqlite": for the log. */
+  /** A name for the log, such as "sqlite ./data/store.sqlite". */
   readonly description: string
-  /** As it was found when the engine was opened. */
+  /** Read when the engine was opened. */
   readonly highest: StoredHighest
-  /** Resolves when the group is as durable as was asked. One at a time. `now` becomes `committedAt`. */
+  /** Size on disk at the last commit, without free space. Undefined if unknown. */
+  readonly usedBytes?: number | undefined
+  /**
+   * Finishes when the batch is as durable as configured. Only one commit may run at a time. `now` becomes
+   * `committedAt`.
+   */
   commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure>
-  /** By session number, ascending, above `after`. */
+  /** Sessions with a number above `after`, ascending. */
   readSessions(after: number, limit: number): Effect.Effect<ReadonlyArray<StoredSession>, StoreFailure>
-  /** Deliveries of one session by sequence, ascending, above `after`. Answers what was committed when it was asked, or later. */
+  /**
+   * Deliveries of one session with a sequence above `after`, ascending. Includes at least everything that was committed
+   * before the call.
+   */
   readDeliveries(
     session: number,
     after: number,
     limit: number
   ): Effect.Effect<DeliveryPage, StoreFailure>
-  /** The sequence of the delivery that comes after `after`, by its key alone: how to pass over one that cannot be read. 0: none. */
+  /**
+   * The sequence of the next delivery after `after`, or 0. Reads only the key, so it can skip a delivery that is
+   * unreadable.
+   */
   nextDelivery(session: number, after: number): Effect.Effect<number, StoreFailure>
-  /** By topic, ascending, above `after` ("" first). */
+  /** Retained messages with a topic above `after`, ascending. Start with "". */
   readRetained(
     after: string,
     limit: number
@@ -214,18 +263,18 @@ export interface Engine {
     ReadonlyArray<{ readonly topic: string; readonly message: Omit<MessageRow, "message"> }>,
     StoreFailure
   >
-  /** Records of one kind by key, ascending by its bytes in UTF-8, above `after` ("" first: a key is never empty). */
+  /** Records of one kind with a key above `after`, ascending by UTF-8 bytes. Start with "", which is never a key. */
   readRecords(kind: string, after: string, limit: number): Effect.Effect<ReadonlyArray<RecordRow>, StoreFailure>
-  /** The kinds of which there are records, ascending. */
+  /** The kinds that have records, ascending. */
   readonly recordKinds: Effect.Effect<ReadonlyArray<string>, StoreFailure>
-  /** One small step of upkeep: returns space, removes what nothing refers to. True: there is more to do. */
+  /** One small step of maintenance: frees space and removes unused rows. Returns true if there is more to do. */
   readonly tidy: Effect.Effect<boolean, StoreFailure>
   readonly stats: Effect.Effect<StoreStats, StoreFailure>
 }
 
 export type OpenEngine = Effect.Effect<Engine, StoreFailure, Scope.Scope>
 
-/** Changes that are being put together. */
+/** Changes of a batch that is still being built. */
 export type GrowingChanges = { -readonly [Part in keyof Changes]: Array<Changes[Part][number]> }
 
 export const growingChanges = (): GrowingChanges => ({

@@ -1,7 +1,8 @@
-// What durable sessions and the retainer have changed and the store has not taken yet. Plain code on the packet path: changes are put
-// into the group that is being formed; a group goes when the writer is idle, at the end of the scheduler's turn, so that groups form by
-// themselves under load and nobody waits for a clock. Invariants: groups are committed in the order of their numbers, each whole; what
-// a group says of a thing is the last that was said of it; a delivery that is done before its group went is never written.
+// Collects the changes of durable sessions and the retainer until the store has committed them. It is plain code on the
+// packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at the end of the
+// scheduler's turn. So batches grow under load, and nobody waits for a timer.
+// Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
+// each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
@@ -13,10 +14,13 @@ import {
   type StoreFailure,
   type SubscriptionRow
 } from "./Engine.ts"
-import { FormingGroup } from "./FormingGroup.ts"
+import { FormingBatch } from "./FormingBatch.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
 
-/** Someone who waits for a group: a connection with held answers, a session with a held PUBLISH. Woken at every commit and failure. */
+/**
+ * An actor that waits for a batch, such as a connection with delayed acknowledgements. It is woken at every commit and
+ * failure.
+ */
 export interface Waiter {
   wake(): void
 }
@@ -24,62 +28,73 @@ export interface Waiter {
 export interface JournalOptions {
   readonly scheduler: Scheduler
   readonly counters: Counters
-  /** False: nothing is recorded and nobody waits. */
+  /** If false, nothing is recorded and nobody waits. */
   readonly enabled: boolean
-  /** The highest numbers that the store knows. */
-  /** Bytes of the group that is being formed beyond which those who add to it have to wait; Infinity where it is not given. */
+  /** Size of the current batch in bytes above which publishers have to wait. Default: Infinity. */
   readonly maxPendingBytes?: number
+  /** The highest numbers in the store. New sessions and messages continue above them. */
   readonly session?: number
   readonly message?: number
-  /** The store has stopped taking changes; undefined: it takes them again. */
+  /** Called when the store stops accepting changes, and with undefined when it accepts them again. */
   readonly onAlarm?: (failure: StoreFailure | undefined) => void
-  /** A message makes no row, by a defect: it is not stored. */
+  /** Called if a message cannot be turned into a row because of a defect. The message is not stored. */
   readonly onUnstorable?: (topic: string, defect: unknown) => void
 }
 
-/** So many changes that nobody waits for go without waiting for the tick. */
+/** Changes that nobody waits for are committed at the next tick, or as soon as there are this many. */
 const lazyAtMost = 4_096
 
-/** Each takes what it is owed with it: so many are one step of the store. */
+/** Limit of ended sessions in one batch, because each of them deletes all its rows. */
 const endingsAtOnce = 256
 
-/** Once there was a group another one goes after so long, with nothing in it: a start knows by it until when the broker lived. */
+/**
+ * After this time without a batch the journal commits an empty one. So the next start knows until when the broker was
+ * running.
+ */
 export const beatMillis = 10_000
 
 export class Journal implements Task {
   readonly enabled: boolean
-  /** The group that a change made now belongs to. */
-  group = 1
-  /** The highest group that is committed; Infinity when nothing is recorded. */
+  /** The batch to which a change made now belongs. */
+  batch = 1
+  /** The highest committed batch; Infinity if nothing is recorded. */
   committed: number
-  /** Changes that somebody waits for, made so far: whether it has moved says whether there is something to wait for. */
+  /**
+   * Number of changes that somebody waits for. If it stays the same during some work, that work has nothing to wait
+   * for.
+   */
   changes = 0
-  /** Why the store does not take changes now; null: it does. */
+  /** Why the store accepts no changes at the moment; null if it does. */
   failing: StoreFailure | null = null
-  /** Told of every record that is put; null: deleted. Also where nothing is kept. */
+  /** True while the store exceeds store.max_size (Quota.ts). New messages must not be stored then. */
+  isOverQuota = false
+  /** Called for every changed record, also if nothing is stored. The value is null if the record was deleted. */
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly onAlarm: (failure: StoreFailure | undefined) => void
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private readonly maxPendingBytes: number
-  private forming = new FormingGroup()
+  private forming = new FormingBatch()
   private urgent = false
   private lazy = 0
   private flushing = false
-  /** When the last group went, ms; 0: none has, nothing durable is under way. */
+  /** When the last batch went to the writer, in ms. 0 if there was none. */
   private wentAt = 0
   private beating = false
   private lastSession: number
   private lastMessage: number
   private waiters = new Set<Waiter>()
-  /** Handed to the writer and not committed. */
-  private handed: { readonly group: number; changes: Changes } | null = null
-  /** Messages of it that were refused since. */
+  /** The batch that the writer has and has not committed yet. */
+  private handed: { readonly batch: number; changes: Changes } | null = null
+  /** Messages of that batch whose publisher has got an error in the meantime. */
   private withdrawn = new Set<number>()
-  /** Sessions that are over, oldest first, and in no group yet: a start finds them expired. */
+  /**
+   * Expired sessions that are in no batch yet, oldest first. If the broker stops before, the next start finds them
+   * expired.
+   */
   private readonly ending: Array<number> = []
-  private takeGroup: ((changes: Changes) => void) | null = null
+  private takeBatch: ((changes: Changes) => void) | null = null
   private onIdle: Array<() => void> = []
 
   constructor(options: JournalOptions) {
@@ -94,7 +109,7 @@ export class Journal implements Task {
     this.onUnstorable = options.onUnstorable ?? (() => {})
   }
 
-  // --- changes: each returns the group that it is in ----------------------------------------------------------------
+  // --- changes: each returns its batch -------------------------------------------------------------------------------
 
   nextSession(): number {
     return ++this.lastSession
@@ -105,13 +120,30 @@ export class Journal implements Task {
     return this.changed()
   }
 
-  /** It takes everything it has with it; nothing is recorded of it any more. */
+  /** Like `session`, but nobody waits for it. */
+  sessionLazily(row: SessionRow): void {
+    this.forming.session(row)
+    this.changedLazily()
+  }
+
+  /** Like `sessionExpired`, but it does not start a commit. */
+  sessionLeft(session: number): void {
+    if (this.forming.endings < endingsAtOnce) {
+      this.forming.end(session)
+      this.changedLazily()
+    } else this.ending.push(session)
+  }
+
+  /** Deletes the session with everything that belongs to it. Do not record changes of this session after this. */
   sessionEnded(session: number): number {
     this.forming.end(session)
     return this.changed()
   }
 
-  /** The same where nobody waits for it: when very many end at once, some of them go with each group. */
+  /**
+   * Like `sessionEnded`, for sessions that nobody waits for. If very many end at once, they are spread over several
+   * batches.
+   */
   sessionExpired(session: number): void {
     if (this.forming.endings < endingsAtOnce) this.sessionEnded(session)
     else this.ending.push(session)
@@ -127,7 +159,7 @@ export class Journal implements Task {
     return this.changed()
   }
 
-  /** A message is written once for all who are owed it, as long as they come in the same group. */
+  /** Deliveries of the same message in one batch share one stored message. */
   deliver(
     session: number,
     sequence: number,
@@ -138,10 +170,10 @@ export class Journal implements Task {
     subscriptionIdentifiers: ReadonlyArray<number> | undefined
   ): DurableDelivery {
     let recorded = message.recorded
-    if (recorded === undefined || recorded.group !== this.group) {
-      // It is kept until the commit: it must not keep the chunk that it came in.
+    if (recorded === undefined || recorded.batch !== this.batch) {
+      // The message is kept until the commit, so it must not keep the received chunk in memory.
       message.detach()
-      recorded = { group: this.group, number: ++this.lastMessage, users: 0, withdrawn: false }
+      recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false }
       message.recorded = recorded
       this.forming.message(recorded, message)
     }
@@ -154,7 +186,7 @@ export class Journal implements Task {
       retain,
       topicFilter,
       subscriptionIdentifiers,
-      this.group
+      this.batch
     )
     this.forming.deliver(delivery)
     this.counters.store_deliveries_total++
@@ -162,22 +194,28 @@ export class Journal implements Task {
     return delivery
   }
 
-  /** QoS 1: nobody waits for it, a crash costs a DUP flag. QoS 2: what is said to the client next waits for the group. */
+  /**
+   * For QoS 1 nobody waits, because a crash only costs a DUP flag. For QoS 2 the next packet to the client waits for
+   * this batch.
+   */
   exchange(delivery: DurableDelivery, state: DeliveryState, packetIdentifier: number): number {
     delivery.state = state
     delivery.packetIdentifier = packetIdentifier
-    if (delivery.group !== this.group && delivery.notedIn !== this.group) {
-      delivery.notedIn = this.group
+    if (delivery.batch !== this.batch && delivery.notedIn !== this.batch) {
+      delivery.notedIn = this.batch
       this.forming.exchange(delivery)
     }
     return delivery.qos === 2 ? this.changed() : this.changedLazily()
   }
 
-  /** The client has it, or never will. Nobody waits for it: a crash costs the same message again. */
+  /**
+   * The client has acknowledged the message, or will never get it. Nobody waits for this change: after a crash the
+   * client gets the message again.
+   */
   done(delivery: DurableDelivery): void {
     if (delivery.done) return
     delivery.done = true
-    if (delivery.group === this.group) {
+    if (delivery.batch === this.batch) {
       this.forming.strike(delivery)
       this.counters.store_deliveries_struck_total++
       return
@@ -187,22 +225,22 @@ export class Journal implements Task {
   }
 
   /**
-   * The store fails, and the publisher of this message is told that it was not taken: no session is owed it any more. Who has had it by then,
-   * connected, has had it.
+   * The store fails, and the publisher gets an error for this message. So it is not delivered any more. Connected
+   * subscribers may have received it already.
    */
   withdraw(recorded: Recorded): void {
-    if (recorded.withdrawn || recorded.group <= this.committed) return
+    if (recorded.withdrawn || recorded.batch <= this.committed) return
     recorded.withdrawn = true
-    if (recorded.group === this.handed?.group) this.withdrawn.add(recorded.number)
+    if (recorded.batch === this.handed?.batch) this.withdrawn.add(recorded.number)
   }
 
-  /** `since`: 0 releases it. */
+  /** `since` 0 = the PUBREL has arrived. */
   awaitingPubrel(session: number, packetIdentifier: number, since: number): number {
     this.forming.awaiting(session, packetIdentifier, since)
     return this.changed()
   }
 
-  /** Null: none is retained any more. */
+  /** Null deletes the retained message. */
   retain(topic: string, message: Message | null): number {
     if (!this.enabled) return 0
     message?.detach()
@@ -210,7 +248,7 @@ export class Journal implements Task {
     return this.changed()
   }
 
-  /** `value` belongs to the store from here on. */
+  /** `value` belongs to the store from now on: the caller must not write to it. */
   putRecord(kind: string, key: string, value: Uint8Array): number {
     return this.record(kind, key, value) ? this.changed() : 0
   }
@@ -219,12 +257,12 @@ export class Journal implements Task {
     return this.record(kind, key, null) ? this.changed() : 0
   }
 
-  /** As `putRecord`, but nobody waits for it: it goes with the next group, or at the next tick. */
+  /** Like `putRecord`, but nobody waits for it. It is committed with the next batch, or at the next tick. */
   putRecordLazily(kind: string, key: string, value: Uint8Array): number {
     return this.record(kind, key, value) ? this.changedLazily() : 0
   }
 
-  /** As `deleteRecord`, but nobody waits for it. */
+  /** Like `deleteRecord`, but nobody waits for it. */
   deleteRecordLazily(kind: string, key: string): number {
     return this.record(kind, key, null) ? this.changedLazily() : 0
   }
@@ -237,33 +275,38 @@ export class Journal implements Task {
 
   // --- waiting -----------------------------------------------------------------------------------------------------
 
-  /** The group that is being formed is as large as it may be. */
+  /** True if the current batch has reached its size limit. */
   get isFull(): boolean {
     return this.forming.bytes >= this.maxPendingBytes
   }
 
-  /** What has been recorded and not been handed to the store, bytes, about. */
+  /** Approximate size in bytes of the changes that the writer has not got yet. */
   get pendingBytes(): number {
     return this.forming.bytes
   }
 
-  /** The group with which all that was said so far is committed. It goes soon, whether there is anything in it or not. */
+  /** How long the oldest batch waits for its commit, in ms. 0 if none waits. */
+  get oldestBatchMillis(): number {
+    return this.handed === null ? 0 : Math.max(0, this.scheduler.refresh() - this.wentAt)
+  }
+
+  /** Returns a batch whose commit includes all changes so far. It is committed soon, even if it is empty. */
   barrier(): number {
     return this.changed()
   }
 
-  /** Woken once, at the next commit or failure. */
+  /** The waiter is woken once, at the next commit or failure. */
   wait(waiter: Waiter): void {
     this.waiters.add(waiter)
   }
 
-  /** From the clock: what nobody waits for goes now. */
+  /** Called by the broker's clock. Starts a commit of the changes that nobody waits for. */
   tick(): void {
     this.beating = this.wentAt > 0 && this.scheduler.now - this.wentAt >= beatMillis
     if (this.lazy > 0 || this.beating) this.flushSoon()
   }
 
-  /** Calls back once all that was changed so far is committed. */
+  /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
     if (this.handed === null && !this.urgent && this.lazy === 0) return callback()
     this.onIdle.push(callback)
@@ -272,14 +315,16 @@ export class Journal implements Task {
 
   // --- the writer --------------------------------------------------------------------------------------------------
 
-  /** The writer has nothing to do: `take` is called with the next group; with the same one again when its writer has crashed. */
+  /**
+   * The writer is idle and wants the next batch through `take`. If the writer crashed, it gets the same batch again.
+   */
   park(take: (changes: Changes) => void): void {
     if (this.handed !== null) return take(this.underWay)
-    this.takeGroup = take
+    this.takeBatch = take
     if (this.urgent) this.flushSoon()
   }
 
-  /** What the next attempt is to commit: the group that the writer has, without what was withdrawn since. */
+  /** The changes for the next attempt: the writer's batch without messages that were withdrawn in the meantime. */
   get underWay(): Changes {
     const { handed, withdrawn } = this
     if (handed === null) return noChanges
@@ -289,7 +334,7 @@ export class Journal implements Task {
         ...handed.changes,
         messages: messages.filter(({ message }) => !withdrawn.has(message)),
         deliveries: deliveries.filter(({ message }) => !withdrawn.has(message)),
-        // The attempt that failed may have succeeded and not been heard of.
+        // The failed attempt may have succeeded without an answer, so these deliveries are also deleted.
         deliveriesDone: [...deliveriesDone, ...deliveries.filter(({ message }) => withdrawn.has(message))]
       }
       this.withdrawn = new Set()
@@ -298,13 +343,13 @@ export class Journal implements Task {
   }
 
   unpark(): void {
-    this.takeGroup = null
+    this.takeBatch = null
   }
 
-  groupCommitted(): void {
+  batchCommitted(): void {
     const handed = this.handed
     if (handed === null) return
-    // Withdrawn while the attempt was under way that succeeded.
+    // These messages were withdrawn during the attempt that succeeded, so the next batch deletes their deliveries.
     for (const delivery of this.withdrawn.size === 0 ? [] : handed.changes.deliveries) {
       if (!this.withdrawn.has(delivery.message)) continue
       this.forming.finish(delivery)
@@ -312,14 +357,14 @@ export class Journal implements Task {
     }
     this.withdrawn.clear()
     this.handed = null
-    this.advance(handed.group)
+    this.advance(handed.batch)
     if (this.failing === null) return
     this.failing = null
     this.onAlarm(undefined)
   }
 
-  /** The same group will be tried again. */
-  groupFailed(failure: StoreFailure): void {
+  /** The writer will try the same batch again. */
+  batchFailed(failure: StoreFailure): void {
     this.counters.store_failures_total++
     const first = this.failing === null
     this.failing = failure
@@ -329,26 +374,26 @@ export class Journal implements Task {
 
   run(): void {
     this.flushing = false
-    const take = this.takeGroup
+    const take = this.takeBatch
     if (take === null || (!this.urgent && this.lazy === 0 && !this.beating)) return
-    const group = this.group++
+    const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false
-    this.forming = new FormingGroup()
+    this.forming = new FormingBatch()
     this.urgent = false
     this.lazy = this.ending.length
     for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
-    // All of it was struck out again.
-    if (changes === undefined) return this.advance(group)
+    // All changes of this batch were cancelled, so there is nothing to write.
+    if (changes === undefined) return this.advance(batch)
     this.wentAt = this.scheduler.now
-    this.handed = { group, changes }
-    this.takeGroup = null
+    this.handed = { batch, changes }
+    this.takeBatch = null
     take(changes)
   }
 
-  private advance(group: number): void {
+  private advance(batch: number): void {
     this.counters.store_groups_total++
-    this.committed = group
+    this.committed = batch
     this.wakeAll()
     if (this.onIdle.length === 0) return
     if (this.urgent || this.lazy > 0) return this.flushSoon()
@@ -367,13 +412,13 @@ export class Journal implements Task {
   private changed(): number {
     this.changes++
     this.urgent = true
-    if (this.takeGroup !== null) this.flushSoon()
-    return this.group
+    if (this.takeBatch !== null) this.flushSoon()
+    return this.batch
   }
 
   private changedLazily(): number {
-    if (++this.lazy >= lazyAtMost && this.takeGroup !== null) this.flushSoon()
-    return this.group
+    if (++this.lazy >= lazyAtMost && this.takeBatch !== null) this.flushSoon()
+    return this.batch
   }
 
   private flushSoon(): void {

@@ -1,5 +1,6 @@
-// The engine that keeps everything in this process: for `durability = "memory"`, for tests, and as the measure of what the others answer.
-// Invariant: a message is held exactly as long as a delivery names it.
+// The engine that keeps everything in memory, for `durability = "memory"` and for tests. Its answers are the reference
+// for the other engines.
+// Invariant: a message exists exactly as long as a delivery refers to it.
 import { Effect } from "effect"
 import {
   type Changes,
@@ -16,7 +17,7 @@ interface Held {
   row: SessionRow
   readonly subscriptions: Map<string, SubscriptionRow>
   readonly awaitingPubrel: Map<number, number>
-  /** By sequence; kept ascending by the order in which deliveries come. */
+  /** By sequence, in ascending order, because deliveries arrive in this order. */
   readonly deliveries: Map<number, DeliveryRow>
 }
 
@@ -183,7 +184,7 @@ class MemoryEngine implements Engine {
 const ascending = <Key extends number | string, Value>(rows: ReadonlyMap<Key, Value>, after: Key) =>
   [...rows].filter(([key]) => key > after).sort(([a], [b]) => a < b ? -1 : 1)
 
-/** The order of the bytes in UTF-8, as databases have it; that of JavaScript differs where surrogates meet U+E000 and above. */
+/** Compares by UTF-8 bytes, as databases do. JavaScript's own order differs between surrogates and U+E000 or above. */
 const compareText = (one: string, other: string): number => {
   const end = Math.min(one.length, other.length)
   for (let index = 0; index < end; index++) {
@@ -194,7 +195,7 @@ const compareText = (one: string, other: string): number => {
   return one.length - other.length
 }
 
-/** Surrogates stand for code points above all others. */
+/** Surrogates are part of code points above all others, so they sort last. */
 const inUtf8 = (unit: number): number => unit >= 0xd800 && unit <= 0xdfff ? unit + 0x1_0000 : unit
 
 export const openMemory: OpenEngine = Effect.sync(() => new MemoryEngine())

@@ -1,4 +1,5 @@
-// A store that is only looked at, also while a broker writes it: what was committed when it was opened, or a little later.
+// Reads a store, even while a broker writes to it. It returns everything that was committed when the store was opened,
+// and perhaps newer changes.
 import type { Effect, Scope } from "effect"
 import type { Engine, StoreFailure } from "./Engine.ts"
 
@@ -14,9 +15,9 @@ export interface StoreReader extends
     | "recordKinds"
     | "stats"
   > {
-  /** Rows met so far whose checksum does not fit, by table and key; they are left where they are. */
+  /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
   readonly damaged: ReadonlyArray<string>
-  /** What the engine itself finds wrong with its file, one line each. */
+  /** Faults that the engine itself finds in its file, one line each. */
   readonly faults: Effect.Effect<ReadonlyArray<string>, StoreFailure>
 }
 

@@ -1,6 +1,7 @@
-// What sessions want to read back: asked in plain code, answered by the reader's fiber. At most one page a session waits here.
-// Invariant: what was asked is answered, whatever fails: a page that fails is tried again and holds nobody else up, and a delivery that
-// cannot be read is set aside and named, so that no session waits for ever.
+// Requests of sessions to read stored deliveries. Plain code asks, and the reader's fiber answers. Each session has at
+// most one request here.
+// Invariant: every request gets an answer. A failed page is read again and does not block others. An unreadable
+// delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
 import { type DeliveryPage, type Engine, mayPass, type StoreFailure, storeFailure } from "./Engine.ts"
 import { readAround } from "./readAround.ts"
@@ -9,20 +10,20 @@ export interface DeliveriesWanted {
   readonly session: number
   readonly after: number
   readonly limit: number
-  /** Plain code that only leaves the rows for an actor and wakes it. */
+  /** Plain code that only passes the rows to an actor and wakes it. */
   readonly reply: (page: DeliveryPage) => void
 }
 
 interface Asked {
   readonly wanted: DeliveriesWanted
-  /** Attempts in a row that have failed. */
+  /** Number of failed attempts in a row. */
   failures: number
 }
 
 export class StoreReads {
-  /** All that has not been answered, oldest first. */
+  /** All unanswered requests, oldest first. */
   private readonly open = new Set<Asked>()
-  /** Of these, what nobody works on. */
+  /** Unanswered requests that no worker handles at the moment. */
   private ready = new Set<Asked>()
   private idle: Array<() => void> = []
 
@@ -32,13 +33,13 @@ export class StoreReads {
     this.offer(asked)
   }
 
-  /** What an earlier life of the reader has left undone is to be done again. */
+  /** After a crash of the reader, all unanswered requests start again. */
   begin(): void {
     this.idle = []
     this.ready = new Set(this.open)
   }
 
-  /** The oldest that is ready, once there is one. */
+  /** Waits for a request and takes the oldest. */
   readonly take: Effect.Effect<Asked> = Effect.callback<Asked>((resume) => {
     const give = () => {
       for (const asked of this.ready) {
@@ -49,7 +50,7 @@ export class StoreReads {
     }
     give()
     return Effect.sync(() => this.idle = this.idle.filter((one) => one !== give))
-    // Those that ask in the same turn have their turn first.
+    // First lets other actors of this turn add their requests.
   }).pipe(Effect.tap(Effect.yieldNow))
 
   offer(asked: Asked): void {
@@ -64,19 +65,19 @@ export class StoreReads {
 }
 
 export interface ReadingOptions {
-  /** The first pause after a failure; the next ones double, up to half a minute. */
+  /** The first pause after a failure. Each further pause is twice as long, up to half a minute. */
   readonly retryMillis: number
   readonly onFailure: (failure: StoreFailure, wanted: DeliveriesWanted) => void
-  /** This delivery cannot be read, and its session goes on without it. */
+  /** Called when a delivery cannot be read. Its session continues without it. */
   readonly onSetAside: (session: number, sequence: number, failure: StoreFailure) => void
 }
 
 const readsAtATime = 4
 const longestPauseMillis = 30_000
-/** A page that fails so often in a way that does not pass by itself is read row by row. */
+/** After this number of lasting failures a page is read row by row. */
 const failuresOfARow = 3
 
-/** Ends never. */
+/** Never ends. */
 export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptions): Effect.Effect<never> => {
   const { onFailure, onSetAside, retryMillis } = options
   const page = ({ failures, wanted: { after, limit, session } }: Asked) => {
@@ -107,7 +108,7 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
   )
 }
 
-/** A defect of the engine is a failure like another: it must not end the reader. */
+/** A defect of the engine counts as a failure, so that it does not end the reader. */
 const caught = <A>(ask: () => Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> =>
   Effect.catchDefect(
     Effect.suspend(ask),

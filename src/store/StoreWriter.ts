@@ -1,30 +1,37 @@
-// The fiber that commits the Journal's groups, one after the other. Invariants: a group is given to the engine until it is committed,
-// whatever fails and whoever crashes in between; a part of it that the engine will never take is found, left out and named, so that
-// it costs neither its group nor the broker.
+// The fiber that commits the Journal's batches, one after the other.
+// Invariants: a batch is tried until it is committed, in spite of failures and crashes. If the engine never accepts one
+// change of a batch, only that change is skipped and logged.
 import { Clock, Effect } from "effect"
-import { type Changes, type Engine, mayPass, noChanges, type StoreFailure, storeFailure } from "./Engine.ts"
-import { merged, type Part, partsOf } from "./groupParts.ts"
+import { type Changes, type Engine, isOfTheChange, noChanges, type StoreFailure, storeFailure } from "./Engine.ts"
+import { merged, type Part, partsOf } from "./batchParts.ts"
+import { Histogram } from "../metrics/Histogram.ts"
+import { timed } from "../metrics/timed.ts"
 import type { Journal } from "./Journal.ts"
 
 export interface WritingOptions {
-  /** Between two attempts. */
+  /** The pause between two attempts. */
   readonly retryMillis: number
-  /** The engine fails on this part, alone and again, and takes others: it is not stored. */
+  /** Gets the time of each attempt. */
+  readonly times?: Histogram
+  /** Called after a batch was committed and before its waiters are woken. */
+  readonly onCommitted?: () => void
+  /** Called when the engine repeatedly rejected this change alone but accepts others. The change is not stored. */
   readonly onSetAside: (part: Part, failure: StoreFailure) => void
 }
 
-/** A group that fails so often in a way that does not pass by itself is committed in parts, and a part that does is left out. */
+/** After this number of lasting failures a batch is committed in parts. A part that fails as often is skipped. */
 const failuresOfAPart = 3
 
-/** Ends never. */
+/** Never ends. */
 export const writing = (journal: Journal, engine: Engine, options: WritingOptions): Effect.Effect<never> => {
+  const { times = new Histogram() } = options
   const attempt = (changes: Changes) =>
-    caught(() => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now)))
+    timed(caught(() => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)
   const failed = (failure: StoreFailure) =>
-    Effect.andThen(Effect.sync(() => journal.groupFailed(failure)), Effect.sleep(options.retryMillis))
+    Effect.andThen(Effect.sync(() => journal.batchFailed(failure)), Effect.sleep(options.retryMillis))
   const commit = (changes: Changes, failures: number): Effect.Effect<void> =>
     Effect.catch(attempt(changes), (failure) => {
-      const lasting = mayPass(failure) ? 0 : failures + 1
+      const lasting = isOfTheChange(failure) ? failures + 1 : 0
       return Effect.andThen(
         failed(failure),
         Effect.suspend(() =>
@@ -35,7 +42,7 @@ export const writing = (journal: Journal, engine: Engine, options: WritingOption
   const inParts = (parts: ReadonlyArray<Part>): Effect.Effect<void> =>
     Effect.catch(attempt(merged(parts)), (failure) => {
       const [part] = parts
-      if (part === undefined || mayPass(failure)) return Effect.andThen(failed(failure), inParts(parts))
+      if (part === undefined || !isOfTheChange(failure)) return Effect.andThen(failed(failure), inParts(parts))
       if (parts.length > 1) {
         const half = parts.length >> 1
         return Effect.andThen(inParts(parts.slice(0, half)), Effect.suspend(() => inParts(parts.slice(half))))
@@ -44,30 +51,37 @@ export const writing = (journal: Journal, engine: Engine, options: WritingOption
     })
   const alone = (part: Part, failures: number): Effect.Effect<void> =>
     Effect.catch(attempt(merged([part])), (failure) => {
-      if (mayPass(failure)) return Effect.andThen(failed(failure), alone(part, failures))
+      if (!isOfTheChange(failure)) return Effect.andThen(failed(failure), alone(part, failures))
       if (failures + 1 < failuresOfAPart) return Effect.andThen(failed(failure), alone(part, failures + 1))
       return Effect.matchEffect(attempt(noChanges), {
         onSuccess: () => Effect.sync(() => options.onSetAside(part, failure)),
-        // It is not this part: the store takes nothing at all.
+        // The store accepts nothing at the moment, so this part is not the cause.
         onFailure: (other) => Effect.andThen(failed(other), alone(part, failures))
       })
     })
   return Effect.forever(
     Effect.flatMap(
-      nextGroup(journal),
-      (changes) => Effect.andThen(commit(changes, 0), Effect.sync(() => journal.groupCommitted()))
+      nextBatch(journal),
+      (changes) =>
+        Effect.andThen(
+          commit(changes, 0),
+          Effect.sync(() => {
+            options.onCommitted?.()
+            journal.batchCommitted()
+          })
+        )
     )
   )
 }
 
-/** Interrupted in between, the group is still the journal's: it gives the same one again. */
-const nextGroup = (journal: Journal): Effect.Effect<Changes> =>
+/** After an interruption the journal still has the batch and returns it again. */
+const nextBatch = (journal: Journal): Effect.Effect<Changes> =>
   Effect.callback<Changes>((resume) => {
     journal.park((changes) => resume(Effect.succeed(changes)))
     return Effect.sync(() => journal.unpark())
   }).pipe(Effect.tap(Effect.yieldNow))
 
-/** A defect of the engine is a failure like another: it must not end the writer, again and again. */
+/** A defect of the engine counts as a failure, so that it does not end the writer. */
 const caught = (commit: () => Effect.Effect<void, StoreFailure>): Effect.Effect<void, StoreFailure> =>
   Effect.catchDefect(
     Effect.suspend(commit),

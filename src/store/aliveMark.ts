@@ -1,29 +1,30 @@
-// A file beside the data whose time says that the broker lived when its store took nothing: after a crash a start counts no session as cut off earlier
-// than that. Its time can be set on a full disk too; where it cannot be, the last commit is all that is known.
-// Invariant: it is written only while the store fails, and nothing fails for it.
+// Updates the time of a file beside the data while the store accepts no changes. After a crash, the next start reads
+// this time: until then the broker was running, and its sessions count as connected. The time of a file can be changed
+// even on a full disk. If that fails, only the time of the last commit is known.
+// Invariant: the file is updated only while the store fails, and errors here have no effect.
 import { Clock, Effect } from "effect"
 import * as fs from "node:fs/promises"
 import * as path from "node:path"
+import { createDataFile } from "../platform/dataFiles.ts"
 import { beatMillis, type Journal } from "./Journal.ts"
 
 const fileIn = (dataDirectory: string): string => path.join(dataDirectory, "store.alive")
 
-/** Made empty where there is none, while there is room. ms since 1970; 0: nothing is known. */
+/** Creates the file early, while there is space. Returns ms since 1970, or 0 if the time is unknown. */
 export const aliveAt = (dataDirectory: string): Effect.Effect<number> =>
   Effect.tryPromise(async () => {
     const file = fileIn(dataDirectory)
-    const found = await fs.stat(file).catch(() => undefined)
-    if (found !== undefined) return found.mtimeMs
-    await fs.writeFile(file, "", { mode: 0o600 })
-    await fs.utimes(file, 0, 0)
-    return 0
+    if (createDataFile(file)) await fs.lutimes(file, 0, 0)
+    const found = await fs.lstat(file)
+    return found.isFile() ? found.mtimeMs : 0
   }).pipe(Effect.orElseSucceed(() => 0))
 
-/** Ends never. */
+/** Never ends. */
 export const markingAlive = (dataDirectory: string, journal: Journal): Effect.Effect<never> => {
   const mark = Effect.flatMap(
     Clock.currentTimeMillis,
-    (now) => Effect.ignore(Effect.tryPromise(() => fs.utimes(fileIn(dataDirectory), now / 1000, now / 1000)))
+    // `lutimes` does not follow a link of another user.
+    (now) => Effect.ignore(Effect.tryPromise(() => fs.lutimes(fileIn(dataDirectory), now / 1000, now / 1000)))
   )
   const failing = Effect.suspend(() =>
     journal.failing === null ? Effect.sleep(100) : Effect.andThen(mark, Effect.sleep(beatMillis))

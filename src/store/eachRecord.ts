@@ -1,4 +1,5 @@
-// All records of one kind, page by page, in the order of their keys. Invariant: only an empty page is the end: a damaged row makes a page shorter.
+// Reads all records of one kind, page by page, in the order of their keys.
+// Invariant: only an empty page is the end, because damaged rows are missing in a page.
 import { Effect } from "effect"
 import type { Engine, RecordRow, StoreFailure } from "./Engine.ts"
 

@@ -1,4 +1,5 @@
-// Which engine the settings ask for. Invariant: `durability = "memory"` writes nothing, whatever the engine.
+// Opens the engine that the settings select.
+// Invariant: `durability = "memory"` never writes to disk, whatever the engine.
 import { Effect, type Scope } from "effect"
 import * as path from "node:path"
 import type { StoreSettings } from "../config/sections/store.ts"
@@ -11,15 +12,15 @@ import { openSqlite } from "./sqlite/SqliteEngine.ts"
 export const storeFile = (dataDirectory: string): string => path.join(dataDirectory, "store.sqlite")
 
 export const openEngine = (
-  { durability, engine, url }: StoreSettings,
+  { ca, durability, engine, url }: StoreSettings,
   dataDirectory: string,
   log: LogSink
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
   if (engine === "sqlite") return openSqlite({ file: storeFile(dataDirectory), durability, log })
-  // Loaded only where it is asked for.
+  // Loaded only if it is needed.
   return Effect.flatMap(
     Effect.promise(() => import("./postgres/PostgresEngine.ts")),
-    ({ openPostgres }) => openPostgres({ url, durability })
+    ({ openPostgres }) => openPostgres({ url, ca, durability })
   )
 }

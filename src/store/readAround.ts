@@ -1,19 +1,19 @@
-// A page of deliveries of which one or more cannot be read: the rows around them are found by asking for less and less.
-// Invariant: what it answers is the page as it would be without those rows, so a short one is the end; a store that cannot read its
-// keys either fails as a whole, and nothing is set aside.
+// Reads a page of deliveries that contains unreadable rows, by reading smaller and smaller parts of it.
+// Invariant: the result is the page without these rows. If the store cannot even read its keys, the whole read fails
+// and no row is skipped.
 import { Effect } from "effect"
 import { type DeliveryPage, hasMore, mayPass, pageOf, type StoreFailure } from "./Engine.ts"
 
 type SetAside = (sequence: number, failure: StoreFailure) => void
 
-/** One session's deliveries. */
+/** Reads the deliveries of one session. */
 export interface DeliveryReads {
   readonly read: (after: number, limit: number) => Effect.Effect<DeliveryPage, StoreFailure>
-  /** By key alone; 0: there is none. */
+  /** Reads only the key. 0 = there is no next delivery. */
   readonly next: (after: number) => Effect.Effect<number, StoreFailure>
 }
 
-/** A page of 256 with one such row costs some 16 reads. */
+/** One unreadable row in a page of 256 costs about 16 reads. */
 export const readAround = (
   from: DeliveryReads,
   after: number,
@@ -40,7 +40,7 @@ const inHalves = (
   const half = limit >> 1
   return Effect.flatMap(readAround(from, after, half, setAside), (first) => {
     const last = first[first.length - 1]
-    // Its end, or as many bytes as a page may have.
+    // The first half is the end, or has reached the size limit of a page.
     if (last === undefined || !hasMore(first, half) || first.length < half) return Effect.succeed(first)
     return Effect.map(
       readAround(from, last.sequence, limit - half, setAside),

@@ -1,7 +1,9 @@
-// A Message as a row, and back. What is stored is the PUBLISH as it came in; only a topic alias, which ends with its connection, is
-// written out. Plain functions.
+// Turns a Message into a row and back. The store keeps the PUBLISH as received, with two changes: the topic name replaces
+// a topic alias, because an alias ends with its connection, and the mark of bridges is among the properties. Plain
+// functions.
 import { Buffer } from "node:buffer"
 import { headerLength } from "../mqtt/FrameReader.ts"
+import { markApart } from "../mqtt/markApart.ts"
 import { Message } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
@@ -9,28 +11,30 @@ import type { MessageRow } from "./Engine.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
-/** A view of the message's bytes where that will do. */
+/** Returns a view of the message's bytes if nothing has to be replaced. */
 export const contentOf = (message: Message): StoredContent => {
-  const { buffer, end, expiresAt, publisher, receivedAt, shape, start } = message
-  if ((shape & Shape.TopicAlias) === 0) {
+  const { buffer, end, expiresAt, mark, publisher, receivedAt, shape, start } = message
+  if ((shape & Shape.TopicAlias) === 0 && mark === undefined) {
     return { packet: buffer.subarray(start, end), shape, publisher, receivedAt, expiresAt }
   }
+  const source = mark === undefined ? message : message.forBridge(message.topicName)
   const hop: PublishHop = {
-    version5: true,
+    version: 5,
     qos: message.qos,
-    header: 0x30 | (shape & (Shape.QoS | Shape.Retain)),
+    dup: false,
+    retain: message.retain,
     packetIdentifier: 1,
     subscriptionIdentifiers: undefined,
     remainingExpiry: (shape & Shape.Expiry) === 0 ? -1 : Math.ceil((expiresAt - receivedAt) / 1000),
     topicAlias: 0,
     omitTopic: false
   }
-  const packet = Buffer.allocUnsafeSlow(outgoingSize(message, hop))
-  writeOutgoing(message, hop, packet, 0)
-  return { packet, shape: shape & ~Shape.TopicAlias, publisher, receivedAt, expiresAt }
+  const packet = Buffer.allocUnsafeSlow(outgoingSize(source, hop))
+  writeOutgoing(source, hop, packet, 0)
+  return { packet, shape: (source.shape | Shape.Version5) & ~Shape.TopicAlias, publisher, receivedAt, expiresAt }
 }
 
-/** Undefined, and the reason, for bytes that make no message: a damaged row. */
+/** Returns undefined for a damaged row, and passes the reason to `unreadable`. */
 export const readableMessage = (
   content: StoredContent,
   topics: TopicTable,
@@ -44,7 +48,7 @@ export const readableMessage = (
   }
 }
 
-/** Throws for bytes that make no message. */
+/** Throws if the bytes are not a message. */
 export const messageOf = (content: StoredContent, topics: TopicTable): Message => {
   const { packet, shape } = content
   const buffer = Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
@@ -62,15 +66,16 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
     payload += length
   }
   if (payload > size) throw new RangeError("a stored message ends too early")
-  return new Message(
+  const message = new Message(
     topics.lookup(buffer, topicStart, topicEnd),
     content.publisher,
     buffer,
     0,
     size,
     size - payload,
-    shape,
+    shape & ~Shape.Marked,
     content.receivedAt,
     content.expiresAt
   )
+  return (shape & Shape.Marked) === 0 ? message : markApart(message)
 }

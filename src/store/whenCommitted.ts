@@ -1,8 +1,8 @@
-// Calls back once a group is committed: for those that wait seldom, and for one thing. While the store takes nothing it goes on waiting.
+// Calls back once a batch is committed. For rare and single waits. It also waits while the store fails.
 import type { Journal } from "./Journal.ts"
 
-/** `callback` may be called at once, or in the journal's stack: it only leaves something and wakes somebody. */
-export const whenCommitted = (journal: Journal, group: number, callback: () => void): void => {
-  if (group <= journal.committed) return callback()
-  journal.wait({ wake: () => whenCommitted(journal, group, callback) })
+/** `callback` may run at once, or inside the journal's stack. It must only leave a message and wake an actor. */
+export const whenCommitted = (journal: Journal, batch: number, callback: () => void): void => {
+  if (batch <= journal.committed) return callback()
+  journal.wait({ wake: () => whenCommitted(journal, batch, callback) })
 }

@@ -1,20 +1,21 @@
-// What a node says of itself, as the topics and payloads of the original: statistics with their highest values, and the totals since the
-// start. Pure. Invariant: every name under `stats/` and `metrics/` stands here, once, with where its figure comes from (docs/sys.md lists them).
+// The report of a node about itself, with the topics and payloads of the original: statistics with their highest
+// values, and the totals since the start. Pure. Invariant: every name under `stats/` and `metrics/` is here once, with
+// the source of its figure (docs/sys.md lists them).
 import type { Counters } from "../metrics/Counters.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 
-/** Counts of now. */
+/** The present numbers. */
 export interface Gauges {
   /** Clients that are connected to this node. */
   readonly clients: number
-  /** Of this node, with a client or without. */
+  /** The sessions of this node, with or without a connected client. */
   readonly sessions: number
-  /** Of this node's sessions, shared ones among them. */
+  /** The subscriptions of this node's sessions, including shared ones. */
   readonly subscriptions: number
   readonly sharedSubscriptions: number
-  /** Filters of all nodes, one that two nodes have counted twice. */
+  /** The filters of all nodes. A filter that two nodes have counts twice. */
   readonly routes: number
-  /** The same on all nodes. */
+  /** The retained messages, which are the same on all nodes. */
   readonly retained: number
 }
 
@@ -78,7 +79,7 @@ export class Peaks {
 
 const at = (counts: Float64Array, type: number): number => counts[type] ?? 0
 
-/** With the one direction that the original counts; its DISCONNECT came from clients alone. */
+/** Packet types that the original counts in one direction only. In the original, only clients sent DISCONNECT. */
 const oneWay: ReadonlyArray<readonly [name: string, type: number, way: "received" | "sent"]> = [
   ["connect", PacketType.Connect, "received"],
   ["connack", PacketType.Connack, "sent"],
@@ -111,7 +112,10 @@ export const droppedOf = (counters: Counters): number =>
 export const receivedOf = (counters: Counters): number =>
   counters.messages_received_qos0_total + counters.messages_received_qos1_total + counters.messages_received_qos2_total
 
-/** Below `metrics/`: totals since the start, but `messages/retained`, which is how many there are. */
+/**
+ * The figures below `metrics/`. They are totals since the start, except `messages/retained`, which is the present
+ * number.
+ */
 export const metricsOf = (counters: Counters, { retained }: Gauges): Figures => {
   const { received } = counters
   return [
@@ -148,7 +152,10 @@ export const metricsOf = (counters: Counters, { retained }: Gauges): Figures => 
   ]
 }
 
-/** As the original writes it: "1 days,2 hours, 3 minutes, 4 seconds", with nothing before the first that is not 0. */
+/**
+ * Formats the uptime as the original does: "1 days,2 hours, 3 minutes, 4 seconds". Leading parts that are 0 are left
+ * out.
+ */
 export const uptimeText = (millis: number): string => {
   const seconds = Math.max(0, Math.floor(millis / 1000))
   const minutes = Math.floor(seconds / 60)

@@ -1,6 +1,6 @@
-// The actor that publishes what this node says of itself under `$SYS`. It wakes once a heartbeat, looks for new highest values, and publishes only
-// where somebody may have subscribed; what is retained is kept by the retainer apart from all else, in this process alone. Invariants: a
-// topic of a node is published by that node, topics without a node name by each to its own clients; nothing here waits for anybody.
+// The actor that publishes figures of this node under `$SYS`. It runs once a heartbeat and publishes only where
+// somebody may have subscribed. The retainer keeps these messages separately and only in memory. Invariants: each node
+// publishes its own topics. Topics without a node name go only to the node's own clients. The actor never waits.
 import { Buffer } from "node:buffer"
 import type { SysSettings } from "../config/Settings.ts"
 import type { Counters } from "../metrics/Counters.ts"
@@ -9,14 +9,16 @@ import { levelsOf } from "../mqtt/Topic.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
-import type { Timer, TimerWheel } from "../otp/TimerWheel.ts"
+import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
+import type { Publish } from "../publish/publish.ts"
+import { PublishQueue } from "../publish/PublishQueue.ts"
+import { brokerSource } from "../publish/Source.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
-import type { Timed } from "../session/Services.ts"
-import { MosquittoTree } from "./mosquittoTree.ts"
+import { connectionTopic, MosquittoTree } from "./mosquittoTree.ts"
 import { datetimeText, type Gauges, metricsOf, Peaks, uptimeText } from "./Report.ts"
 
-/** What a node says of itself that others keep for it. */
+/** The version and the description that a node sends to the other nodes. */
 export interface NodeFacts {
   readonly version: string
   readonly description: string
@@ -26,29 +28,39 @@ export interface SysOptions extends NodeFacts {
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   readonly router: Router
+  readonly publish: Publish
   readonly retainer: Retainer
   readonly counters: Counters
   readonly settings: SysSettings
-  /** Its name. */
+  /** The name of this node. */
   readonly node: string
   readonly gauges: () => Gauges
   readonly heapBytes: () => number
-  /** Names of the nodes that run, this one among them. */
+  /** The names of all running nodes, including this one. */
   readonly running: () => ReadonlyArray<string>
-  /** Whether there may be other nodes. */
+  /** Whether this node is in a cluster. */
   readonly clustered: boolean
 }
+
+/** How many messages may wait for a step of `publish`. One report has fewer. */
+const queueCapacity = 1_000
 
 export const nodePrefix = (node: string): string => `$SYS/brokers/${node}/`
 
 export class Sys extends Actor implements Timed {
   private readonly options: SysOptions
   private readonly prefix: string
+  /** Publishes for subscribers on all nodes. */
+  private readonly everywhere: PublishQueue
+  /** Publishes for subscribers on this node only, because every node publishes the same topics. */
+  private readonly here: PublishQueue
   private readonly peaks = new Peaks()
   private readonly mosquitto: MosquittoTree | null
   private readonly names = new Map<string, TopicName>()
-  /** Of other nodes, by their names. */
+  /** New versions and descriptions of other nodes, by node name. They are published in the next turn. */
   private readonly facts = new Map<string, NodeFacts | undefined>()
+  /** New states of bridges by their client ids at the peers: "1" = connected, "" = not run by this node any more. */
+  private readonly bridges = new Map<string, "0" | "1" | "">()
   private readonly startedAt: number
   private timer: Timer<Timed> | undefined
   private beatAt: number
@@ -62,12 +74,14 @@ export class Sys extends Actor implements Timed {
     super("sys", options.scheduler)
     this.options = options
     this.prefix = nodePrefix(options.node)
+    this.everywhere = new PublishQueue(options, brokerSource, queueCapacity)
+    this.here = new PublishQueue(options, { ...brokerSource, isLocal: options.clustered }, queueCapacity)
     this.mosquitto = options.settings.mosquitto ? new MosquittoTree() : null
     const now = options.scheduler.refresh()
     this.startedAt = this.reportedAt = now
     this.beatAt = now + options.settings.heartbeatMillis
     this.reportAt = now + options.settings.intervalMillis
-    // What is retained is there before the first client.
+    // Retained messages exist before the first client connects.
     this.keep(this.info("version", options.version))
     this.keep(this.info("sysdescr", options.description))
     if (this.mosquitto !== null) { for (const message of this.mosquittoMessages(now)) this.keep(message) }
@@ -79,21 +93,29 @@ export class Sys extends Actor implements Timed {
     this.wake()
   }
 
-  /** Others have come or gone. */
+  /** Nodes have joined or left. */
   membersChanged(): void {
     this.membersDue = true
     this.wake()
   }
 
-  /** Another node says this of itself; undefined: it is no member any more. */
+  /** Takes the version and the description of another node. Undefined: the node has left the cluster. */
   learned(node: string, facts: NodeFacts | undefined): void {
     this.facts.set(node, facts)
+    this.wake()
+  }
+
+  /** A bridge to another broker is connected or not. Undefined: this node does not run it any more. */
+  bridgeChanged(clientId: string, isConnected: boolean | undefined): void {
+    if (this.mosquitto === null) return
+    this.bridges.set(clientId, isConnected === undefined ? "" : isConnected ? "1" : "0")
     this.wake()
   }
 
   protected override receive(): void {
     const { now } = this.scheduler
     if (this.facts.size > 0) this.takeFacts()
+    if (this.bridges.size > 0) this.tellBridges()
     if (this.membersDue) this.tellMembers(now)
     if (now >= this.beatAt) this.beat(now)
     if (now >= this.reportAt) this.report(now)
@@ -108,12 +130,12 @@ export class Sys extends Actor implements Timed {
 
   private beat(now: number): void {
     const { gauges, router, settings } = this.options
-    // First, so that a defect in what follows comes once a heartbeat at most.
+    // This line comes first: a defect in the lines below then occurs only once a heartbeat.
     this.beatAt = now + settings.heartbeatMillis
     this.peaks.look(gauges())
     if (!router.wantsSystem) return
     this.say("uptime", uptimeText(now - this.startedAt))
-    this.say("datetime", datetimeText(now))
+    this.say("datetime", datetimeText(Date.now()))
   }
 
   private report(now: number): void {
@@ -122,19 +144,19 @@ export class Sys extends Actor implements Timed {
     if (this.mosquitto !== null) {
       for (const message of this.mosquittoMessages(now)) {
         this.keep(message)
-        this.sayHere(message)
+        this.here.push(message)
       }
     }
     if (!router.wantsSystem) return
-    this.sayHere(this.brokersMessage(this.told))
-    router.publish(this.info("version", this.options.version))
-    router.publish(this.info("sysdescr", this.options.description))
+    this.here.push(this.brokersMessage(this.told))
+    this.everywhere.push(this.info("version", this.options.version))
+    this.everywhere.push(this.info("sysdescr", this.options.description))
     const current = gauges()
     for (const [name, value] of this.peaks.stats(current)) this.say(`stats/${name}`, String(value))
     for (const [name, value] of metricsOf(counters, current)) this.say(`metrics/${name}`, String(value))
   }
 
-  /** `$SYS/brokers`: at once when it is another list than before. */
+  /** Publishes `$SYS/brokers` at once if the list of nodes has changed. */
   private tellMembers(now: number): void {
     this.membersDue = false
     const names = this.options.running().join(",")
@@ -142,7 +164,7 @@ export class Sys extends Actor implements Timed {
     this.told = names
     const message = this.brokersMessage(names)
     this.keep(message)
-    if (now > this.startedAt) this.sayHere(message)
+    if (now > this.startedAt) this.here.push(message)
   }
 
   private takeFacts(): void {
@@ -153,6 +175,18 @@ export class Sys extends Actor implements Timed {
       }
     }
     this.facts.clear()
+  }
+
+  /** One node runs a bridge, so subscribers on all nodes get its state. */
+  private tellBridges(): void {
+    for (const [clientId, state] of this.bridges) {
+      const topic = connectionTopic(clientId)
+      if (topic === undefined) continue
+      const message = this.message(new TopicName(topic, levelsOf(topic)), state, true)
+      this.keep(message)
+      this.everywhere.push(message)
+    }
+    this.bridges.clear()
   }
 
   private mosquittoMessages(now: number): ReadonlyArray<Message> {
@@ -203,17 +237,8 @@ export class Sys extends Actor implements Timed {
     this.options.retainer.keepSystem(message)
   }
 
-  /** To whoever has subscribed, on any node. */
   private say(name: string, payload: string): void {
-    const { router } = this.options
     const topic = this.nameOf(this.prefix + name)
-    if (router.concerns(topic)) router.publish(this.message(topic, payload, false))
-  }
-
-  /** Every node says the same: to the clients of this one alone. */
-  private sayHere(message: Message): void {
-    const { clustered, router } = this.options
-    if (clustered) router.publishHere(message)
-    else router.publish(message)
+    if (this.options.router.concerns(topic)) this.everywhere.push(this.message(topic, payload, false))
   }
 }

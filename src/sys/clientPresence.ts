@@ -1,17 +1,19 @@
-// Messages about clients that come and go: `clients/<client id>/connected` and `…/disconnected` below the node's prefix, in the original's
-// JSON with what EMQX 5 adds to it. Called in the turn of the client's connection, which does no more than to leave a task: a defect here costs
-// no connection. Invariant: where nobody has subscribed to it nothing is made but a topic, and where nobody has subscribed to anything under
-// `$SYS` nothing at all.
+// Publishes a message when a client connects or disconnects: `clients/<client id>/connected` and `…/disconnected` below
+// the node's prefix. The JSON has the fields of the original emqttd and those that EMQX 5 has added. The client's
+// connection only queues a task, so a defect here does not affect the connection. Invariant: without a subscription
+// or a plugin for `$SYS` this does nothing.
 import { Buffer } from "node:buffer"
 import { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
+import { PublishQueue, type PublishQueueParts } from "../publish/PublishQueue.ts"
+import { brokerSource } from "../publish/Source.ts"
 import type { Router } from "../router/Router.ts"
 import type { Presence, PresentClient, PresentTerms } from "../session/Presence.ts"
 
-export interface ClientPresenceOptions {
+export interface ClientPresenceOptions extends PublishQueueParts {
   readonly router: Router
   /** `$SYS/brokers/<node>/` */
   readonly prefix: string
@@ -19,15 +21,21 @@ export interface ClientPresenceOptions {
   readonly scheduler: Scheduler
 }
 
+/** How many of these messages may wait for a step of `publish`. */
+const queueCapacity = 1_000
+
 export class ClientPresence implements Presence {
   private readonly options: ClientPresenceOptions
+  private readonly queue: PublishQueue
 
   constructor(options: ClientPresenceOptions) {
     this.options = options
+    this.queue = new PublishQueue(options, brokerSource, queueCapacity)
   }
 
   get isWanted(): boolean {
-    return this.options.router.wantsSystem
+    const { publish, router } = this.options
+    return router.wantsSystem || publish.hooks.messages?.wantsSystem === true
   }
 
   connected(client: PresentClient, terms: PresentTerms): void {
@@ -45,16 +53,15 @@ export class ClientPresence implements Presence {
   }
 
   private say(clientId: string, event: string, now: number, payload: (now: number) => string): void {
-    const { prefix, qos, router } = this.options
+    const { prefix, publish, qos, router } = this.options
     const topic = presenceTopic(prefix, clientId, event)
     if (topic === undefined) return
-    // Made anew: the tables of topics that many publish to are not for names that come once.
+    // The table of known topics is for topics that are used more than once.
     const name = new TopicName(topic, levelsOf(topic))
-    if (!router.concerns(name)) return
-    router.remote.publisherIsDurable = false
-    router.publish(Message.make({
+    if (!router.concerns(name) && publish.hooks.messages?.wants(name) !== true) return
+    this.queue.push(Message.make({
       topic: name,
-      payload: Buffer.from(payload(now)),
+      payload: Buffer.from(payload(this.options.scheduler.clock.toSystemTime(now))),
       qos,
       retain: false,
       publisher: "",
@@ -64,10 +71,13 @@ export class ClientPresence implements Presence {
   }
 }
 
-/** Wildcards in a client id are written as in a URL; a slash stays, as in the original. Undefined: longer than a topic may be. */
+/** Writes wildcards in a client id as in a URL. Slashes stay. */
+export const withoutWildcards = (clientId: string): string =>
+  /[+#]/.test(clientId) ? clientId.replaceAll("+", "%2B").replaceAll("#", "%23") : clientId
+
+/** Returns undefined if the topic would be too long. */
 export const presenceTopic = (prefix: string, clientId: string, event: string): string | undefined => {
-  const id = /[+#]/.test(clientId) ? clientId.replaceAll("+", "%2B").replaceAll("#", "%23") : clientId
-  const topic = `${prefix}clients/${id}/${event}`
+  const topic = `${prefix}clients/${withoutWildcards(clientId)}/${event}`
   return validateTopicName(topic) ? topic : undefined
 }
 
@@ -80,7 +90,7 @@ const whoItIs = ({ clientId, peer, userName }: PresentClient) => ({
 export const connectedJson = (client: PresentClient, terms: PresentTerms, now: number): string =>
   JSON.stringify({
     ...whoItIs(client),
-    // The original's: whether it is to be kept.
+    // A field of the original emqttd: whether the session is kept.
     session: !terms.cleanStart,
     protocol: client.version,
     connack: 0,

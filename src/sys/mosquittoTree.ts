@@ -1,14 +1,16 @@
-// The most used topics of Mosquitto's tree, below `$SYS/broker/`, so that its tools and exporters find what they look for. Pure. It has no node
-// name in it: each node says it of itself, to its own clients. Invariant: a load is what Mosquitto means by it, an average per minute that
-// forgets exponentially.
+// The most used topics of Mosquitto's tree, below `$SYS/broker/`, so that its tools and exporters find what they look
+// for. Pure. These topics have no node name, so each node publishes its own figures to its own clients. Invariant: a
+// load is the same as in Mosquitto, an exponentially weighted average per minute.
 import type { Counters } from "../metrics/Counters.ts"
+import { validateTopicName } from "../mqtt/Topic.ts"
+import { withoutWildcards } from "./clientPresence.ts"
 import { droppedOf, type Gauges, receivedOf } from "./Report.ts"
 
 export type Texts = ReadonlyArray<readonly [name: string, payload: string]>
 
 const minutes = [1, 5, 15] as const
 
-/** Per minute, over the last 1, 5 and 15. */
+/** The average per minute, over the last 1, 5 and 15 minutes. */
 class Load {
   private before = 0
   private readonly averages = [0, 0, 0]
@@ -26,7 +28,7 @@ class Load {
 }
 
 export interface MosquittoFigures extends Gauges {
-  /** The most clients at a time. */
+  /** The highest number of clients at a time. */
   readonly maximum: number
   readonly heapBytes: number
   readonly uptimeMillis: number
@@ -88,6 +90,12 @@ export class MosquittoTree {
     if (load === undefined) this.loads.set(name, load = new Load())
     return load
   }
+}
+
+/** The topic with the state of a bridge. Returns undefined if it would be too long. */
+export const connectionTopic = (clientId: string): string | undefined => {
+  const topic = `$SYS/broker/connection/${withoutWildcards(clientId)}/state`
+  return validateTopicName(topic) ? topic : undefined
 }
 
 const numbers = (figures: ReadonlyArray<readonly [string, number]>): Texts =>

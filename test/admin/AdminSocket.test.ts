@@ -88,7 +88,8 @@ describe("the management API", () => {
     await inner.connect(4, { clientId: "second" })
     const page = await call(socketOf(inner), "GET", "/api/v1/clients/?limit=1")
     assert.strictEqual(page.body.total, 2)
-    assert.deepInclude(page.body.clients, {
+    const [listed] = page.body.clients
+    assert.deepInclude(listed, {
       client_id: "first",
       user_name: "ann",
       peer: page.body.clients[0]?.peer,
@@ -191,8 +192,8 @@ describe("the socket file", () => {
       const socket = path.join(directory, "emqttd.sock")
       assert.strictEqual(
         message,
-        `another emqttd runs on the data directory ${directory} (it answers on ${socket}); ` +
-          "choose another with --data or node.data_dir"
+        `another emqttd runs on the data directory ${directory} (it answers on ${socket}). ` +
+          "Choose another with --data or node.data_dir."
       )
       assert.strictEqual((await call(socket, "GET", "/api/v1/status")).status, 200)
     }))
@@ -213,14 +214,14 @@ describe("the socket file", () => {
     const file = path.join(directory, "precious")
     fs.writeFileSync(file, "keep me")
     const { message } = await failureOf("precious")
-    assert.match(message, /^admin socket .*precious: it is not a socket; /)
+    assert.match(message, /^admin socket .*precious: it is not a socket\. /)
     assert.strictEqual(fs.readFileSync(file, "utf8"), "keep me")
   })
 
   it("a path that is too long: one clear line", async () => {
     const { exitCode, message } = await failureOf("x".repeat(120))
     assert.strictEqual(exitCode, 74)
-    assert.match(message, /^admin socket .*x: the path is too long for a socket; admin\.socket may name another path/)
+    assert.match(message, /^admin socket .*x: the path is too long for a socket\. Set admin\.socket to another path/)
   })
 
   it("a path in no directory: one clear line, and it is no crash of a part", async () => {
@@ -233,7 +234,7 @@ describe("the socket file", () => {
       )
     )
     assert.strictEqual(exitCode, 74)
-    assert.match(message, /^admin socket .*no\/socket: there is no such directory; admin\.socket may name another path/)
+    assert.match(message, /^admin socket .*no\/socket: there is no such directory\. Set admin\.socket to another path/)
     assert.notInclude(lines.flat(), "crashed")
   })
 

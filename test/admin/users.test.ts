@@ -4,9 +4,10 @@ import { Effect } from "effect"
 import { DatabaseSync } from "node:sqlite"
 import * as path from "node:path"
 import type { Settings } from "../../src/config/Settings.ts"
-import { awaitGroup } from "../../src/store/awaitGroup.ts"
+import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { frame, text } from "../support/bytes.ts"
+import { heldAnswer } from "../support/heldAnswer.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, props } from "../support/packets.ts"
 import { clientFinal } from "../support/scramClient.ts"
@@ -176,7 +177,7 @@ describe("built-in users", () => {
       }
       await change(first, 2, ["SCRAM-SHA-256"])
       const { journal } = first.broker.services
-      await Effect.runPromise(awaitGroup(journal, journal.group - 1))
+      await Effect.runPromise(awaitBatch(journal, journal.batch - 1))
       const before = await salt(first)
       await first.end()
       const second = await startInnerBroker(withUsers({ dataDir }))
@@ -204,6 +205,24 @@ describe("built-in users", () => {
       await stays.receive("disconnect", { reasonCode: 0x98 })
     }))
 
+  it("kick: a client whose CONNACK still waits for the store is refused", () =>
+    broker({}, async (inner) => {
+      await adminCall(inner, "POST", "/api/v1/users/", { name: "bob", password: "x" })
+      const bob = {
+        ...{ clientId: "c", username: "bob", password: Buffer.from("x") },
+        ...{ clean: false, properties: { sessionExpiryInterval: 60 } }
+      }
+      await (await inner.connect(5, bob)).disconnect()
+      const attached = heldAnswer(inner.session("c"))
+      const client = await inner.open(5)
+      client.sendConnect(bob)
+      const answer = await attached
+      assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/bob?kick=true")).status, 204)
+      answer()
+      await client.receive("connack", { reasonCode: 0x88 })
+      await client.expectClosed()
+    }))
+
   it("by client id where the setting says so, also in SCRAM", () =>
     broker({ key: "client_id" }, async (inner) => {
       for (const name of ["c1", "s1", "other"]) {
@@ -221,12 +240,12 @@ describe("built-in users", () => {
       for (const name of ["a", "b"]) await adminCall(first, "POST", "/api/v1/users/", { name, password: "x" })
       const value = new TextEncoder().encode('{"password":"x","superuser":true,"scram":{}}')
       const { journal } = first.broker.services
-      await Effect.runPromise(awaitGroup(journal, journal.putRecord("user", "a", value)))
+      await Effect.runPromise(awaitBatch(journal, journal.putRecord("user", "a", value)))
       await first.end()
       const second = await startInnerBroker(withUsers({ dataDir }))
       assert.strictEqual(await knock(second, "b", "x"), 0)
       assert.strictEqual(await knock(second, "a", "x"), 0x86)
-      assert.isTrue(second.lines.some((line) => /a record cannot be understood .*"kind":"user","key":"a"/.test(line)))
+      assert.isTrue(second.lines.some((line) => /a record cannot be read .*"kind":"user","key":"a"/.test(line)))
       await second.end()
       // No password stands in the store.
       const database = new DatabaseSync(path.join(dataDir, "store.sqlite"), { readOnly: true })

@@ -4,8 +4,9 @@ import * as fs from "node:fs"
 import { connect as connectTo } from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
-import { defaultListener, type Settings } from "../../src/config/Settings.ts"
-import { applicantOf } from "../../src/connection/admission.ts"
+import { defaultListener, type ListenerSettings, type Settings } from "../../src/config/Settings.ts"
+import { checkConnect } from "../../src/connection/connect/checks.ts"
+import { ConnectAttempt } from "../../src/connection/connect/ConnectAttempt.ts"
 import type { Connect } from "../../src/mqtt/Packet.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, publishBytes } from "../support/packets.ts"
@@ -48,7 +49,7 @@ describe("the default rules, for a client from another machine", () => {
     return client.connect({ clientId: "stranger", username: "eve" })
   }
 
-  it.each([3, 4, 5] as const)("MQTT level %i: no filter brings $SYS or everything", async (version) => {
+  it.each([3, 4, 5] as const)("MQTT level %i: no filter brings $SYS, and # brings everything else", async (version) => {
     await start((settings) => ({
       ...settings,
       access: { ...settings.access, anonymous: "anywhere" },
@@ -58,7 +59,7 @@ describe("the default rules, for a client from another machine", () => {
       ]
     }))
     const client = await stranger(version)
-    const hidden = ["$SYS/#", "$SYS/+/x", "$SYS/a", "#", "+/#"]
+    const hidden = ["$SYS/#", "$SYS/+/x", "$SYS/a"]
     const prefixes = ["", "$share/g/", "$queue/", "$local/", "$local/$share/g/", "$local/$queue/"]
     const port = broker.broker.addresses.find(({ name }) => name === "tcp")?.port ?? 0
     const admin = await TestClient.open(port, 5, "tcp")
@@ -70,10 +71,13 @@ describe("the default rules, for a client from another machine", () => {
         assert.isAtLeast(await client.subscribe(prefix + filter), 0x80, prefix + filter)
       }
     }
-    assert.strictEqual(await client.subscribe("a/#"), 0)
+    // Tools and bridges subscribe to everything.
+    assert.strictEqual(await client.subscribe("#"), 0)
     await admin.publish("$SYS/a", "after", { qos: 1 })
     await client.expectNothing()
-    assert.deepStrictEqual(broker.session("stranger").subscriptions?.topicFilters(), ["a/#"])
+    await admin.publish("a/b", "seen", { qos: 1 })
+    await client.receive("publish", { topic: "a/b" })
+    assert.deepStrictEqual(broker.session("stranger").subscriptions?.topicFilters(), ["#"])
   })
 })
 
@@ -221,9 +225,13 @@ describe("a client that is gone before anybody looks at it", () => {
     const { services } = broker.broker
     const socket = { remoteAddress: "127.0.0.1" }
     const byCertificate = { ...defaultListener, clientCertificate: "required", certificateAs: "user_name_cn" } as const
-    const reason = (given: ReturnType<typeof applicantOf>) => "reasonCode" in given ? given.reason : "none"
-    assert.strictEqual(reason(applicantOf(services, defaultListener, connect, socket)), "none")
-    assert.match(reason(applicantOf(services, defaultListener, connect, { remoteAddress: "" })), /address is not known/)
-    assert.match(reason(applicantOf(services, byCertificate, connect, socket)), /certificate is not known/)
+    const reason = (listener: ListenerSettings, socket: { readonly remoteAddress: string }) => {
+      const attempt = new ConnectAttempt(connect, listener, { services, socket, refusal: undefined, wake: () => {} })
+      const result = checkConnect(attempt)
+      return result !== undefined && "reasonCode" in result ? result.reason : "none"
+    }
+    assert.strictEqual(reason(defaultListener, socket), "none")
+    assert.match(reason(defaultListener, { remoteAddress: "" }), /address is not known/)
+    assert.match(reason(byCertificate, socket), /certificate is not known/)
   })
 })

@@ -3,7 +3,7 @@ import { afterEach, assert, describe, it } from "@effect/vitest"
 import type { Ban } from "../../src/access/bans/Ban.ts"
 import type { BansSettings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import type { ConnectOptions, Version } from "../support/TestClient.ts"
 
 let inner: InnerBroker | undefined
@@ -15,7 +15,7 @@ afterEach(async () => {
 })
 
 const start = async (bans: Partial<BansSettings> = {}): Promise<InnerBroker> =>
-  inner = await startInnerBroker((settings) => ({
+  inner = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     log: { ...settings.log, level: "info" },
     bans: { ...settings.bans, ...bans }
@@ -68,7 +68,7 @@ describe("a ban", () => {
     await client.expectClosed()
     assert.strictEqual(counters.connections_banned_total, 1)
     assert.strictEqual(counters.connections_opened_total, 0)
-    assert.include(broker.lines.join("\n"), "connection closed unanswered: its address is banned")
+    assert.include(broker.lines.join("\n"), "connection closed: its address is banned")
     bans.add(ban("address", "127.0.0.0/8", scheduler.refresh()))
     await broker.connect(5)
     bans.tick(scheduler.now + 100_000)

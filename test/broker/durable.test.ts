@@ -168,7 +168,7 @@ describe.each(ways)("after a %s", (way) => {
     await publisher.publish("r/gone", "x", { qos: 1, retain: true })
     await publisher.publish("r/gone", "", { qos: 1, retain: true })
     await publisher.publish("r/zero", "0", { qos: 0, retain: true })
-    // Groups are in order: what was QoS 0 is committed with what comes after it.
+    // Batches are in order: what was QoS 0 is committed with what comes after it.
     await publisher.publish("r/last", "", { qos: 1, retain: true })
     await broker[way]()
     const reader = await broker.connect(5, { clientId: "r" })
@@ -218,7 +218,7 @@ describe.each(ways)("after a %s", (way) => {
     const first = await broker.durable(5, "s")
     await first.subscribe("q", 1)
     await first.disconnect({ properties: { sessionExpiryInterval: 0 } })
-    // DISCONNECT has no answer; one that waits for a later group tells that it is committed.
+    // DISCONNECT has no answer; one that waits for a later batch tells that it is committed.
     await broker.durable(5, "other")
     await broker[way]()
     const again = await broker.durable(5, "s")
@@ -248,7 +248,7 @@ describe("after a crash", () => {
     const again = await broker.durable(4, "s")
     await again.acknowledge(await again.receive("publish", { topic: "will", payload: "cut" }))
     // Once: the next start does not find it again.
-    // What is done goes with the next group, and this one waits for it.
+    // What is done goes with the next batch, and this one waits for it.
     await again.ping()
     await broker.durable(4, "other")
     await broker.crash()
@@ -284,7 +284,7 @@ describe("after a crash", () => {
     await again.receive("publish", { payload: "2", dup: true, messageId: second.messageId })
   })
 
-  it("a client that was there, quietly, has not been away since the last group", async () => {
+  it("a client that was there, quietly, has not been away since the last batch", async () => {
     await broker.stop()
     const row = session(1, { clientId: "quiet", expiryMillis: 5_000 })
     const found = { session: 1, message: 0, committedAt: Date.now() - 8_000 }

@@ -104,6 +104,8 @@ describe("a flood of mutated packets", () => {
       assert.strictEqual(broker.counters.connections_crashed_total, 0)
       assert.strictEqual(broker.counters.sessions_crashed_total, 0)
       await publisher.ping()
+      // The last clients know of the end of their connections before the broker does.
+      while (broker.connections > 2 || broker.sessions.size > 2) await new Promise((resolve) => setTimeout(resolve, 1))
       assert.strictEqual(broker.connections, 2)
       assert.strictEqual(broker.sessions.size, 2)
       assert.isAtMost(broker.services.retainer.count, 100)

@@ -36,7 +36,9 @@ describe("hardening", () => {
     for (let sent = 0; sent < 64 * 1024 * 1024 && socket.writableLength < 4 * 1024 * 1024; sent += pings.length) {
       socket.write(pings)
       await watcher.ping()
-      const deaf = inner.broker.listeners.flatMap((one) => [...one.connections]).find((one) => one.clientId === "deaf")
+      const deaf = inner.broker.listeners.open.flatMap((one) => [...one.connections]).find((one) =>
+        one.clientId === "deaf"
+      )
       most = Math.max(most, deaf?.bufferedBytes ?? 0)
     }
     assert.isAtLeast(socket.writableLength, 4 * 1024 * 1024, "the broker went on reading")

@@ -4,7 +4,7 @@ import type { Settings } from "../../src/config/Settings.ts"
 import { connect as connectTls } from "node:tls"
 import { RawClient } from "../platform/RawClient.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
 
 let inner: InnerBroker | undefined
@@ -13,7 +13,7 @@ afterEach(() => inner?.stop())
 type Change = { readonly [Section in "overload" | "connection" | "listener"]?: object }
 
 const start = async ({ connection = {}, listener = {}, overload = {} }: Change): Promise<InnerBroker> =>
-  inner = await startInnerBroker((settings): Settings => ({
+  inner = await startInnerBrokerWithoutStore((settings): Settings => ({
     ...settings,
     overload: { ...settings.overload, ...overload },
     connection: { ...settings.connection, ...connection },
@@ -111,7 +111,7 @@ describe("overload", () => {
   })
 
   it("memory above its mark: 0x89 to MQTT 5, 3 to the older ones", async () => {
-    const broker = inner = await startInnerBroker((settings) => ({
+    const broker = inner = await startInnerBrokerWithoutStore((settings) => ({
       ...settings,
       node: { ...settings.node, memoryHighWatermark: 0.000_01 } // some hundred kilobytes
     }))

@@ -2,14 +2,14 @@
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { LimitsSettings } from "../../src/config/Settings.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
 let broker: InnerBroker
 afterEach(() => broker.stop())
 
 const start = async (limits: Partial<LimitsSettings>) => {
-  broker = await startInnerBroker((settings) => ({
+  broker = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     limits: { ...settings.limits, ...limits },
     log: { ...settings.log, level: "warning" }
@@ -145,7 +145,7 @@ describe("limits", () => {
   })
 
   it("a zone has its own", async () => {
-    broker = await startInnerBroker((settings) => ({
+    broker = await startInnerBrokerWithoutStore((settings) => ({
       ...settings,
       listeners: settings.listeners.map((one) => ({ ...one, zone: "field" })),
       zones: [{ name: "field", limits: { messageRate: 1 }, connection: {}, session: {}, queue: {} }],

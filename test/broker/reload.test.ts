@@ -10,6 +10,7 @@ import { hashPassword } from "../../src/access/authentication/passwords/verifyPa
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
+import { heldAnswer } from "../support/heldAnswer.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
@@ -101,9 +102,28 @@ describe("a reload of the rules", () => {
     }))
     const client = await broker.connect(5, { clientId: "c" })
     for (const filter of ["secret/a", "open/a"]) await client.subscribe(filter)
-    const added = broker.broker.kept.rules.add({ effect: "deny", action: "subscribe", topics: ["secret/#"] }, undefined)
+    const added = broker.broker.builtIn.rules.add(
+      { effect: "deny", action: "subscribe", topics: ["secret/#"] },
+      undefined
+    )
     assert.notStrictEqual(typeof added, "string")
     while (filters(broker, "c")?.length !== 1) await settle(client)
+    assert.deepStrictEqual(filters(broker, "c"), ["open/a"])
+  })
+
+  it("reaches a client whose session is attached while its CONNACK still waits for the store", async () => {
+    const broker = await start(all)
+    const first = await broker.connect(5, kept("c"))
+    for (const filter of ["secret/a", "open/a"]) await first.subscribe(filter)
+    await first.disconnect()
+    const attached = heldAnswer(broker.session("c"))
+    const client = await broker.open(5)
+    client.sendConnect(kept("c"))
+    const answer = await attached
+    await reload(broker, noSecrets)
+    answer()
+    await client.receive("connack", { sessionPresent: true })
+    await settle(client)
     assert.deepStrictEqual(filters(broker, "c"), ["open/a"])
   })
 
@@ -267,7 +287,11 @@ describe("who is connected and would not be let in any more", () => {
     assert.strictEqual(broker.broker.counters.connections_revoked_total, 2)
     assert.include(
       broker.lines.join("\n"),
-      'client sent away: not allowed any more {"client_id":"five","reason":"anonymous does not let it in any more"}'
+      'client disconnected: not allowed any more {"client_id":"five","reason":"anonymous does not allow it any more"}'
+    )
+    assert.strictEqual(
+      broker.broker.services.log.history.ofClient("five").at(-1)?.facts.reason,
+      "not allowed any more: anonymous does not allow it any more"
     )
   })
 
@@ -296,7 +320,7 @@ describe("who is connected and would not be let in any more", () => {
       authentication: { ...settings.authentication, links: ["users", "password_file", "anonymous"] },
       auth_password_file: { ...settings.auth_password_file, path: passwords }
     }))
-    const { users } = broker.broker.kept
+    const { users } = broker.broker.builtIn
     users.put(await Effect.runPromise(makeUser("kim", "pencil", false, { mechanisms: [], iterations: 4_096 })))
     users.put(await Effect.runPromise(makeUser("lea", "pencil", false, { mechanisms: [], iterations: 4_096 })))
     const password = Buffer.from("pencil")
@@ -339,7 +363,7 @@ describe("who is connected and would not be let in any more", () => {
       authentication: { ...settings.authentication, links: ["users", "password_file"] },
       auth_password_file: { ...settings.auth_password_file, path: passwords }
     }))
-    const { users } = broker.broker.kept
+    const { users } = broker.broker.builtIn
     const put = async (name: string, superuser: boolean) =>
       users.put(await Effect.runPromise(makeUser(name, "pencil", superuser, { mechanisms: [], iterations: 4_096 })))
     await put("kim", true)

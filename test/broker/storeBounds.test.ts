@@ -101,9 +101,9 @@ describe("while the store is slow", () => {
     const retaining = await broker.connect(5, { clientId: "r" })
     commits.close()
     const payload = "x".repeat(300_000)
-    // The first is in the group that is being committed.
+    // The first is in the batch that is being committed.
     publisher.send(publishBytes(5, 0x32, "q", { messageId: 9, payload: "first" }))
-    while (services.journal.group === 1 || counters.messages_received_qos1_total === 0) await other.ping()
+    while (services.journal.batch === 1 || counters.messages_received_qos1_total === 0) await other.ping()
     for (let messageId = 1; messageId <= 8; messageId++) {
       publisher.send(publishBytes(5, 0x32, "q", { messageId, payload }))
     }

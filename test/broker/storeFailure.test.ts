@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { adminNode } from "../../src/app/adminNode.ts"
+import { adminNode } from "../../src/app/admin/adminNode.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { publishBytes } from "../support/packets.ts"
@@ -156,7 +156,7 @@ describe("while the store is full", () => {
     const status = adminNode(broker.broker).status()
     expect([status.health.ok, status.store.failure]).toEqual([true, "no space left"])
     full = false
-    // The CONNACK of a durable session waits for the group that had failed.
+    // The CONNACK of a durable session waits for the batch that had failed.
     const { journal } = broker.broker.services
     while (journal.failing !== null) await publisher.ping()
     expect(adminNode(broker.broker).status().store.failure).toBe("")
@@ -175,7 +175,7 @@ describe("while the store is full", () => {
     while (sessions.get("there")?.connected !== false) await publisher.ping()
     await new Promise<void>((resolve) => services.journal.whenIdle(resolve))
     full = true
-    // The attempt: its group fails, and then it is refused.
+    // The attempt: its batch fails, and then it is refused.
     const attempts = [await broker.open(5), await broker.open(5)]
     attempts[0]?.sendConnect({ clientId: "new", clean: false, properties: { sessionExpiryInterval: 100 } })
     attempts[1]?.sendConnect({ clientId: "there", clean: false, properties: { sessionExpiryInterval: 100 } })

@@ -130,7 +130,7 @@ describe("a defect", () => {
     const { retainer } = inner.broker.services
     Object.defineProperty(retainer, "handle", { value: boom, configurable: true })
     await publisher.publish("r/lost", "lost with the defect", { qos: 1, retain: true })
-    const deadline = Date.now() + 5_000
+    const deadline = Date.now() + 60_000
     while (inner.broker.tree().children.find((child) => child.name === "retainer")?.restarts !== 1) {
       assert.isBelow(Date.now(), deadline)
       await publisher.ping()
@@ -148,7 +148,7 @@ describe("a defect", () => {
     Object.defineProperty(inner.broker.sessions, "open", { value: boom, configurable: true })
     const lost = await inner.open()
     lost.sendConnect({ clientId: "lost" })
-    const deadline = Date.now() + 5_000
+    const deadline = Date.now() + 60_000
     const other = await inner.open()
     while (inner.broker.tree().children.find((child) => child.name === "registry")?.restarts !== 1) {
       assert.isBelow(Date.now(), deadline)

@@ -134,7 +134,7 @@ describe("$SYS", () => {
       connack: 0,
       clean_start: false,
       keepalive: 30,
-      expiry_interval: 7200,
+      expiry_interval: 90 * 86_400,
       proto_name: "MQTT",
       proto_ver: 4
     })
@@ -161,7 +161,7 @@ describe("$SYS", () => {
 
     const kicked = await connect(4, { clientId: "a+b" })
     await event("a%2Bb", "connected")
-    for (const listener of broker.listeners) {
+    for (const listener of broker.listeners.open) {
       for (const connection of listener.connections) {
         if (connection.clientId === "a+b") connection.post({ _tag: "Close", reasonCode: 0x98, reason: "" })
       }

@@ -42,7 +42,8 @@ export class EmqttdProcess {
     const [command = run.command, ...all] = [...within, ...limited, run.command, ...run.args, ...args]
     this.#child = spawn(command, all, {
       cwd: cwd ?? projectRoot,
-      env: { ...Object.fromEntries(own), ...environment },
+      // All brokers would want the default port of the HTTP API.
+      env: { ...Object.fromEntries(own), EMQTTD_HTTP__ENABLED: "false", ...environment },
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"]
     })
     this.#child.stdin?.end(input)

@@ -22,7 +22,7 @@ export const isAlive = (pid: number): boolean => {
 
 /** `wanted`: has the next turn of the event loop a try, until it holds. */
 export const until = async (wanted: () => boolean | Promise<boolean>): Promise<void> => {
-  while (!(await wanted())) await new Promise((resolve) => setImmediate(resolve))
+  while (!(await wanted())) await new Promise((resolve) => setTimeout(resolve, 5))
 }
 
 export class WorkerNode {

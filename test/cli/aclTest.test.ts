@@ -28,7 +28,7 @@ describe("emqttd acl test", () => {
     [[...good, "--user", "eve", "--address", "10.0.0.1", "publish", "plant/a"], "deny: acl.config:2"],
     [[...good, "--listener", "tls", "--qos", "2", "publish", "big/a"], "deny: rules.toml:1"],
     [[...good, "--listener", "tls", "--qos", "1", "--retain", "publish", "big/a"], "allow: default rules:2"],
-    [[...good, "--address", "11.0.0.1", "--client", "c", "subscribe", "$share/g/+/#"], "deny: default rules:3"],
+    [[...good, "--address", "11.0.0.1", "--client", "c", "subscribe", "$share/g/$SYS/#"], "deny: default rules:3"],
     [
       ["--set", "authorization.sources=", "--set", "authorization.no_match=deny", "subscribe", "a"],
       `deny: authorization.no_match = "deny"`
@@ -84,10 +84,10 @@ describe("emqttd acl test", () => {
   })
 
   it.each([
-    [["publish", "a/#"], "a/#: no topic name"],
-    [["subscribe", "a#"], "a#: no topic filter"],
-    [["subscribe", "$share/g"], "$share/g: no topic filter"],
-    [["--address", "10.0.0.0/8", "publish", "a"], "--address 10.0.0.0/8: no IP address"]
+    [["publish", "a/#"], "expected a topic name without wildcards, got a/#"],
+    [["subscribe", "a#"], "expected a topic filter, got a#"],
+    [["subscribe", "$share/g"], "expected a topic filter, got $share/g"],
+    [["--address", "10.0.0.0/8", "publish", "a"], "--address: expected an IP address, got 10.0.0.0/8"]
   ])("%j is bad usage", async (args, line) => {
     const { code, stderr, stdout } = await ask(...args)
     assert.deepStrictEqual([code, stdout, stderr], [2, "", `emqttd: ${line}\nTry 'emqttd --help'.\n`])

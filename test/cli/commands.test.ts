@@ -105,13 +105,17 @@ describe("a subcommand that is missing", () => {
 
 describe("emqttd check", () => {
   it("says ok, and of which file", async () => {
-    const file = write("good.toml", "[session]\nmax_inflight = 5\n")
+    write("empty.config", "%% none\n")
+    const source = `{ type = "acl_config", path = "empty.config" }`
+    const file = write("good.toml", `[session]\nmax_inflight = 5\n[authorization]\nsources = [${source}]\n`)
     const [none, good] = await Promise.all([
-      run(["check"], { cwd: directory }),
+      run(["check"], { cwd: directory, environment: { EMQTTD_LISTENERS_TCP_PORT: "1884" } }),
       run(["check", "--config", file], { cwd: directory })
     ])
-    assert.deepStrictEqual(none, { code: 0, stdout: "ok: no file, the defaults\n", stderr: "" })
-    assert.deepStrictEqual(good, { code: 0, stdout: "ok: good.toml\n", stderr: "" })
+    assert.deepInclude(none, { code: 0, stdout: "ok: no file, defaults\n" })
+    assert.match(none.stderr, /^warning: EMQTTD_LISTENERS_TCP_PORT is not a setting.*EMQTTD_LISTENERS__TCP__PORT\?\n$/)
+    assert.deepInclude(good, { code: 0, stdout: "ok: good.toml\n" })
+    assert.match(good.stderr, /^warning: this file has no access rules file=empty\.config .*no_match=allow\n$/)
   })
 
   it("looks at the tables of databases without asking any: their queries, what is needed", async () => {
@@ -190,6 +194,22 @@ describe("emqttd check", () => {
     })
     const off = ["--set", "listeners.tls.enabled=false", "--set", "listeners.wss.enabled=false"]
     assert.strictEqual((await run(["check", "--config", file, ...off], { cwd: directory })).code, 0)
+  })
+
+  it("warns of files that a bridge could not use, because they may come later", async () => {
+    const bridge = (more: string) => `[bridges.far]\naddresses = ["mqtts://peer.example"]\n${more}\n`
+    write("ca.txt", "no certificate")
+    for (
+      const [more, warning] of [
+        [`ca = "ca.txt"`, /^warning: bridges\.far: ca: there is no PEM certificate in it\n$/],
+        [`username = "u"\npassword = "file://none.txt"`, /^warning: .*none\.txt.*no such file.*bridges\.far\.password/]
+      ] as const
+    ) {
+      const file = write("bridge.toml", bridge(`${more}\n[[bridges.far.topics]]\nfilter = "a"`))
+      const { code, stderr } = await run(["check", "--config", file], { cwd: directory })
+      assert.match(stderr, warning)
+      assert.strictEqual(code, 0)
+    }
   })
 
   it("a file that cannot be read or parsed, exit 78", async () => {

@@ -49,6 +49,21 @@ describe("emqttd ctl", () => {
     assert.match(counters.stdout, /^connections_opened_total +\d+$/m)
   })
 
+  it("publish: a text, or everything from standard input", async () => {
+    const client = await connected("reader")
+    await client.subscribe("a/+", 1)
+    const sent = await ctl("publish", "a/b", "hello", "--qos", "1", "--data", "node")
+    assert.deepStrictEqual([sent.code, sent.stdout], [0, "published; receivers: 1\n"], sent.stderr)
+    await client.acknowledge(await client.receive("publish", { topic: "a/b", payload: "hello", qos: 1 }))
+    const piped = await run(["ctl", "publish", "a/c", "--data", "node"], { cwd: directory, input: "piped" })
+    assert.strictEqual(piped.code, 0, piped.stderr)
+    await client.receive("publish", { topic: "a/c", payload: "piped" })
+    const refused = await ctl("publish", "a/#", "x", "--data", "node")
+    assert.strictEqual(refused.code, 1)
+    assert.match(refused.stderr, /wildcard/)
+    client.drop()
+  })
+
   it("clients list and kick: what a client calls itself does not steer the terminal", async () => {
     const client = await connected("meter-\u001b[31m17")
     const list = await ctl("clients", "list", "--data", "node")
@@ -57,14 +72,41 @@ describe("emqttd ctl", () => {
     assert.strictEqual(kicked.code, 0, kicked.stderr)
     await client.receive("disconnect", { reasonCode: 0x98 })
     await client.expectClosed()
-    assert.match(broker?.stderr ?? "", /"client sent away by the administrator" client_id=/)
+    assert.match(broker?.stderr ?? "", /"client disconnected by the administrator" client_id=/)
+  })
+
+  it("events, trace, settings, log level and diagnostics help to find a fault", async () => {
+    await (await connected("lost")).disconnect()
+    const node = ["--data", "node"]
+    const [events, nobody, trace, settings, level, diagnostics] = await Promise.all([
+      ctl("events", "lost", ...node),
+      ctl("events", "nobody", ...node),
+      ctl("trace", "client", "lost", "--seconds", "1", ...node),
+      ctl("settings", "node.data_dir", ...node),
+      ctl("log", "level", ...node),
+      ctl("diagnostics", "report.json", ...node)
+    ])
+    assert.match(events.stdout, /connected from 127\.0\.0\.1:\d+ to listener tcp with MQTT 5/)
+    assert.match(events.stdout, /the client sent DISCONNECT 0x00/)
+    assert.strictEqual(nobody.code, 1)
+    assert.match(trace.stdout, /following client lost\n.*the time of this trace is over\n$/s)
+    assert.match(settings.stdout, /^node\.data_dir = "node" +# --data\n$/)
+    assert.strictEqual(level.stdout, "info\n")
+    assert.strictEqual(diagnostics.code, 0, diagnostics.stderr)
+    const report = fs.readFileSync(path.join(directory, "report.json"), "utf8")
+    assert.strictEqual(JSON.parse(report).nodes.length, 1)
+    assert.notInclude(report, 'lost"')
   })
 
   it("users: added, listed, changed and deleted; the password comes from standard input", async () => {
     const asked = (input: string, ...args: ReadonlyArray<string>) =>
       run(["ctl", "users", ...args, "--data", "node"], { cwd: directory, input })
     const users = (...args: ReadonlyArray<string>) => ctl("users", ...args, "--data", "node")
-    assert.deepStrictEqual(await asked("pencil\n", "add", "bob"), { code: 0, stdout: "added: bob\n", stderr: "" })
+    assert.deepStrictEqual(await asked("pencil\n", "add", "bob"), {
+      code: 0,
+      stdout: "added: bob\n",
+      stderr: 'emqttd: the password has no effect yet, because authentication.links does not contain "users"\n'
+    })
     assert.strictEqual((await asked("x", "add", "\u001b[31mroot", "--superuser")).stdout, "added: \\u001b[31mroot\n")
     assert.deepStrictEqual((await users("list")).stdout.split("\n"), [
       "USER            SUPERUSER  SCRAM",
@@ -75,9 +117,9 @@ describe("emqttd ctl", () => {
     assert.deepStrictEqual(await asked("", "password", "bob"), {
       code: 2,
       stdout: "",
-      stderr: "emqttd: no password given\n"
+      stderr: "emqttd: the password is missing. Type it, or send it to standard input.\n"
     })
-    assert.strictEqual((await asked("brush\r\n", "password", "bob")).stdout, "new password: bob\n")
+    assert.strictEqual((await asked("brush\r\n", "password", "bob")).stdout, "password changed: bob\n")
     assert.strictEqual((await asked("x\n", "add", "bob")).stderr, "emqttd: there is a user bob already\n")
     assert.strictEqual((await users("delete", "bob")).stdout, "deleted: bob\n")
     assert.deepStrictEqual(await users("delete", "bob"), {
@@ -93,24 +135,46 @@ describe("emqttd ctl", () => {
     assert.include(broker?.stderr, "access rules read again")
   })
 
+  it("acl add without a topic is bad usage, and stops nobody", async () => {
+    const [none, both] = await Promise.all([
+      ctl("acl", "add", "deny", "publish", "--data", "node"),
+      ctl("acl", "add", "deny", "publish", "a", "--every-topic", "--data", "node")
+    ])
+    assert.deepStrictEqual([none.code, none.stderr], [
+      2,
+      "emqttd: the topics are missing. Add a topic filter, or --every-topic for all topics.\n"
+    ])
+    assert.strictEqual(both.code, 2)
+    assert.strictEqual((await ctl("acl", "list", "--data", "node")).stdout, "no rules\n")
+  })
+
+  it.each([["clients", "kick", ""], ["listeners", "stop", ""], ["users", "delete", ""], ["bans", "add", "client", ""]])(
+    "%s %s with an empty name is bad usage",
+    async (...args) => {
+      const { code, stderr } = await ctl(...args, "--data", "node")
+      assert.strictEqual(code, 2)
+      assert.match(stderr, /is empty/)
+    }
+  )
+
   it("acl: rules are added, listed in their order and removed", async () => {
-    const notAsked = 'not asked: authorization.sources has no { type = "built_in" }'
-    const first = await ctl("acl", "add", "deny", "pubsub", "--data", "node")
-    assert.deepStrictEqual(first, { code: 0, stdout: `added: rule 1, ${notAsked}\n`, stderr: "" })
+    const notAsked = 'It has no effect yet: add { type = "built_in" } to authorization.sources'
+    const first = await ctl("acl", "add", "deny", "pubsub", "--every-topic", "--data", "node")
+    assert.deepStrictEqual(first, { code: 0, stdout: `added: rule 1. ${notAsked}\n`, stderr: "" })
     const args = ["acl", "add", "allow", "publish", "a/%u/#", "b", "--user", "bob", "--address", "10.0.0.0/8"]
     const second = await ctl(...args, "--before", "1", "--data", "node")
-    assert.deepStrictEqual(second, { code: 0, stdout: `added: rule 2, ${notAsked}\n`, stderr: "" })
+    assert.deepStrictEqual(second, { code: 0, stdout: `added: rule 2. ${notAsked}\n`, stderr: "" })
     const list = await ctl("acl", "list", "--data", "node")
     assert.deepStrictEqual(list.stdout.split("\n"), [
-      "RULE  EFFECT  ACTION   WHO                          TOPICS",
+      "RULE  EFFECT  ACTION   CLIENTS                      TOPICS",
       "2     allow   publish  user=bob address=10.0.0.0/8  a/%u/# b",
-      "1     deny    pubsub   all                          every topic",
+      "1     deny    pubsub   all                          all topics",
       ""
     ])
     assert.strictEqual((await ctl("acl", "remove", "2", "--data", "node")).stdout, "removed: rule 2\n")
     assert.match(
       broker?.stderr ?? "",
-      /"access rule added" rule=built_in:2\n(?:.*\n)*.*"access rule removed" rule=built_in:2/
+      /"access rule added" rule=built_in:2 by=ctl\n(?:.*\n)*.*"access rule removed" rule=built_in:2 by=ctl/
     )
     assert.deepStrictEqual(await ctl("acl", "remove", "2", "--data", "node"), {
       code: 1,
@@ -181,6 +245,29 @@ describe("emqttd ctl", () => {
     })
   })
 
+  it.each([
+    ["an unknown key", '[node]\ndata_dir = "node"\n[lgo]\nlevel = "debug"\n'],
+    ["a bad value", '[node]\ndata_dir = "node"\n[listeners.tcp]\nport = "many"\n'],
+    ["a line that is no TOML", '[node]\ndata_dir = "node"\n[log]\nlevel = debug\nformat = "json\n']
+  ])("a running node is asked although its settings file has %s", async (_, text) => {
+    fs.writeFileSync(path.join(directory, "faulty.toml"), text)
+    const { code, stderr, stdout } = await ctl("status", "--config", "faulty.toml")
+    assert.strictEqual(code, 0, stderr)
+    assert.match(stdout, /^health +ok$/m)
+    assert.match(stderr, /^emqttd: the settings have faults .*\n$/)
+  })
+
+  it("settings that name the node's place wrongly end with 78, flags with 2", async () => {
+    fs.writeFileSync(path.join(directory, "nowhere.toml"), "[node]\ndata_dir = 5\n")
+    const [file, flag] = await Promise.all([
+      ctl("status", "--config", "nowhere.toml"),
+      ctl("status", "--data", "node", "--port", "many")
+    ])
+    assert.strictEqual(file.code, 78)
+    assert.match(file.stderr, /^nowhere\.toml:2: node\.data_dir: /)
+    assert.strictEqual(flag.code, 2)
+  })
+
   it("no node: exit 69 and one clear line", async () => {
     fs.mkdirSync(path.join(directory, "empty"), { recursive: true })
     const [none, off] = await Promise.all([
@@ -190,12 +277,12 @@ describe("emqttd ctl", () => {
     assert.deepStrictEqual(none, {
       code: 69,
       stdout: "",
-      stderr: `emqttd: no node answers on ${path.join(fs.realpathSync(directory), "empty/emqttd.sock")}; ` +
-        "is it running, with this data directory? (--data, --socket)\n"
+      stderr: `emqttd: no node answers on ${path.join(fs.realpathSync(directory), "empty/emqttd.sock")}. ` +
+        "Start it, or name its data directory with --data or its socket with --socket.\n"
     })
     assert.deepStrictEqual([off.code, off.stderr], [
       69,
-      `emqttd: these settings give the node no socket (admin.socket = "", or Windows)\n`
+      "emqttd: this node has no management socket, because admin.socket is empty or the system is Windows\n"
     ])
   })
 
@@ -204,7 +291,7 @@ describe("emqttd ctl", () => {
     assert.strictEqual(code, 74)
     assert.match(
       stderr,
-      /^emqttd: another emqttd runs on the data directory .*; choose another with --data or node\.data_dir\n$/
+      /^emqttd: another emqttd runs on the data directory .*\. Choose another with --data or node\.data_dir\.\n$/
     )
   })
 })

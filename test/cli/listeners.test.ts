@@ -29,7 +29,12 @@ const tls = (certificate: string, key: string, more = "", port = 0): string =>
 describe("a listener that cannot be", () => {
   it.each([
     ["no certificate", tls("", ""), "missing: a listener of type tls needs one", 78],
-    ["authorities left out", tls("a", "b", `client_certificate = "required"`), "needs authorities to judge by", 78],
+    [
+      "authorities left out",
+      tls("a", "b", `client_certificate = "required"`),
+      "needs the authorities that sign client certificates",
+      78
+    ],
     ["a zone that is not there", `[listeners.tcp]\nzone = "moon"`, "there is no table [zones.moon]", 78],
     ["a file that is not there", tls("/nowhere.crt", "/nowhere.key"), "certificate /nowhere.crt: no such file", 78]
   ])("%s", async (_, settings, line, exitCode) => {

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { parsePasswordFile } from "../../src/access/authentication/parsePasswordFile.ts"
+import { parsePasswordFile } from "../../src/access/authentication/authenticators/parsePasswordFile.ts"
 import { verifyPassword } from "../../src/access/authentication/passwords/verifyPassword.ts"
 import { run } from "./EmqttdProcess.ts"
 
@@ -16,6 +16,7 @@ afterAll(() => fs.rmSync(directory, { recursive: true, force: true }))
 
 const passwd = (args: ReadonlyArray<string>, input?: string) =>
   run(["passwd", ...args], { cwd: directory, ...input === undefined ? {} : { input } })
+const isRoot = process.getuid?.() === 0
 const at = (name: string): string => path.join(directory, name)
 const usersOf = (name: string) => {
   const { faults, users } = parsePasswordFile(fs.readFileSync(at(name), "utf8"))
@@ -31,7 +32,7 @@ const mosquittoPasswd = spawnSync("mosquitto_passwd", ["--help"]).error === unde
 describe("emqttd passwd", () => {
   it("makes the file, for its owner alone, with a password of standard input", async () => {
     const { code, stderr, stdout } = await passwd(["one", "ann"], "open sesame\nnot this\n")
-    assert.deepStrictEqual([code, stderr, stdout], [0, "", "ann is new in one, which is new\n"])
+    assert.deepStrictEqual([code, stderr, stdout], [0, "", "added ann to the new file one\n"])
     assert.isTrue(await fits("one", "ann", "open sesame"))
     assert.strictEqual(fs.statSync(at("one")).mode & 0o777, 0o600)
     assert.deepStrictEqual(fs.readdirSync(directory).filter((name) => name.startsWith("one")), ["one"])
@@ -44,15 +45,32 @@ describe("emqttd passwd", () => {
     await passwd(["--superuser", "-b", "two", "bob", "2"])
     const bob = fs.readFileSync(at("two"), "utf8").split("\n")[2] ?? ""
     const { stdout } = await passwd(["--algorithm", "scrypt", "-b", "two", "ann", "3"])
-    assert.strictEqual(stdout, "ann has a new password in two\n")
+    assert.strictEqual(stdout, "changed the password of ann in two\n")
     const lines = fs.readFileSync(at("two"), "utf8").split("\n")
     assert.deepStrictEqual([lines[0], lines[2], lines[3]], ["# ours", bob, ""])
     assert.isTrue(usersOf("two").get("bob")?.superuser)
     assert.deepStrictEqual([await fits("two", "ann", "3"), await fits("two", "ann", "1")], [true, false])
-    assert.strictEqual(fs.statSync(at("two")).mode & 0o777, 0o600)
     const removed = await passwd(["-D", "two", "ann"])
-    assert.deepStrictEqual([removed.code, removed.stdout], [0, "ann is out of two\n"])
+    assert.deepStrictEqual([removed.code, removed.stdout], [0, "deleted ann from two\n"])
     assert.deepStrictEqual([...usersOf("two").keys()], ["bob"])
+  })
+
+  it("keeps the file's owner, group and mode, so that the service can read it", async () => {
+    fs.writeFileSync(at("kept"), "")
+    fs.chmodSync(at("kept"), 0o640)
+    if (isRoot) fs.chownSync(at("kept"), 0, 121)
+    assert.strictEqual((await passwd(["-b", "kept", "ann", "1"])).code, 0)
+    const { gid, mode } = fs.statSync(at("kept"))
+    assert.deepStrictEqual([mode & 0o777, gid], [0o640, isRoot ? 121 : process.getgid?.()])
+  })
+
+  it("lets the group of the directory read a new file, where the directory gives its group to files", async () => {
+    fs.mkdirSync(at("etc"))
+    if (isRoot) fs.chownSync(at("etc"), 0, 121)
+    fs.chmodSync(at("etc"), 0o2755)
+    assert.strictEqual((await passwd(["-b", "etc/users", "ann", "1"])).code, 0)
+    const { gid, mode } = fs.statSync(at("etc/users"))
+    assert.deepStrictEqual([mode & 0o777, gid], [0o640, isRoot ? 121 : process.getgid?.()])
   })
 
   it("writes through a link, which stays one", async () => {
@@ -66,17 +84,22 @@ describe("emqttd passwd", () => {
   const bad: ReadonlyArray<
     readonly [args: ReadonlyArray<string>, input: string | undefined, code: number, line: string]
   > = [
-    [["-D", "none", "ann"], undefined, 1, `emqttd: none: no user "ann"`],
+    [["-D", "none", "ann"], undefined, 1, `emqttd: none has no user "ann"`],
     [["none", "a:b"], "x\n", 2, `emqttd: a user name cannot contain ":"`],
     [["none", ""], "x\n", 2, "emqttd: an empty user name"],
-    [["none", "ann", "secret"], undefined, 2, "emqttd: a password in the command line needs -b"],
+    [
+      ["none", "ann", "secret"],
+      undefined,
+      2,
+      "emqttd: a password on the command line needs -b. Other users of this machine can see it there."
+    ],
     [["-b", "none", "ann"], undefined, 2, "emqttd: -b needs a password after the user"],
-    [["none", "ann"], "", 2, "emqttd: no password given"],
-    [["none", "ann"], "\n", 2, "emqttd: an empty password"],
-    [["--iterations", "5", "none", "ann"], "x", 2, "emqttd: --iterations: from 1,000 to 10,000,000"],
-    [["nowhere/none", "ann"], "x", 74, "emqttd: nowhere/none: cannot be written (ENOENT)"],
-    [["broken", "ann"], "x", 78, "emqttd: broken:2: not a line of a password file"],
-    [["held", "ann"], "x", 74, `emqttd: held: cannot be written`]
+    [["none", "ann"], "", 2, "emqttd: the password is missing. Type it, or send it to standard input."],
+    [["none", "ann"], "\n", 2, "emqttd: the password is empty"],
+    [["--iterations", "5", "none", "ann"], "x", 2, "emqttd: --iterations: expected a number from 1,000 to 10,000,000"],
+    [["nowhere/none", "ann"], "x", 74, "emqttd: cannot write nowhere/none: no such file or directory"],
+    [["broken", "ann"], "x", 78, "emqttd: broken:2: expected a line USER:HASH, as emqttd passwd writes it"],
+    [["held", "ann"], "x", 74, `emqttd: cannot write held`]
   ]
   it.each(bad)("%j: exit %s", async (args, input, code, line) => {
     fs.writeFileSync(at("broken"), "# ours\nann:plain\n")
@@ -84,7 +107,7 @@ describe("emqttd passwd", () => {
     fs.writeFileSync(at("held.new"), "")
     const ended = await passwd(args, input)
     assert.strictEqual(ended.code, code, ended.stderr)
-    if (args[0] === "held") assert.include(ended.stderr, "held.new is there: another passwd runs")
+    if (args[0] === "held") assert.include(ended.stderr, "held.new exists: another emqttd passwd is running")
     else assert.strictEqual(ended.stderr, `${line}\n`)
     assert.isFalse(fs.existsSync(at("none")))
     assert.strictEqual(fs.readFileSync(at("broken"), "utf8"), "# ours\nann:plain\n")

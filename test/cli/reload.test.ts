@@ -1,8 +1,10 @@
 // `emqttd ctl reload` as a process, against a broker as a process: what came of it is its answer.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
+import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
+import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, type Ended, run } from "./EmqttdProcess.ts"
 
 let directory = ""
@@ -10,13 +12,12 @@ let broker: EmqttdProcess | undefined
 const write = (file: string, ...lines: ReadonlyArray<string>) =>
   fs.writeFileSync(path.join(directory, file), lines.join("\n") + "\n")
 
-const settings = (...more: ReadonlyArray<string>) =>
-  write(
-    "emqttd.toml",
-    ...["[node]", 'data_dir = "node"', "[listeners.tcp]", 'address = "127.0.0.1"', "port = 0"],
-    ...["[listeners.ws]", "enabled = false"],
-    ...["[authorization]", 'sources = [{ type = "acl_config", path = "acl.config" }]', ...more]
-  )
+const linesOf = (more: ReadonlyArray<string>): ReadonlyArray<string> => [
+  ...["[node]", 'data_dir = "node"', "[listeners.tcp]", 'address = "127.0.0.1"', "port = 0"],
+  ...["[listeners.ws]", "enabled = false"],
+  ...["[authorization]", 'sources = [{ type = "acl_config", path = "acl.config" }]', ...more]
+]
+const settings = (...more: ReadonlyArray<string>) => write("emqttd.toml", ...linesOf(more))
 
 beforeAll(async () => {
   directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-reload-"))
@@ -40,7 +41,7 @@ describe("emqttd ctl reload", () => {
     settings("[router]", "topic_cache = 1024", "[session]", "max_inflight = 7")
     assert.deepInclude(await reload(), {
       code: 0,
-      stdout: "settings read again\nchanged, from the next start on: router.topic_cache\n"
+      stdout: "settings read again\nchanged, but needs a restart: router.topic_cache\n"
     })
     const json = JSON.parse((await reload("--json")).stdout)
     assert.deepStrictEqual(json, { faults: [], need_restart: ["router.topic_cache"] })
@@ -57,8 +58,86 @@ describe("emqttd ctl reload", () => {
     assert.deepInclude(rules, { code: 1, stdout: "" })
     assert.match(rules.stderr, /^emqttd: access rules not changed: .*acl\.config:2: /)
     await broker?.told(/access rules not changed/)
-    // Without --socket it reads them itself.
+    // Without --socket it finds the node by the same file: it is the node that says what is wrong.
     settings("nonsense")
-    assert.deepInclude(await run(["ctl", "reload"], { cwd: directory }), { code: 78, stdout: "" })
+    const asked = await run(["ctl", "reload"], { cwd: directory })
+    assert.deepInclude(asked, { code: 1, stdout: "" })
+    assert.match(asked.stderr, /^emqttd: settings not changed: /m)
+  })
+})
+
+const connects = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = net.connect(port, "127.0.0.1", () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on("error", () => resolve(false))
+  })
+
+describe("SIGHUP", () => {
+  const file = () => path.join(directory, "emqttd.toml")
+  /** Its answer in the log. */
+  const hangUp = (answer: RegExp) => {
+    const from = broker?.stderr.length ?? 0
+    broker?.signal("SIGHUP")
+    return broker?.until(String(answer), (stderr) => answer.exec(stderr.slice(from)))
+  }
+  const readAgain = /settings read again/
+
+  beforeAll(() => write("acl.config", "{allow, all}."))
+
+  it.each([
+    ["is empty", () => fs.writeFileSync(file(), ""), /settings not changed: emqttd\.toml: empty, or only comments/],
+    ["has only comments", () => write("emqttd.toml", "# [node]"), /emqttd\.toml: empty, or only comments/],
+    ["is gone", () => fs.rmSync(file()), /settings not changed: emqttd\.toml: no such file any more/]
+  ])("changes nothing when the settings file %s: the listeners stay", async (_, spoil, fault) => {
+    settings()
+    await hangUp(readAgain)
+    spoil()
+    await hangUp(fault)
+    assert.isTrue(await connects(Number(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/.exec(broker?.stderr ?? "")?.[1])))
+  })
+
+  it("changes the level of the log", async () => {
+    const port = Number(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/.exec(broker?.stderr ?? "")?.[1])
+    settings("[log]", 'level = "debug"')
+    await hangUp(readAgain)
+    assert.notInclude(broker?.stderr, "level=debug")
+    await (await TestClient.open(port, 5)).connect({ clientId: "meter" })
+    await broker?.told(/level=debug msg="client connected" client_id=meter/)
+    settings("[log]", 'level = "warning"', "[router]", "topic_cache = 4096")
+    const from = broker?.stderr.length ?? 0
+    await hangUp(/level=warning .*topic_cache/)
+    settings()
+    await hangUp(readAgain)
+    const between = broker?.stderr.slice(from) ?? ""
+    assert.lengthOf(between.match(/settings read again/g) ?? [], 1, between)
+    assert.notInclude(between, "needs a restart: log.level")
+  })
+
+  it("reads a file that was put in place by a rename, and by links as Kubernetes makes them", async () => {
+    settings()
+    await hangUp(readAgain)
+    write("next", ...linesOf(["[router]", "topic_cache = 2048"]))
+    fs.renameSync(path.join(directory, "next"), file())
+    await hangUp(/needs a restart.*router\.topic_cache/)
+    fs.rmSync(file())
+    fs.symlinkSync("..data/emqttd.toml", file())
+    for (const key of ["max_messages", "mailbox_capacity"]) {
+      fs.mkdirSync(path.join(directory, `..${key}`))
+      write(`..${key}/emqttd.toml`, ...linesOf(["[retain]", `${key} = 77`]))
+      fs.symlinkSync(`..${key}`, path.join(directory, "..next"))
+      fs.renameSync(path.join(directory, "..next"), path.join(directory, "..data"))
+      await hangUp(new RegExp(`needs a restart.*retain\\.${key}`))
+    }
+    fs.rmSync(file())
+  })
+
+  it("is answered after one that met a file that is nested too deeply", async () => {
+    write("emqttd.toml", `a = ${"[".repeat(100_000)}${"]".repeat(100_000)}`)
+    await hangUp(/settings not changed: emqttd\.toml:1: syntax: nested deeper than 32 levels/)
+    settings()
+    await hangUp(readAgain)
   })
 })

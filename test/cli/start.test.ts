@@ -82,17 +82,20 @@ describe("a start", () => {
     })
   })
 
-  it("a secret for a cluster that nothing asks for is told", () =>
-    withProcess([...loopback, "--set", "cluster.secret=a long enough secret"], {}, async (emqttd) => {
+  it("a secret for a cluster that nothing asks for is told, and a variable that was meant to be a setting", () =>
+    withProcess([...loopback, "--set", "cluster.secret=a long enough secret"], {
+      environment: { EMQTTD_ACCESS_ANONYMOUS: "nowhere" }
+    }, async (emqttd) => {
       await emqttd.told(/is ready/)
-      assert.match(emqttd.stderr, /level=warning msg="cluster: there is a secret and no cluster: /)
+      assert.match(emqttd.stderr, /level=warning msg="EMQTTD_ACCESS_ANONYMOUS is not a setting/)
+      assert.match(emqttd.stderr, /level=warning msg="the cluster has a secret, but this node is in no cluster\. /)
     }))
 
   it("what workers of an earlier start have kept is named", () => {
     fs.mkdirSync(path.join(directory, "before/worker-2"), { recursive: true })
     return withProcess([...loopback, "--data", "before"], {}, async (emqttd) => {
       await emqttd.told(/is ready/)
-      assert.match(emqttd.stderr, /there were more workers: .*before\/worker-2/)
+      assert.match(emqttd.stderr, /data of former workers is not read.*before\/worker-2/)
     })
   })
 
@@ -140,12 +143,13 @@ describe("no start", () => {
         code: 74,
         stdout: "",
         stderr:
-          "emqttd: data directory file/data: a part of the path is not a directory; choose another with --data or node.data_dir\n"
+          "emqttd: cannot use data directory file/data: a part of the path is not a directory. Choose another with --data or node.data_dir.\n"
       },
       {
         code: 74,
         stdout: "",
-        stderr: "emqttd: data directory file: it is not a directory; choose another with --data or node.data_dir\n"
+        stderr:
+          "emqttd: cannot use data directory file: it is not a directory. Choose another with --data or node.data_dir.\n"
       }
     ])
   })
@@ -184,7 +188,10 @@ describe("an end that is not easy", () => {
       emqttd.signal("SIGTERM")
       const { code, stderr } = await emqttd.ended
       assert.strictEqual(code, 0, stderr)
-      assert.match(stderr, /level=warning msg="not all was done within node\.shutdown_timeout"/)
+      assert.match(
+        stderr,
+        /level=warning msg="stopped before the shutdown was complete: node\.shutdown_timeout is over"/
+      )
     }))
 
   it("a finalizer that does not end: left all the same, exit 1", () =>
@@ -193,7 +200,7 @@ describe("an end that is not easy", () => {
       emqttd.signal("SIGTERM")
       const { code, stderr } = await emqttd.ended
       assert.strictEqual(code, 1, stderr)
-      assert.match(stderr, /emqttd: not stopped within node\.shutdown_timeout/)
+      assert.match(stderr, /emqttd: exiting although the shutdown is not complete: node\.shutdown_timeout is over/)
     }))
 
   it("a signal while it starts: exit 0", () =>
@@ -207,6 +214,6 @@ describe("an end that is not easy", () => {
     stubborn("crashes", async (emqttd) => {
       const { code, stderr } = await emqttd.ended
       assert.strictEqual(code, 1)
-      assert.match(stderr, /level=fatal msg="cannot go on" .*router crashed 11 times/)
+      assert.match(stderr, /level=fatal msg="the broker cannot continue and stops" .*router crashed 11 times/)
     }))
 })

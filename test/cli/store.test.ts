@@ -68,11 +68,14 @@ describe("emqttd store", () => {
         const engine = yield* folder.open()
         assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
         const again = yield* store(folder, "backup", copy)
-        assert.deepStrictEqual([again.code, again.stderr], [74, `emqttd: ${copy}: it is there already\n`])
+        assert.deepStrictEqual([again.code, again.stderr], [
+          74,
+          `emqttd: ${copy}: this file exists already\n`
+        ])
         yield* engine.commit(changes({ sessionsEnded: [1, 2] }), 2)
         const refused = yield* store(folder, "restore", copy)
         assert.strictEqual(refused.code, 74)
-        assert.match(refused.stderr, /another emqttd uses it/)
+        assert.match(refused.stderr, /another emqttd uses this store/)
       }))
       const restored = yield* store(folder, "restore", copy)
       assert.deepStrictEqual([restored.code, restored.stderr], [0, ""])
@@ -80,6 +83,54 @@ describe("emqttd store", () => {
       const engine = yield* folder.open()
       assert.strictEqual((yield* engine.stats).deliveries, 2)
       assert.lengthOf(folder.names().filter((name) => name.startsWith("store.sqlite.replaced-")), 1)
+    }).pipe(Effect.scoped))
+
+  it.live("restore and import as root leave files that the service can read", (context) =>
+    Effect.gen(function* () {
+      if (process.getuid?.() !== 0) return context.skip("only root can give files away")
+      const [service, group] = [120, 121]
+      const folder = yield* filled
+      const copy = path.join(folder.directory, "copy.sqlite")
+      const lines = path.join(folder.directory, "store.ndjson")
+      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      assert.strictEqual((yield* store(folder, "export", lines)).code, 0)
+      const file = path.join(folder.directory, "store.sqlite")
+      fs.chownSync(folder.directory, service, group)
+      fs.chownSync(file, service, group)
+      fs.chmodSync(file, 0o640)
+      assert.strictEqual((yield* store(folder, "restore", copy)).code, 0)
+      const { gid, mode, uid } = fs.statSync(file)
+      assert.deepStrictEqual([uid, gid, mode & 0o777], [service, group, 0o640])
+      for (const name of folder.names().filter((name) => name.startsWith("store.sqlite"))) {
+        fs.rmSync(path.join(folder.directory, name))
+      }
+      assert.strictEqual((yield* store(folder, "import", lines)).code, 0)
+      for (const name of folder.names().filter((name) => name.startsWith("store.sqlite"))) {
+        assert.strictEqual(fs.statSync(path.join(folder.directory, name)).uid, service, name)
+      }
+    }).pipe(Effect.scoped))
+
+  it.live("backup, restore and export leave nothing behind when there is no room for all of it", () =>
+    Effect.gen(function* () {
+      const folder = yield* sqliteFolder
+      yield* Effect.scoped(Effect.gen(function* () {
+        const engine = yield* folder.open()
+        const packet = bytes("large".repeat(100_000))
+        yield* engine.commit(
+          changes({ sessions: [session(1)], messages: [message(1, { packet })], deliveries: [delivery(1, 1, 1)] }),
+          1
+        )
+      }))
+      const copy = path.join(folder.directory, "copy.sqlite")
+      assert.strictEqual((yield* store(folder, "backup", copy)).code, 0)
+      const before = folder.names()
+      // No file may grow beyond 64 KiB.
+      const within = ["sh", "-c", `trap "" XFSZ; ulimit -f 128; exec "$@"`, "sh"]
+      for (const [job, file] of [["backup", "a"], ["restore", "copy.sqlite"], ["export", "b"]] as const) {
+        const args = ["store", job, path.join(folder.directory, file), "--data", folder.directory]
+        const { code } = yield* Effect.promise(() => run(args, { within }))
+        assert.deepStrictEqual([job, code, folder.names()], [job, 74, before])
+      }
     }).pipe(Effect.scoped))
 
   it.live("a backup that is none is refused and nothing is touched", () =>
@@ -100,7 +151,10 @@ describe("emqttd store", () => {
       const file = path.join(to.directory, "store.ndjson")
       const written = yield* store(from, "export", file)
       const twice = yield* store(from, "export", file)
-      assert.deepStrictEqual([twice.code, twice.stderr], [74, `emqttd: ${file}: it is there already\n`])
+      assert.deepStrictEqual([twice.code, twice.stderr], [
+        74,
+        `emqttd: cannot create ${file}: it exists already\n`
+      ])
       assert.deepStrictEqual([written.code, written.stdout, written.stderr], [0, "", ""])
       assert.lengthOf(fs.readFileSync(file, "utf8").split("\n"), 1 + 5 + 1)
       const read = yield* store(to, "import", file)
@@ -125,7 +179,7 @@ describe("emqttd store", () => {
       }
       const memory = yield* store(folder, "check", "--set", "store.engine=memory")
       assert.strictEqual(memory.code, 2)
-      assert.match(memory.stderr, /these settings keep nothing/)
+      assert.match(memory.stderr, /there is no store: with these values/)
       const postgres = yield* store(folder, "backup", "x", "--set", "store.engine=postgres")
       assert.strictEqual(postgres.code, 2)
       assert.match(postgres.stderr, /pg_dump/)

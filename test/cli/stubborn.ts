@@ -4,12 +4,13 @@ import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { type RunningBroker, start } from "../../src/cli/start.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { teardown } from "../../src/cli/teardown.ts"
+import { chooseExitCode } from "../../src/cli/chooseExitCode.ts"
 
 const [misbehaviour = "", dataDir = ""] = process.argv.slice(2)
 
 const broker: RunningBroker = {
   addresses: [],
+  httpAddresses: [],
   reload: () => Effect.succeed({ faults: [], need_restart: [] }),
   reloadSettings: Effect.succeed({ faults: [], need_restart: [] }),
   shutdown: misbehaviour === "never-shuts-down" ? Effect.never : Effect.void,
@@ -21,7 +22,7 @@ const settings = {
   node: { ...defaultSettings.node, dataDir, shutdownTimeoutMillis: misbehaviour === "never-shuts-down" ? 300 : 0 }
 }
 
-const loaded = { settings, file: undefined }
+const loaded = { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
 
 const startBroker = Effect.fnUntraced(function* () {
   if (misbehaviour === "never-ends") yield* Effect.addFinalizer(() => Effect.never)
@@ -33,4 +34,4 @@ const startBroker = Effect.fnUntraced(function* () {
   return broker
 })
 
-NodeRuntime.runMain(start(startBroker, loaded, Effect.succeed(loaded), "0.0.0"), { teardown })
+NodeRuntime.runMain(start(startBroker, loaded, Effect.succeed(loaded), "0.0.0"), { teardown: chooseExitCode })

@@ -1,4 +1,5 @@
-// What systemd hears from the broker as a process, over a real datagram socket: python3 receives, as Node's dgram has no AF_UNIX.
+// What systemd hears from the broker as a process, over a real datagram socket: python3 receives, as Node's dgram has
+// no AF_UNIX.
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -125,7 +126,7 @@ describe("the service manager's socket", () => {
     emqttd.signal("SIGTERM")
     const { code, stderr } = await emqttd.ended
     assert.strictEqual(code, 0, stderr)
-    assert.match(stderr, /level=warning msg="the service manager was not told".*READY=1/)
+    assert.match(stderr, /level=warning msg="cannot notify the service manager: sending failed".*READY=1/)
   })
 
   it("an address that is none: one warning, and the broker runs", async () => {

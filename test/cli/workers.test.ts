@@ -69,13 +69,13 @@ describe("the settings of a worker", () => {
         node: { ...defaultSettings.node, workers: 4 },
         cluster: { ...defaultSettings.cluster, listen }
       })
-    expect(fault("127.0.0.1:0")).toMatch(/cluster\.listen begins at 0/)
-    expect(fault("127.0.0.1:65533")).toMatch(/cluster\.listen begins at 65533/)
+    expect(fault("127.0.0.1:0")).toMatch(/cluster\.listen port 0/)
+    expect(fault("127.0.0.1:65533")).toMatch(/cluster\.listen port 65533/)
     expect(fault("127.0.0.1:65532")).toBeUndefined()
   })
 })
 
-describe("workers", { timeout: 60_000 }, () => {
+describe("workers", { timeout: 300_000 }, () => {
   it("are one broker: messages cross, ctl shows all of it, SIGTERM ends all of them with exit code 0", async () => {
     const node = await start()
     const all = await node.spread()
@@ -118,7 +118,7 @@ describe("workers", { timeout: 60_000 }, () => {
     await until(async () => (await run(["ctl", "users", "list", ...second])).stdout.includes("bob"))
     const all = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("sesame") }))
     const changed = await run(["ctl", "users", "password", "bob", "--kick", ...data], { input: "open\n" })
-    expect(changed).toMatchObject({ code: 0, stdout: "new password: bob\n" })
+    expect(changed).toMatchObject({ code: 0, stdout: "password changed: bob\n" })
     for (const client of all) await client.receive("disconnect", { reasonCode: 0x98 })
     const again = await node.spread((id) => node.connect(id, { username: "bob", password: Buffer.from("open") }))
     expect(await node.ctl("users", "delete", "bob", "--kick")).toMatchObject({ code: 0, stdout: "deleted: bob\n" })
@@ -132,7 +132,7 @@ describe("workers", { timeout: 60_000 }, () => {
     const [, second] = (await node.status()).workers
     if (second === undefined) throw new Error("no second worker")
     process.kill(second.process, "SIGKILL")
-    await node.process.told(/worker ended, it is started again" worker=2 signal=SIGKILL/)
+    await node.process.told(/worker ended and will be restarted" worker=2 signal=SIGKILL/)
     await node.process.told(/is ready" worker=2[^]*is ready" worker=2/)
     const { workers } = await node.status()
     expect(workers[1]?.process).not.toBe(second.process)
@@ -147,7 +147,7 @@ describe("workers", { timeout: 60_000 }, () => {
       const folder = away === 1 ? node.directory : path.join(node.directory, `worker-${away}`)
       fs.renameSync(path.join(folder, "emqttd.sock"), path.join(folder, "away"))
       const reason = new RegExp(
-        `^emqttd: worker ${away} of the node does not answer on .*: it starts, or is started again`
+        `^emqttd: worker ${away} of the node does not answer on .*\\. It is starting, or restarting`
       )
       const status = await node.ctl("status")
       expect(status).toMatchObject({ code: 0 })
@@ -175,7 +175,7 @@ describe("workers", { timeout: 60_000 }, () => {
     await until(() => !pids.some(isAlive))
     const nobody = await node.ctl("status")
     expect(nobody).toMatchObject({ code: 69, stdout: "" })
-    expect(nobody.stderr).toMatch(/^emqttd: no node answers on .*emqttd\.sock; is it running/)
+    expect(nobody.stderr).toMatch(/^emqttd: no node answers on .*emqttd\.sock\. Start it/)
   })
 
   it.skipIf(process.platform !== "linux")(
@@ -219,7 +219,7 @@ describe("workers", { timeout: 60_000 }, () => {
     node.process.signal("SIGTERM")
     await node.process.ended
     expect(node.process.stderr).toMatch(
-      /workers have not stopped within node\.shutdown_timeout, they are killed" workers=2/
+      /killing workers that did not stop within node\.shutdown_timeout" workers=2/
     )
     await until(() => !pids.some(isAlive))
   })
@@ -228,7 +228,7 @@ describe("workers", { timeout: 60_000 }, () => {
     directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-workers-"))
     const anyPort = await run(["--workers", "2", "--port", "0", "--data", directory])
     expect(anyPort.code).toBe(78)
-    expect(anyPort.stderr).toMatch(/listeners\.tcp\.port = 0 cannot be shared/)
+    expect(anyPort.stderr).toMatch(/listeners\.tcp\.port = 0 does not work with several processes/)
     const taken = net.createServer().listen(0, "127.0.0.1")
     await once(taken, "listening")
     const address = taken.address()

@@ -74,6 +74,7 @@ export class BrokerCluster {
     const settings = this.change({
       ...defaultSettings,
       log: { ...defaultSettings.log, level: "error" },
+      http: { ...defaultSettings.http, enabled: false },
       node: { ...defaultSettings.node, dataDir: folder, name },
       admin: { ...defaultSettings.admin, socket: "" },
       listeners: defaultSettings.listeners.map((listener) => ({ ...listener, address: "127.0.0.1", port: 0 })),
@@ -126,7 +127,7 @@ export class BrokerCluster {
   /** The two do not see each other, whoever else sees them. Returns what ends that. */
   async part(one: string, other: string): Promise<() => Promise<void>> {
     const ends = [[one, other], [other, one]].map(([name = "", peer = ""]) => {
-      const links = this.nodes.get(name)?.broker.clustering?.links
+      const links = this.nodes.get(name)?.broker.clusteredNode?.links
       if (links === undefined) throw new Error(`no node ${name}`)
       const { admits } = links
       links.admits = (stranger, version) => stranger === peer ? Refusal.Full : admits(stranger, version)
@@ -167,6 +168,6 @@ export const until = async (what: string, holds: () => boolean): Promise<void> =
   const began = performance.now()
   while (!holds()) {
     if (performance.now() - began > patienceMillis) throw new Error(`waited in vain: ${what}`)
-    await new Promise((resume) => setImmediate(resume))
+    await new Promise((resume) => setTimeout(resume, 1))
   }
 }

@@ -5,7 +5,7 @@ import { seeded } from "../otp/turns.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { check, type Findings } from "./History.ts"
 
-const patienceMillis = 20_000
+const patienceMillis = 60_000
 /** What clients are owed is never too much here: it is lost messages that are looked for, not dropped ones. */
 export const enough = ["--set", "queue.capacity=1000000"]
 

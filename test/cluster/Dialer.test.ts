@@ -32,7 +32,7 @@ const make = (self = "m") => {
 }
 
 describe("Dialer", () => {
-  it("calls an address once at a time, and again after pauses that double up to their limit", () => {
+  it("has one attempt for each address at a time, with pauses that double up to their limit", () => {
     const { calls, dialer, last } = make()
     dialer.add([at("a"), at("a")], 0)
     for (let now = 0; now <= 5_000; now += 100) dialer.tick(now)
@@ -50,7 +50,7 @@ describe("Dialer", () => {
     assert.deepStrictEqual(tries.slice(0, 6), [100, 200, 400, 800, 1_000, 1_000])
   })
 
-  it("tells a reason once, until it is another one or there was a link", () => {
+  it("reports a reason only once, until it changes or there was a link", () => {
     const { dialer, last } = make()
     dialer.add([at("a")], 0)
     dialer.tick(0)
@@ -64,7 +64,7 @@ describe("Dialer", () => {
     assert.isTrue(dialer.failed(last(), "x", 0))
   })
 
-  it("a member is called while there is no link to it, the later name waiting a little; an address that is a member's is not", () => {
+  it("connects to members without a link, the later name after a short pause, and not to a member's other address", () => {
     const { calls, dialer, last, members, up } = make("m")
     dialer.member("z", at("z"), 0)
     dialer.member("b", at("b"), 0)
@@ -91,7 +91,7 @@ describe("Dialer", () => {
     assert.deepStrictEqual(calls, ["z", "b", "other", "b"])
   })
 
-  it("who is no member any more, or no address, is called no more, and a call under way is given up", () => {
+  it("stops connecting, also during an attempt, when a node or address is removed", () => {
     const { calls, cancelled, dialer } = make()
     dialer.member("z", at("z"), 0)
     dialer.add([at("a")], 0)
@@ -106,7 +106,7 @@ describe("Dialer", () => {
     assert.deepStrictEqual(calls.at(-1), "z2")
   })
 
-  it("no more than 32 calls at a time", () => {
+  it("has at most 32 attempts at a time", () => {
     const { calls, dialer, last } = make()
     dialer.add(Array.from({ length: 100 }, (_, index) => at(`h${index}`)), 0)
     dialer.tick(0)

@@ -5,7 +5,7 @@ import { HybridClock, millisOfStamp } from "../../src/cluster/HybridClock.ts"
 import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 
 describe("HybridClock", () => {
-  it("never goes back, follows what it has seen, and does not follow what is a day ahead", () => {
+  it("never goes back, follows the stamps of others, but ignores one that is a day ahead", () => {
     let now = 1_000_000_000_000
     const clock = new HybridClock(() => now)
     const first = clock.next()

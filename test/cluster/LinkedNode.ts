@@ -10,9 +10,9 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { tcp } from "../../src/platform/runtimeTcp.ts"
-import { loopTurn } from "../otp/turns.ts"
 
-export interface LinkedOptions extends Partial<Pick<LinksOptions, "epoch" | "versions" | "tls" | "secrets">> {
+export interface LinkedOptions
+  extends Partial<Pick<LinksOptions, "epoch" | "versions" | "tls" | "secrets" | "localSecret">> {
   readonly settings?: Partial<LinksOptions["settings"]>
 }
 
@@ -20,6 +20,8 @@ export class LinkedNode implements BusPart {
   readonly kinds = [kinds.Messages, kinds.RoutesDelta]
   readonly seen: Array<string> = []
   readonly logged: Array<string> = []
+  /** Of them, at level warning. */
+  readonly warnings: Array<string> = []
   readonly counters = new Counters()
   readonly links: Links
   readonly cluster: Cluster
@@ -34,9 +36,11 @@ export class LinkedNode implements BusPart {
   constructor(name: string, { settings, ...options }: LinkedOptions = {}) {
     this.scheduler = new Scheduler(() => this.now)
     const log = new EventLog(
-      (_level, message, fields) => {
+      (level, message, fields) => {
         const { address: _, ...rest } = fields
-        this.logged.push(`${message} ${JSON.stringify(rest)}`)
+        const line = `${message} ${JSON.stringify(rest)}`
+        this.logged.push(line)
+        if (level === "warning") this.warnings.push(line)
       },
       () => this.now,
       10_000
@@ -44,6 +48,7 @@ export class LinkedNode implements BusPart {
     this.links = new Links({
       settings: { ...defaultSettings.cluster, ...settings },
       secrets: ["s3cret"],
+      localSecret: { file: "", text: "" },
       name,
       epoch: this.now,
       scheduler: this.scheduler,
@@ -104,5 +109,5 @@ export class LinkedNode implements BusPart {
 }
 
 export const until = async (done: () => boolean): Promise<void> => {
-  while (!done()) await loopTurn()
+  while (!done()) await new Promise((resolve) => setTimeout(resolve, 1))
 }

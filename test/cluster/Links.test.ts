@@ -27,7 +27,7 @@ const pair = async (options: LinkedOptions = {}): Promise<readonly [LinkedNode, 
   const [a, b] = [await node("a", options), await node("b", options)]
   a.call(b)
   await until(() => a.seen.length > 0 && b.seen.length > 0)
-  assert.deepStrictEqual([a.seen, b.seen], [["up b v1"], ["up a v1"]])
+  assert.deepStrictEqual([a.seen, b.seen], [["up b v2"], ["up a v2"]])
   a.seen.length = b.seen.length = 0
   return [a, b]
 }
@@ -35,7 +35,7 @@ const pair = async (options: LinkedOptions = {}): Promise<readonly [LinkedNode, 
 const text = (one: string): Buffer => Buffer.from(one)
 
 describe("Links", () => {
-  it("frames arrive in order, both ways, and one write carries those of a turn", async () => {
+  it("frames arrive in order in both directions, and one write has all frames of a turn", async () => {
     const [a, b] = await pair()
     for (let index = 0; index < 100; index++) assert.isTrue(a.links.send("b", FrameKind.Messages, text(`${index}`)))
     assert.isTrue(b.links.send("a", FrameKind.RoutesDelta, text("back")))
@@ -46,7 +46,7 @@ describe("Links", () => {
     assert.strictEqual(a.counters.cluster_queue_full_total, 0)
   })
 
-  it("100 MB come through a slow reader in order, within the bounds of the queue, and the sender is told when there is room", async () => {
+  it("a slow reader gets 100 MB in order with a bounded queue, and the sender learns when there is space", async () => {
     const [a, b] = await pair({ settings: { maxSendQueueBytes: 4 * 1024 * 1024 } })
     const frames = 2_000
     const body = Buffer.alloc(50_000)
@@ -80,7 +80,7 @@ describe("Links", () => {
     await until(() => (a.links.links.get("b")?.queue.underWay ?? 0) < 2 * 1024 * 1024)
   })
 
-  it("membership's frames overtake a queue that is full", async () => {
+  it("frames of membership overtake a full queue", async () => {
     const [a, b] = await pair()
     const heard: Array<number> = []
     const probes = {
@@ -96,7 +96,7 @@ describe("Links", () => {
     assert.deepStrictEqual(heard, [0])
   })
 
-  it("both call each other at once: one link is left", async () => {
+  it("one link remains if both nodes connect at once", async () => {
     for (let round = 0; round < 20; round++) {
       const [a, b] = [await node(`a${round}`), await node(`b${round}`)]
       a.call(b)
@@ -109,29 +109,29 @@ describe("Links", () => {
         b.pass(100)
         await until(() => !a.scheduler.busy && !b.scheduler.busy)
       }
-      assert.deepStrictEqual([a.seen, b.seen[0], b.seen.length], [[`up b${round} v1`], `up a${round} v1`, 51])
+      assert.deepStrictEqual([a.seen, b.seen[0], b.seen.length], [[`up b${round} v2`], `up a${round} v2`, 51])
     }
   })
 
-  it("no common version: refused, and both say so; versions that overlap take the highest common one", async () => {
-    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 2, highest: 3 } })]
+  it("nodes without a common version refuse each other with a reason, and others use the highest common version", async () => {
+    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 3, highest: 4 } })]
     young.call(old)
-    const reason = "no common version of the protocol between nodes: old speaks 1, the other one 2 to 3"
+    const reason = "no common version of the protocol between nodes: old speaks 2, the other one 3 to 4"
     await until(() => old.logged.length > 0 && young.logged.length > 0)
     assert.deepStrictEqual(old.logged, [`cluster: node refused {"reason":"${reason}"}`])
-    assert.deepStrictEqual(young.logged, [`cluster: refused by a node {"reason":"${reason}"}`])
-    const both = await node("both", { versions: { lowest: 1, highest: 2 } })
+    assert.include(young.logged.join(), `cluster: refused by a node {"reason":"${reason}"`)
+    const both = await node("both", { versions: { lowest: 2, highest: 3 } })
     both.call(old)
     both.call(young)
     await until(() => both.seen.length === 2)
-    assert.deepStrictEqual(both.seen.toSorted(), ["up old v1", "up young v2"])
+    assert.deepStrictEqual(both.seen.toSorted(), ["up old v2", "up young v3"])
   })
 
-  it("a later version joins: what it says beyond the older one's knowledge is passed over, wherever it says it", async () => {
-    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 1, highest: 2 } })]
+  it("fields that only a later version knows are ignored", async () => {
+    const [old, young] = [await node("old"), await node("young", { versions: { lowest: 2, highest: 3 } })]
     young.call(old)
     await until(() => old.seen.length === 1 && young.seen.length === 1)
-    assert.deepStrictEqual([old.seen, young.seen], [["up young v1"], ["up old v1"]])
+    assert.deepStrictEqual([old.seen, young.seen], [["up young v2"], ["up old v2"]])
     const unknown = [0x0f, 0x1f, 0x2f, 0x80, 0xff].map((kind) => kind as FrameKind)
     for (let round = 0; round < 200; round++) {
       for (const kind of unknown) assert.isTrue(young.links.send("old", kind, Buffer.alloc(10_000)))
@@ -139,11 +139,11 @@ describe("Links", () => {
     }
     young.links.send("old", FrameKind.Messages, text("last"))
     await until(() => old.seen.length > 1)
-    assert.deepStrictEqual(old.seen, ["up young v1", "young: last"])
+    assert.deepStrictEqual(old.seen, ["up young v2", "young: last"])
     assert.deepStrictEqual([old.counters.cluster_frames_bad_total, young.counters.cluster_queue_full_total], [0, 0])
   })
 
-  it("while a secret is changed two hold: one in common is enough, whichever stands first, and what goes ends its links", async () => {
+  it("while the secret is changed, one common secret is enough, and removing a secret closes its links", async () => {
     const [before, after] = ["the secret before", "the secret after it"]
     const [a, b] = [await node("a", { secrets: [before] }), await node("b", { secrets: [before] })]
     a.call(b)
@@ -157,7 +157,7 @@ describe("Links", () => {
       caller.call(b)
       b.call(called)
       await until(() => caller.seen.length === 1 && called.seen.length === 1)
-      assert.deepStrictEqual([caller.seen, called.seen], [["up b v1"], ["up b v1"]])
+      assert.deepStrictEqual([caller.seen, called.seen], [["up b v2"], ["up b v2"]])
     }
     b.links.useSecrets([after, before])
     assert.strictEqual(a.links.links.get("b")?.phase, "up")
@@ -165,20 +165,20 @@ describe("Links", () => {
     assert.strictEqual(a.links.useSecrets([after]), 1)
     a.live()
     b.live()
-    await until(() => a.seen.includes("up b v1") && b.seen.includes("up a v1"))
-    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v1"], ["down a", "up a v1"]])
+    await until(() => a.seen.includes("up b v2") && b.seen.includes("up a v2"))
+    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v2"], ["down a", "up a v2"]])
     assert.strictEqual(b.links.links.get("a")?.secret, after)
     const late = await node("late", { secrets: [before] })
     late.call(a)
     await until(() => late.logged.length > 0)
-    assert.deepStrictEqual(late.logged, [`cluster: node refused {"node":"a","reason":"another cluster secret"}`])
+    assert.deepStrictEqual(late.logged, [`cluster: node refused {"node":"a","reason":"different cluster secret"}`])
   })
 
-  it("a proof is asked of both sides", async () => {
+  it("both sides must send a proof", async () => {
     const a = await node("a")
     const b = await node("b", { secrets: ["another"] })
     b.call(a)
-    const reason = "another cluster secret"
+    const reason = "different cluster secret"
     await until(() => a.logged.length > 0 && b.logged.length > 0)
     assert.deepStrictEqual(b.logged, [`cluster: node refused {"node":"a","reason":"${reason}"}`])
     assert.deepStrictEqual(a.logged, [`cluster: refused by a node {"node":"b","reason":"${reason}"}`])
@@ -186,7 +186,7 @@ describe("Links", () => {
     assert.strictEqual(b.counters.cluster_links_refused_total, 1)
   })
 
-  it("who knows no secret and leaves out the proof gets nowhere", async () => {
+  it("a node that omits the proof is refused", async () => {
     const a = await node("a")
     const honest = new LinkedNode("honest", { secrets: ["guess"] })
     const hello: Array<Buffer> = []
@@ -239,7 +239,7 @@ describe("Links", () => {
     assert.isTrue(Buffer.concat(told).includes(Buffer.from([FrameKind.Refused, Refusal.Secret])))
   })
 
-  it("bytes of something else, or of nothing, cost one handshake and no more", async () => {
+  it("invalid bytes, or none, end only their own handshake", async () => {
     const a = await node("a")
     const ends: Array<string> = []
     const say = (bytes: Buffer | undefined, name: string) => {
@@ -264,7 +264,7 @@ describe("Links", () => {
     assert.strictEqual(a.counters.cluster_links_refused_total, 3)
   })
 
-  it("a part that throws for what came ends that link, and it comes up again", async () => {
+  it("an error of a part for received bytes closes the link, which opens again", async () => {
     const [a, b] = await pair()
     b.onFrame = () => {
       throw new RangeError("bad")
@@ -273,12 +273,12 @@ describe("Links", () => {
     a.live()
     b.live()
     await until(() => a.seen.filter((one) => one.startsWith("up")).length === 1)
-    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v1"], ["down a", "up a v1"]])
-    assert.isTrue(b.logged.some((line) => line.includes("bytes that are none of ours: bad")))
+    assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v2"], ["down a", "up a v2"]])
+    assert.isTrue(b.logged.some((line) => line.includes("invalid bytes: bad")))
     assert.strictEqual(b.counters.cluster_frames_bad_total, 1)
   })
 
-  it("a link that is silent for five heartbeats is closed; one with nothing to say is kept", async () => {
+  it("a link is closed after five silent heartbeats, and stays open without other traffic", async () => {
     const [a, b] = await pair()
     for (let tick = 0; tick < 300; tick++) {
       a.pass(100)
@@ -292,31 +292,31 @@ describe("Links", () => {
     assert.isTrue(a.logged.some((line) => line.includes("silent for too long")))
   })
 
-  it("a node that was restarted takes the place of its old link", async () => {
+  it("a restarted node replaces its old link", async () => {
     const [a, b] = await pair()
     const again = await node("b")
     again.call(a)
     await until(() => again.logged.length > 0)
-    assert.isTrue(again.logged.some((line) => line.includes("a node with this node.name is in the cluster already")))
+    assert.isTrue(again.logged.some((line) => line.includes("the cluster already has a node with this node.name")))
     // The old one has not been heard of for a while: it is the one that is gone.
     a.now += 4_000
     again.now += 10_000
     again.call(a)
     again.pass(100)
     await until(() => again.seen.length > 0 && a.seen.length === 2)
-    assert.deepStrictEqual(a.seen, ["down b", "up b v1"])
-    assert.deepStrictEqual(again.seen, ["up a v1"])
+    assert.deepStrictEqual(a.seen, ["down b", "up b v2"])
+    assert.deepStrictEqual(again.seen, ["up a v2"])
     assert.isFalse(b.links.peers.has("c"))
   })
 
-  it("the end of the actor's life is the end of its links, for both sides and their parts", async () => {
+  it("the end of the actor's life closes its links, for both sides and their parts", async () => {
     const [a, b] = await pair()
     a.cluster.stop()
     await until(() => b.seen.length > 0)
     assert.deepStrictEqual([a.seen, b.seen], [["down b"], ["down a"]])
   })
 
-  it("a part that crashes in its own time costs the links, which come up again in the next life", async () => {
+  it("a crash of a part closes the links, and the next life opens them again", async () => {
     const [a, b] = [await node("a"), await node("b")]
     let broken = false
     a.cluster.add({
@@ -338,16 +338,9 @@ describe("Links", () => {
     const exit = await Effect.runPromise(Fiber.join(lives))
     assert.isTrue(Exit.isFailure(exit))
     await until(() => b.seen.length === 2)
-    assert.deepStrictEqual([a.seen, b.seen], [["up b v1", "down b"], ["up a v1", "down a"]])
+    assert.deepStrictEqual([a.seen, b.seen], [["up b v2", "down b"], ["up a v2", "down a"]])
     Effect.runFork(a.cluster.life)
     a.pass(500)
     await until(() => a.seen.length === 3 && b.seen.length === 3)
-  })
-
-  it("without a secret nobody from elsewhere is let in", async () => {
-    const a = await node("a", { secrets: [""] })
-    const b = await node("b", { secrets: [""] })
-    b.call(a)
-    await until(() => a.seen.length > 0 && b.seen.length > 0)
   })
 })

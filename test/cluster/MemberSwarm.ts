@@ -37,7 +37,7 @@ export class Swarmer {
       forgetAfterMillis: options.forgetAfterMillis ?? 86_400_000,
       maxMembers: options.maxMembers ?? 10_000,
       random: () => network.random(),
-      onBuried: (peer) => this.buried.push(peer),
+      onDeadLink: (peer) => this.buried.push(peer),
       onAddress: (peer, address) => {
         if (address === undefined) {
           this.wanted.delete(peer)

@@ -20,7 +20,7 @@ const joined = (members: number, given: Partial<ConstructorParameters<typeof Mem
 const eventsOf = (swarm: MemberSwarm, name: string): ReadonlyArray<string> => swarm.members.get(name)?.events ?? []
 
 describe("Membership", () => {
-  it("who names one member finds all, and all connect to all", () => {
+  it("a node that knows one member finds all, and all of them connect", () => {
     const swarm = joined(5)
     swarm.advance(1_000)
     for (const { node } of swarm.members.values()) assert.strictEqual(node.peers.size, 4)
@@ -28,7 +28,7 @@ describe("Membership", () => {
     assert.strictEqual(swarm.members.get(b)?.membership.table.get(c)?.address, `${c}:4370`)
   })
 
-  it("a member that was killed is dead for all after the suspicion, and alive again when it comes back", () => {
+  it("a killed member counts as dead after the suspicion, and as alive when it returns", () => {
     const swarm = joined(3)
     swarm.kill(b)
     const took = swarm.until(() => swarm.agree(b, "dead"), 20_000)
@@ -41,7 +41,7 @@ describe("Membership", () => {
     assert.deepStrictEqual(eventsOf(swarm, a).slice(-1), [`${b} alive`])
   })
 
-  it("a blip of 800 ms, of all links of a member at once, is not a death", () => {
+  it("a member whose links all fail for 800 ms does not count as dead", () => {
     const swarm = joined(3)
     for (let round = 0; round < 5; round++) {
       swarm.split([b], [a, c])
@@ -55,7 +55,7 @@ describe("Membership", () => {
     }
   })
 
-  it("two parts that have buried each other and meet again: nobody takes one that it has a link to for dead", () => {
+  it("after a split, no node takes a member with a link for dead", () => {
     for (let seed = 1; seed <= 10; seed++) {
       const swarm = joined(3, { seed })
       swarm.split([c], [a, b])
@@ -70,7 +70,7 @@ describe("Membership", () => {
     }
   })
 
-  it("a link that breaks between two who reach each other by a third costs nobody his place", () => {
+  it("a broken link between two members does not matter if a third one reaches both", () => {
     const swarm = joined(3)
     swarm.cut = (one, other) => [one, other].every((name) => name !== c)
     swarm.network.disconnect(a, b)
@@ -81,7 +81,7 @@ describe("Membership", () => {
     }
   })
 
-  it("a member that answers nothing although its links are up is found dead", () => {
+  it("a member that does not answer is found dead although its links are up", () => {
     const swarm = joined(3)
     for (const other of [a, c]) swarm.network.stall(b, other)
     assert.isDefined(swarm.until(() => swarm.agree(b, "dead", [a, c]), 20_000))
@@ -91,7 +91,7 @@ describe("Membership", () => {
     assert.isDefined(swarm.until(() => swarm.converged, 10_000), "it objects when it is heard again")
   })
 
-  it("a node that slept itself does not take the others for dead", () => {
+  it("a node that was paused does not take the others for dead", () => {
     const swarm = joined(2)
     const sleeper = swarm.members.get(a)
     assert.isDefined(sleeper)
@@ -103,7 +103,7 @@ describe("Membership", () => {
     assert.deepStrictEqual(sleeper.events, [])
   })
 
-  it("who leaves is gone at once, is not called, and may come again", () => {
+  it("a member that leaves is gone at once, gets no more connections, and may return", () => {
     const swarm = joined(3)
     swarm.members.get(b)?.membership.leave()
     swarm.advance(100)
@@ -117,10 +117,10 @@ describe("Membership", () => {
     assert.isDefined(swarm.until(() => swarm.converged, 10_000))
   })
 
-  it("only a dead member is removed, and then it is gone everywhere", () => {
+  it("only a dead member can be removed, and all nodes then remove it", () => {
     const swarm = joined(3)
     const membership = swarm.members.get(a)?.membership
-    assert.match(membership?.remove(b) ?? "", /it is alive/)
+    assert.match(membership?.remove(b) ?? "", /this member is alive/)
     assert.match(membership?.remove("nobody") ?? "", /no such member/)
     swarm.kill(b)
     swarm.until(() => swarm.agree(b, "dead"), 20_000)
@@ -129,7 +129,7 @@ describe("Membership", () => {
     assert.deepStrictEqual(eventsOf(swarm, c).slice(-1), [`${b} left`])
   })
 
-  it("a dead member is forgotten after its time, by all, also by those who hear of it late", () => {
+  it("all nodes forget a dead member after the same time, also those that learn of it late", () => {
     const swarm = joined(3, { forgetAfterMillis: 60_000 })
     swarm.kill(b)
     swarm.advance(70_000)
@@ -140,7 +140,7 @@ describe("Membership", () => {
     assert.isTrue(swarm.agree(b, undefined))
   })
 
-  it("two halves that have buried each other heal, ten times in a row", () => {
+  it("two halves of a split cluster join again, ten times in a row", () => {
     const swarm = joined(5)
     for (let round = 0; round < 10; round++) {
       swarm.split([0, 1].map(nameOf), [2, 3, 4].map(nameOf))
@@ -154,7 +154,7 @@ describe("Membership", () => {
     }
   })
 
-  it("a member whose clock was set back between two lives is taken in all the same", () => {
+  it("a member is accepted although its clock was set back between two starts", () => {
     const swarm = joined(3)
     swarm.kill(b)
     swarm.until(() => swarm.agree(b, "dead"), 20_000)
@@ -164,7 +164,7 @@ describe("Membership", () => {
     assert.isDefined(swarm.until(() => swarm.agree(b, "dead"), 20_000))
   })
 
-  it("no more members than the limit", () => {
+  it("the number of members is limited", () => {
     const swarm = new MemberSwarm({ members: 6, maxMembers: 4 })
     swarm.seedAll()
     swarm.advance(20_000)
@@ -187,7 +187,7 @@ describe("MemberTable", () => {
     )
   )
 
-  it("any order of news ends in the same", () => {
+  it("entries in any order give the same table", () => {
     const random = (() => {
       let state = 7
       return () => (state = Math.imul(state, 1_103_515_245) + 12_345 >>> 0) / 2 ** 32
@@ -201,7 +201,7 @@ describe("MemberTable", () => {
     }
   })
 
-  it("who has spoken between two suspicions has all the time again", () => {
+  it("a member that answers between two suspicions gets the whole time again", () => {
     const table = new MemberTable(10, 1e9)
     table.apply(entry(1, 0, "suspect"), 1_000)
     table.apply(entry(1, 0, "suspect"), 4_000)
@@ -210,7 +210,7 @@ describe("MemberTable", () => {
     assert.strictEqual(table.get("x")?.since, 5_000)
   })
 
-  it("its digest is that of those who are present, however they came", () => {
+  it("the digest depends only on the members that are present", () => {
     const [one, other] = [new MemberTable(10, 1e9), new MemberTable(10, 1e9)]
     one.apply(entry(1, 0, "alive"), 1)
     one.apply(entry(1, 0, "dead"), 1)
@@ -224,7 +224,7 @@ describe("MemberTable", () => {
     assert.notStrictEqual(one.digest, other.digest)
   })
 
-  it("an entry is read as it was written; another status than there is throws", () => {
+  it("reads an entry as it was written, and throws for an unknown status", () => {
     const writer = new BodyWriter()
     const written = { ...entry(1_700_000_000_000, 4_000_000_000, "dead"), ageSeconds: 86_400 }
     writeEntry(writer, written)
@@ -236,7 +236,7 @@ describe("MemberTable", () => {
 })
 
 describe("GossipQueue", () => {
-  it("passes each piece on often enough, the new ones first, and the latest about a member alone", () => {
+  it("repeats each change often enough, new ones first, and only the latest about each member", () => {
     const queue = new GossipQueue()
     const entry = (name: string, incarnation: number): MemberEntry => ({
       name,

@@ -32,7 +32,7 @@ const pair = (options: ConstructorParameters<typeof MemoryNetwork>[0] = {}) => {
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 
 describe("MemoryNetwork", () => {
-  it("delivers in order after the delay, and the body is copied", () => {
+  it("delivers copies of frames in order after the delay", () => {
     const { a, network, other } = pair({ delayMillis: 5, jitterMillis: 20, seed: 7 })
     const body = Buffer.from("0")
     for (let index = 0; index < 9; index++) {
@@ -45,7 +45,7 @@ describe("MemoryNetwork", () => {
     assert.deepStrictEqual(other.seen.slice(1), [..."012345678"].map((one) => `a: ${one}`))
   })
 
-  it("loses what was under way when the link breaks, also when it comes back at once", () => {
+  it("loses frames in transit when the link breaks, even if it returns at once", () => {
     const { a, network, one, other } = pair({ delayMillis: 5 })
     a.send("b", FrameKind.Messages, bytes("lost"))
     network.disconnect("a", "b")
@@ -57,7 +57,7 @@ describe("MemoryNetwork", () => {
     assert.deepStrictEqual(one.seen, ["up b 1", "down b", "up b 1"])
   })
 
-  it("a stalled link holds frames back and goes on where it was", () => {
+  it("a stalled link delays frames and loses none", () => {
     const { a, network, other } = pair()
     network.stall("a", "b")
     a.send("b", FrameKind.Messages, bytes("1"))
@@ -70,7 +70,7 @@ describe("MemoryNetwork", () => {
     assert.deepStrictEqual(other.seen.slice(1), ["a: 1", "a: 2", "a: 3"])
   })
 
-  it("a queue that is full refuses, and tells when there is room", () => {
+  it("a full queue rejects frames, and reports when there is space", () => {
     const { a, network, one } = pair({ queueBytes: 4 })
     assert.isTrue(a.send("b", FrameKind.Messages, bytes("123")))
     assert.isTrue(a.isCongested("b"))
@@ -83,7 +83,7 @@ describe("MemoryNetwork", () => {
     assert.deepStrictEqual(one.seen.slice(2), ["writable b"])
   })
 
-  it("a node that was killed comes back as another, and its old frames do not arrive", () => {
+  it("a killed node returns with another epoch, and its old frames do not arrive", () => {
     const { a, network, other } = pair({ delayMillis: 5 })
     a.send("b", FrameKind.Messages, bytes("old"))
     network.kill("a")

@@ -10,6 +10,9 @@ import type { Changes } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
+/** Longer than the clocks of the nodes differ. */
+const rememberMillis = 1_200_000
+
 /** Takes everything at once, as the real one does a turn later. */
 class Kept implements LocalRetainer {
   readonly messages = new Map<string, Message>()
@@ -52,7 +55,7 @@ class Node {
           if (value === null) this.records.delete(key)
           else this.records.set(key, value)
         }
-        journal.groupCommitted()
+        journal.batchCommitted()
         park()
       })
     park()
@@ -65,7 +68,7 @@ class Node {
       clock: new HybridClock(now),
       now,
       digestMillis: 10_000,
-      rememberMillis: 3_600_000,
+      rememberMillis,
       wake: () => {}
     })
     this.kept.replica = this.replica
@@ -102,7 +105,7 @@ const alike = (nodes: ReadonlyArray<Node>): void => {
 }
 
 describe("RetainedReplica", () => {
-  it("what one node retains all have; deleted on another it is gone everywhere", () => {
+  it("a message retained on one node is on all, and a deletion too", () => {
     const network = new MemoryNetwork()
     const nodes = ["a", "b", "c"].map((name) => new Node(network, name))
     const [a, b, c] = nodes
@@ -119,7 +122,7 @@ describe("RetainedReplica", () => {
     alike(nodes)
   })
 
-  it("clocks ten minutes apart: the one published later wins", () => {
+  it("the later message wins, even if the clocks differ by ten minutes", () => {
     const network = new MemoryNetwork()
     const ahead = new Node(network, "a", 600_000)
     const behind = new Node(network, "b", 0)
@@ -132,7 +135,7 @@ describe("RetainedReplica", () => {
     alike([ahead, behind])
   })
 
-  it("a node that was away is brought up to date and brings nothing back, also after a restart", () => {
+  it("a node that was offline gets all changes and restores nothing deleted, also after a restart", () => {
     const network = new MemoryNetwork()
     const a = new Node(network, "a")
     let b = new Node(network, "b")
@@ -151,7 +154,7 @@ describe("RetainedReplica", () => {
     alike([a, b])
   })
 
-  it("a congested peer gets the latest of each topic when it can", () => {
+  it("a congested peer later gets the latest message of each topic", () => {
     const network = new MemoryNetwork()
     const a = new Node(network, "a")
     const b = new Node(network, "b")
@@ -167,13 +170,13 @@ describe("RetainedReplica", () => {
     assert.strictEqual(b.kept.get("t/3")?.payload.toString(), "93")
   })
 
-  it("deletions are forgotten in time, on all nodes, and in the store", () => {
+  it("deletions are forgotten after their time, on all nodes and in the store", () => {
     const network = new MemoryNetwork()
     const nodes = ["a", "b"].map((name) => new Node(network, name))
     network.connectAll()
     nodes[0]?.publish("t", "1")
     nodes[0]?.publish("t", "")
-    network.advance(3_500_000)
+    network.advance(rememberMillis - 100_000)
     for (const { replica } of nodes) assert.strictEqual(replica.stamps.size, 1)
     network.advance(200_000)
     for (const node of nodes) {
@@ -184,7 +187,7 @@ describe("RetainedReplica", () => {
     assert.strictEqual(retainedStampKind, "cluster_retained")
   })
 
-  it.each([1, 2, 3, 4, 5])("whatever happens in between, in the end all have the same (%i)", (seed) => {
+  it.each([1, 2, 3, 4, 5])("all nodes are equal in the end, after random events (%i)", (seed) => {
     const network = new MemoryNetwork({ seed, delayMillis: 20, jitterMillis: 200, queueBytes: 20_000 })
     const names = ["a", "b", "c", "d"]
     const nodes = names.map((name, index) => new Node(network, name, index * 200_000 - 300_000))

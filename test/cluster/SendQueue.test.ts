@@ -33,7 +33,7 @@ class HeldSocket implements TcpSocket {
 const bytes = (text: string): Buffer => Buffer.from(text)
 
 describe("SendQueue", () => {
-  it("frames of a turn go in one write, those of links and membership first", () => {
+  it("sends the frames of a turn in one write, those of links and membership first", () => {
     const [queue, socket] = [new SendQueue(1_000_000, 1_000_000), new HeldSocket()]
     for (const text of ["a", "b", "c"]) assert.isTrue(queue.push(FrameKind.Messages, bytes(text)))
     queue.flush(socket)
@@ -44,7 +44,7 @@ describe("SendQueue", () => {
     assert.deepStrictEqual(socket.frames, ["48:a", "48:b", "48:c", "16:p", "32:d"])
   })
 
-  it("sends no more than the window and one block without the peer's word", () => {
+  it("sends at most the window and one block before the peer confirms them", () => {
     const [queue, socket] = [new SendQueue(10_000_000, 100_000), new HeldSocket()]
     for (let index = 0; index < 10; index++) queue.push(FrameKind.Messages, Buffer.alloc(60_000 - 5))
     queue.flush(socket)
@@ -61,7 +61,7 @@ describe("SendQueue", () => {
     assert.throws(() => queue.credit(180_001), "180000 were sent")
   })
 
-  it("waits while the socket holds bytes back, but for the frames that hurry", () => {
+  it("waits while the socket is full, except for urgent frames", () => {
     const [queue, socket] = [new SendQueue(10_000_000, 10_000_000), new HeldSocket()]
     socket.takesAll = false
     for (let index = 0; index < 3; index++) queue.push(FrameKind.Messages, Buffer.alloc(60_000))
@@ -75,7 +75,7 @@ describe("SendQueue", () => {
     assert.deepStrictEqual(socket.frames, ["48:60000", "48:60000"])
   })
 
-  it("full it refuses, and tells once when there is room", () => {
+  it("rejects frames when it is full, and reports once when there is space", () => {
     const [queue, socket] = [new SendQueue(100_000, 1_000_000), new HeldSocket()]
     assert.isTrue(queue.push(FrameKind.Messages, Buffer.alloc(40_000)))
     assert.isFalse(queue.isCongested)
@@ -90,7 +90,7 @@ describe("SendQueue", () => {
     assert.isTrue(queue.push(FrameKind.Messages, Buffer.alloc(200_000)), "one frame always fits")
   })
 
-  it("orders and answers about sessions find room where nothing else does", () => {
+  it("still accepts requests and answers about sessions when it is full for others", () => {
     const queue = new SendQueue(100_000, 1_000_000)
     queue.push(FrameKind.Messages, Buffer.alloc(99_990))
     for (const kind of [FrameKind.Messages, FrameKind.SessionPart, FrameKind.RetainedDelta, FrameKind.Announce]) {

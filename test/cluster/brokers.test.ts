@@ -109,7 +109,7 @@ class Stream {
   }
 }
 
-describe("messages between nodes", { timeout: 60_000 }, () => {
+describe("messages between nodes", { timeout: 300_000 }, () => {
   it("reach subscribers of other nodes with every QoS, once, with what the publisher sent", async () => {
     const [a, b, c] = await nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) return
@@ -257,14 +257,14 @@ describe("messages between nodes", { timeout: 60_000 }, () => {
     // Beyond the time that the old place waits for the word of all.
     await until(
       "the old place only passes on",
-      () => a.broker.clustering?.later.takeover?.departures.has(clientId) === false
+      () => a.broker.clusteredNode?.later.takeover?.departures.has(clientId) === false
     )
     for (let n = 0; n < 20; n++) {
       await publisher.publish("t", `c${n}`, { qos: n % 2 === 0 ? 1 : 2 })
       await near.publish("t", `b${n}`, { qos: n % 2 === 0 ? 1 : 2 })
     }
     await meet()
-    await until("all has come", () => a.broker.clustering?.later.takeover?.moving === 0)
+    await until("all has come", () => a.broker.clusteredNode?.later.takeover?.moving === 0)
     await near.publish("t", "end", { qos: 2 })
     const got = await takeUntil(again, "end")
     for (const from of ["b", "c"]) {
@@ -368,7 +368,7 @@ describe("messages between nodes", { timeout: 60_000 }, () => {
   }
 })
 
-describe("shared groups across nodes", { timeout: 60_000 }, () => {
+describe("shared groups across nodes", { timeout: 300_000 }, () => {
   const group = async (...brokers: ReadonlyArray<ClusteredBroker>): Promise<Array<TestClient>> => {
     const members: Array<TestClient> = []
     for (const [index, broker] of brokers.entries()) {

@@ -19,7 +19,7 @@ const sizes = rounds === 1 ? [3] : [2, 3, 5]
  */
 const describeWhole = isWhole ? describe : () => {}
 
-describeWhole(`kill -9 under load, seed ${seed}`, { timeout: 60_000 + rounds * 60_000 }, () => {
+describeWhole(`kill -9 under load, seed ${seed}`, { timeout: 300_000 + rounds * 60_000 }, () => {
   it.each(sizes)("of any of %i nodes, and its return", async (count) => {
     run = new ChaosRun(seed)
     await run.begin(count)

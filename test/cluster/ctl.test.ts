@@ -10,12 +10,12 @@ beforeEach(() => {
 })
 afterEach(() => farm.close())
 
-describe("emqttd ctl cluster", { timeout: 60_000 }, () => {
-  it("a node without a cluster says how to get one", async () => {
+describe("emqttd ctl cluster", { timeout: 300_000 }, () => {
+  it("says how to create a cluster on a node without one", async () => {
     const alone = await farm.start("a@test", "--set", "cluster.listen=", "--cluster-listen", "")
     const status = await alone.ctl("cluster", "status")
     assert.deepInclude(status, { code: 1, stdout: "" })
-    assert.match(status.stderr, /this node is in no cluster: start it with --cluster/)
+    assert.match(status.stderr, /this node is in no cluster. Start it with --cluster/)
   })
 
   it("join, status, leave, and join again", async () => {
@@ -34,25 +34,25 @@ describe("emqttd ctl cluster", { timeout: 60_000 }, () => {
       new RegExp(`^b@test +alive +\\S+Z +up +\\S+Z +${b.address} +${packageJson.version} `, "m")
     )
     assert.match(status.stdout, /^majority +seen$/m)
-    assert.match(status.stdout, /^secret +none: nodes of this machine alone$/m)
-    assert.match(status.stdout, /^sessions +0 here, 0 looked after, 0 on their way$/m)
+    assert.match(status.stdout, /^secret +none: only nodes of this user on this machine can join$/m)
+    assert.match(status.stdout, /^sessions +0 on this node, 0 in its part of the directory, 0 moving$/m)
     const json = JSON.parse((await a.ctl("cluster", "status", "--json")).stdout)
     assert.deepInclude(json, { cluster: "emqttd", node: "a@test", state: "member", majority: true, secrets: 0 })
-    assert.deepInclude(json, { minority: "serve", program: packageJson.version, protocol: { lowest: 1, highest: 1 } })
+    assert.deepInclude(json, { minority: "serve", program: packageJson.version, protocol: { lowest: 2, highest: 2 } })
     const [, other] = json.members
-    assert.deepInclude(other, { name: "b@test", link: "up", link_fault: "", protocol: 1, program: packageJson.version })
+    assert.deepInclude(other, { name: "b@test", link: "up", link_fault: "", protocol: 2, program: packageJson.version })
     assert.isAtLeast(other.link_since, other.started)
 
     assert.deepInclude(await b.ctl("cluster", "leave"), { code: 0, stdout: "left the cluster\n" })
     await a.logged("cluster: member has left", "node=b@test")
     await a.logged("cluster: link down", "node=b@test")
     assert.notMatch((await a.ctl("cluster", "status")).stdout, /b@test/)
-    assert.match((await b.ctl("cluster", "status")).stdout, /not a member any more/)
+    assert.match((await b.ctl("cluster", "status")).stdout, /no longer a member/)
     assert.deepInclude(await b.ctl("cluster", "join", a.address), { code: 0 })
     await a.logged("cluster: member is alive", "node=b@test", 2)
   })
 
-  it("a node that is stopped is dead at once, and only a dead one is removed", async () => {
+  it("a stopped node is dead at once, and only a dead one can be removed", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address, "--set", "cluster.suspicion_timeout=10m")
     const c = await farm.start("c@test", "--cluster", a.address)
@@ -60,7 +60,7 @@ describe("emqttd ctl cluster", { timeout: 60_000 }, () => {
     await a.logged("cluster: link up", "node=c@test")
     const alive = await a.ctl("cluster", "remove", "b@test")
     assert.deepInclude(alive, { code: 1 })
-    assert.match(alive.stderr, /b@test: it is alive: only a dead member is removed/)
+    assert.match(alive.stderr, /b@test: this member is alive: only a dead member can be removed/)
     b.process.signal("SIGTERM")
     await a.logged("cluster: member is dead", "node=b@test")
     assert.deepInclude(await a.ctl("cluster", "remove", "b@test"), { code: 0, stdout: "removed: b@test\n" })
@@ -77,7 +77,7 @@ describe("emqttd ctl cluster", { timeout: 60_000 }, () => {
     await a.logged("cluster: member is dead", "node=b@test")
     const alone = await a.ctl("cluster", "status")
     assert.strictEqual(alone.code, 1)
-    assert.match(alone.stdout, /^majority +NOT seen: .*, and takes no new client$/m)
+    assert.match(alone.stdout, /^majority +NOT seen: .*, and refuses new clients$/m)
     assert.match(alone.stdout, /^no link +b@test: \S.*ECONNREFUSED/m)
     assert.match(alone.stdout, /^b@test +dead +\S+Z +down +\S+Z /m)
     const refused = await TestClient.open(a.port, 5)

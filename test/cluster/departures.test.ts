@@ -4,7 +4,7 @@ import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
-import type { SessionDeparture } from "../../src/session/RemoteSessions.ts"
+import type { SessionDeparture } from "../../src/session/move/RemoteSessions.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const routes = { epoch: 1, version: 7 }

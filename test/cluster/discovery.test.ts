@@ -8,7 +8,7 @@ import { discover, discovering } from "../../src/cluster/discovery.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 
 describe("discovery", () => {
-  it.effect("tells what DNS names that it did not before, and what it names no more; no answer changes nothing", () =>
+  it.effect("reports new and removed addresses, and a failed query changes nothing", () =>
     Effect.gen(function* () {
       const answers: Array<ReadonlyArray<string> | string> = [["a", "b"], "SERVFAIL", "SERVFAIL", ["b", "c"], [
         "b",
@@ -29,10 +29,10 @@ describe("discovery", () => {
       )
       yield* TestClock.adjust(5_500)
       assert.deepStrictEqual(told, ["+a,b -", "+c -a", "+ -b,c"])
-      assert.deepStrictEqual(logged, ["cluster: discovery has no answer, asked on SERVFAIL"])
+      assert.deepStrictEqual(logged, ["cluster: discovery failed, trying again SERVFAIL"])
     }))
 
-  it("asks DNS: the addresses of a name, the targets and ports of a service, and says what went wrong", async () => {
+  it("queries the addresses of a name, or the targets and ports of a service, and reports errors", async () => {
     assert.deepStrictEqual(await Effect.runPromise(discover("localhost:4371")), [{ host: "127.0.0.1", port: 4371 }])
     const before = getServers()
     const server = createSocket("udp4", (query, from) => server.send(answerTo(query), from.port, from.address))

@@ -132,7 +132,7 @@ class Node {
   commit(): void {
     this.journal.park((changes) => {
       this.apply(changes)
-      this.journal.groupCommitted()
+      this.journal.batchCommitted()
     })
     this.journal.run()
     if (this.flushDue) this.forwarder.flush()
@@ -144,7 +144,7 @@ class Node {
     this.flushDue = false
   }
 
-  publish(peer: string, qos: 0 | 1 | 2, payload: string, level: RouteLevel = RouteLevel.Owed): Forward {
+  publish(peer: string, qos: 0 | 1 | 2, payload: string, level: RouteLevel = RouteLevel.Durable): Forward {
     return this.hand(peer, made(qos, payload, this.network.now), level)
   }
 
@@ -159,7 +159,7 @@ class Node {
     return each.map(() => {
       const message = packetAt(chunk, at, chunk.length, Shape.Version5, "p", now, 0, this.topics)
       at = message.end
-      return this.hand(peer, message, RouteLevel.Owed)
+      return this.hand(peer, message, RouteLevel.Durable)
     })
   }
 
@@ -167,14 +167,17 @@ class Node {
     const forward = new Forward()
     const stream = this.forwarder.stream(peer)
     if (message.qos > 0) {
-      return this.forwarder.keep(stream, message, toRoutes, level, null, message.qos === 2) ?? forward
+      const sequence = this.forwarder.nextSequence()
+      const storeFirst = message.qos === 2
+      const kept = { message, target: toRoutes, level, sequence, given: undefined, forward: null, storeFirst }
+      return this.forwarder.keep(stream, kept) ?? forward
     }
     this.forwarder.loose(stream, message, toRoutes)
     return forward
   }
 
   isDone(forward: Forward): boolean {
-    return forward.settled && forward.group <= this.journal.committed
+    return forward.settled && forward.batch <= this.journal.committed
   }
 
   close(): void {
@@ -266,7 +269,7 @@ describe("Forwarder", () => {
     assert.isTrue(a.bus.peers.has("b"))
   })
 
-  it("the acknowledgement waits for the group that the peer's deliveries are in", () => {
+  it("the acknowledgement waits for the batch that the peer's deliveries are in", () => {
     const { a, b, network } = pair({ disk: true })
     const forward = a.publish("b", 1, "1")
     a.turn()
@@ -320,7 +323,7 @@ describe("Forwarder", () => {
 
   it("what a peer that does not answer is owed goes to disk, its publisher is answered, and it is sent when the peer is back", () => {
     const { a, b, network } = pair({ disk: true })
-    network.disconnect("a", "b")
+    network.stall("a", "b")
     const owed = a.publish("b", 1, "owed")
     const assured = a.publish("b", 1, "assured", RouteLevel.Assured)
     a.turn()
@@ -339,6 +342,29 @@ describe("Forwarder", () => {
     settle(network, again, b)
     assert.deepStrictEqual(b.deliveredLines, ["p 1 owed", "p 1 later"])
     assert.strictEqual(again.rows(outboxKind).size, 0)
+  })
+
+  it("a peer whose link is broken holds up publishers for a fifth of a second, and later ones not at all", () => {
+    const { a, b, network } = pair({ disk: true })
+    const first = a.publish("b", 1, "1")
+    const assured = a.publish("b", 1, "2", RouteLevel.Assured)
+    network.disconnect("a", "b")
+    network.advance(100)
+    assert.deepStrictEqual([first.settled, assured.settled], [false, false])
+    network.advance(200)
+    assert.deepStrictEqual([first.settled, assured.settled], [true, true])
+    const later = a.publish("b", 1, "3")
+    assert.isTrue(later.settled)
+    assert.isFalse(a.isDone(later))
+    a.commit()
+    assert.isTrue(a.isDone(later))
+    network.connect("a", "b")
+    settle(network, a, b)
+    assert.deepStrictEqual(b.got, ["p 1 1", "p 1 2", "p 1 3"])
+    network.stall("a", "b")
+    const waiting = a.publish("b", 1, "4")
+    network.advance(1_000)
+    assert.isFalse(waiting.settled)
   })
 
   it("of a member that is dead only what sessions are owed is kept; of one that is forgotten nothing", () => {
@@ -491,16 +517,16 @@ describe("Forwarder", () => {
       let epoch = 1
       let number = 0
       /** What the publisher has not had acknowledged, in order. */
-      let pending: Array<{ readonly qos: 1 | 2; readonly payload: string; forward: Forward; group: number }> = []
+      let pending: Array<{ readonly qos: 1 | 2; readonly payload: string; forward: Forward; batch: number }> = []
       const acknowledged: Array<string> = []
       const publish = (qos: 1 | 2, payload: string) => {
         const forward = a.publish("b", qos, payload)
-        // The packet identifier of QoS 2, in the same group.
-        const group = qos === 2 ? a.journal.putRecord("awaiting", payload, new Uint8Array(1)) : 0
-        return { qos, payload, forward, group }
+        // The packet identifier of QoS 2, in the same batch.
+        const batch = qos === 2 ? a.journal.putRecord("awaiting", payload, new Uint8Array(1)) : 0
+        return { qos, payload, forward, batch }
       }
       const hear = () => {
-        while (pending[0] !== undefined && a.isDone(pending[0].forward) && pending[0].group <= a.journal.committed) {
+        while (pending[0] !== undefined && a.isDone(pending[0].forward) && pending[0].batch <= a.journal.committed) {
           acknowledged.push(`p ${pending[0].qos} ${pending[0].payload}`)
           pending.shift()
         }
@@ -571,8 +597,8 @@ describe("Forwarder", () => {
               )
               for (const [index, forward] of a.publishTogether("b", each).entries()) {
                 const [qos, payload] = each[index] ?? [1, ""]
-                const group = qos === 2 ? a.journal.putRecord("awaiting", payload, new Uint8Array(1)) : 0
-                pending.push({ qos, payload, forward, group })
+                const batch = qos === 2 ? a.journal.putRecord("awaiting", payload, new Uint8Array(1)) : 0
+                pending.push({ qos, payload, forward, batch })
               }
             }
         }

@@ -19,7 +19,7 @@ const cut = (cutter: FrameCutter): ReadonlyArray<string> => {
 }
 
 describe("frames", () => {
-  it("are cut out of chunks however these fall", () => {
+  it("are found in chunks of any size", () => {
     const all = Buffer.concat([frame(0x30, "one"), frame(0x31, ""), frame(0x20, "three".repeat(50)), frame(1, "é")])
     const expected = ["48 one", "49 ", `32 ${"three".repeat(50)}`, "1 é"]
     for (const size of [1, 2, 3, 5, 7, 64, 1000]) {
@@ -34,12 +34,12 @@ describe("frames", () => {
     }
   })
 
-  it("one that is too long, or has no kind, is refused on its header", () => {
+  it("are rejected by their header if they are too long or have no kind", () => {
     const cutter = new FrameCutter(10)
     cutter.push(frame(0x30, "123456789"))
     assert.deepStrictEqual(cut(cutter), ["48 123456789"])
     cutter.push(frame(0x30, "1234567890").subarray(0, 5))
-    assert.throws(() => cutter.next(), "a frame of 11 bytes; at most 10 are taken")
+    assert.throws(() => cutter.next(), "a frame of 11 bytes, above the limit of 10")
     const empty = new FrameCutter(10)
     empty.push(Buffer.alloc(5))
     assert.throws(() => empty.next(), "a frame of 0 bytes")
@@ -47,7 +47,7 @@ describe("frames", () => {
 })
 
 describe("bodies", () => {
-  it("are read as they were written, big-endian", () => {
+  it("are read as they were written, in big-endian order", () => {
     const writer = new BodyWriter(1)
     writer.uint8(1).uint16(0x0203).uint32(0x04050607).uint64(2 ** 53 - 1).float64(-1.5).text("é\ufeff").data(
       Buffer.from("ab")
@@ -74,7 +74,7 @@ describe("bodies", () => {
     assert.strictEqual(Buffer.from(writer.written()).toString("hex"), "000700000008")
   })
 
-  it("that end too early, or hold no UTF-8, throw", () => {
+  it("throw if they end too early or have invalid UTF-8", () => {
     assert.throws(() => new BodyReader(Buffer.from([0, 5, 0x61])).text(), RangeError)
     assert.throws(() => new BodyReader(Buffer.from([1, 2, 3])).uint32(), RangeError)
     assert.throws(() => new BodyReader(Buffer.from([0, 1, 0xff])).text(), TypeError)

@@ -37,7 +37,7 @@ const rest = async (client: TestClient): Promise<ReadonlyArray<string>> => {
 
 const all = Array.from({ length: 40 }, (_, index) => `m${index}`)
 
-describe("subscribers that move out of the sight of the publisher's node", { timeout: 60_000 }, () => {
+describe("subscribers that move out of the sight of the publisher's node", { timeout: 300_000 }, () => {
   it.each([
     ["sees the former node first", ["a", "b"], false],
     ["sees the new node first", ["b", "a"], false],
@@ -61,7 +61,7 @@ describe("subscribers that move out of the sight of the publisher's node", { tim
     await publish(0, 20)
     const moved = await b.durable("moves")
     assert.isTrue(moved.connack.sessionPresent)
-    await until("it is there", () => a.broker.clustering?.later.takeover?.moving === 0)
+    await until("it is there", () => a.broker.clusteredNode?.later.takeover?.moving === 0)
     await publish(20, 40)
     let last = publisher
     if (isKilled) {

@@ -98,7 +98,7 @@ class Node implements LocalRouter {
   }
 
   levelOf(filter: string): number {
-    return [...this.sessions.values()].some(({ filters }) => filters.has(filter)) ? RouteLevel.Owed : 0
+    return [...this.sessions.values()].some(({ filters }) => filters.has(filter)) ? RouteLevel.Durable : 0
   }
 
   *filters(): Iterable<string> {
@@ -122,9 +122,7 @@ class Node implements LocalRouter {
     const { now } = this.network
     const message = messageOf(qos, payload, topic, now)
     this.publishHere(message)
-    this.cluster.publisherIsDurable = qos === 2
-    this.cluster.publish(message)
-    return this.cluster.awaited
+    return this.cluster.publish(message, qos === 2).forward
   }
 
   turn(): void {
@@ -136,7 +134,7 @@ class Node implements LocalRouter {
         if (value === null) this.rows(kind).delete(key)
         else this.rows(kind).set(key, value)
       }
-      this.journal.groupCommitted()
+      this.journal.batchCommitted()
     })
     this.journal.run()
     this.journal.unpark()

@@ -15,6 +15,7 @@ import {
   readRefused,
   Refusal,
   refusedBody,
+  sealingKeyOf,
   versionsOf
 } from "../../src/cluster/links/handshake.ts"
 
@@ -27,11 +28,13 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
   nonce: randomBytes(32),
   window: 4_194_304,
   program: "0.1.0",
+  isProtected: false,
+  secretFile: "",
   ...given
 })
 
 describe("the handshake", () => {
-  it("what one has said of itself the other reads", () => {
+  it("each node reads the identity of the other one", () => {
     const a = identity("a@10.0.0.1", { versions: { lowest: 2, highest: 7 } })
     assert.deepStrictEqual(readHello(identityBody(a)), a)
     const said = identityBody(a)
@@ -43,7 +46,7 @@ describe("the handshake", () => {
     assert.deepStrictEqual(readRefused(refusedBody(Refusal.Name, "é")), { code: 4, detail: "é" })
   })
 
-  it("a later version may say more: what stands behind is passed over", () => {
+  it("ignores additional fields of a later version", () => {
     const a = identity("a@h")
     assert.deepStrictEqual(readHello(Buffer.concat([identityBody(a), Buffer.from("more")])), a)
     const [hello, proof] = [identityBody(a), randomBytes(32)]
@@ -51,7 +54,7 @@ describe("the handshake", () => {
     assert.deepStrictEqual(readChallenge(challenge).proofs, [proof])
   })
 
-  it("a version that says all but its versions otherwise is told so, not that its bytes are none of ours", () => {
+  it("refuses a later format with the reason that the version differs, not that the bytes are invalid", () => {
     const later = Buffer.concat([
       identityBody(identity("a@h", { versions: { lowest: 7, highest: 9 } })).subarray(0, 8),
       Buffer.alloc(3, 0xff)
@@ -60,13 +63,13 @@ describe("the handshake", () => {
     assert.throws(() => readHello(later), RangeError)
   })
 
-  it("bytes of something else throw", () => {
-    assert.throws(() => readHello(Buffer.from("GET / HTTP/1.1\r\n\r\n")), "no Hello")
+  it("throws for invalid bytes", () => {
+    assert.throws(() => readHello(Buffer.from("GET / HTTP/1.1\r\n\r\n")), "not a Hello")
     assert.throws(() => readHello(identityBody(identity("a@h")).subarray(0, 40)), RangeError)
     assert.throws(() => readChallenge(Buffer.alloc(20, 0xff)), RangeError)
   })
 
-  it("a proof holds for its secret, its role and what both have said, and for nothing else", () => {
+  it("a proof is valid only for its secret, its role and both identities", () => {
     const [hello, answer] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
     const proof = proofOf("s3cret", "acceptor", hello, answer)
     assert.strictEqual(proof.length, 32)
@@ -83,14 +86,30 @@ describe("the handshake", () => {
     ) assert.isFalse(isProof(other, proof))
   })
 
-  it("the highest common version is taken", () => {
+  it("the keys of a link differ by direction, secret and nonce, and differ from the proofs", () => {
+    const [hello, answer] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
+    const key = sealingKeyOf("s3cret", "acceptor", hello, answer)
+    assert.strictEqual(key.length, 32)
+    assert.deepStrictEqual(key, sealingKeyOf("s3cret", "acceptor", hello, answer))
+    for (
+      const other of [
+        sealingKeyOf("s3cret", "initiator", hello, answer),
+        sealingKeyOf("s3creT", "acceptor", hello, answer),
+        sealingKeyOf("s3cret", "acceptor", identityBody(identity("a@h")), answer),
+        sealingKeyOf("s3cret", "acceptor", hello, identityBody(identity("b@h"))),
+        proofOf("s3cret", "acceptor", hello, answer)
+      ]
+    ) assert.notDeepEqual(other, key)
+  })
+
+  it("uses the highest common version", () => {
     assert.strictEqual(agreedVersion({ lowest: 1, highest: 3 }, { lowest: 2, highest: 5 }), 3)
     assert.strictEqual(agreedVersion({ lowest: 1, highest: 1 }, { lowest: 2, highest: 5 }), undefined)
     const [a, b] = [identity("a@h", { versions: { lowest: 1, highest: 2 } }), identity("b@h", { epoch: 5 })]
     assert.deepStrictEqual(peerOf(a, b), { name: "b@h", epoch: 5, version: 1 })
   })
 
-  it("at first sight: cluster, the own name", () => {
+  it("refuses another cluster and its own name before any proof", () => {
     const a = identity("a@h")
     assert.strictEqual(firstSight(a, identity("b@h")), undefined)
     assert.strictEqual(firstSight(a, identity("b@h", { cluster: "other" })), Refusal.Cluster)

@@ -3,6 +3,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { type CertificateName, certificates, opensslMissing } from "../support/certificates.ts"
+import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
 
 if (opensslMissing !== undefined) console.log(`skipped: ${opensslMissing}`)
@@ -19,8 +20,8 @@ const secretFile = (secret: string): string => {
   return file
 }
 
-describe("nodes", { timeout: 60_000 }, () => {
-  it("three of which each names one other become one cluster; one that is killed is dead, and is back when it returns", async () => {
+describe("nodes", { timeout: 300_000 }, () => {
+  it("form one cluster if each of three names one other, and a killed one is dead until it returns", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
     const c = await farm.start("c@test", "--cluster", b.address)
@@ -46,19 +47,45 @@ describe("nodes", { timeout: 60_000 }, () => {
     for (const name of ["a@test", "c@test"]) await again.logged("cluster: link up", `node=${name}`)
   })
 
-  it("a node with another secret, or none, is refused, and both sides say why", async () => {
+  it("acknowledge messages for a killed node at once, although it does not count as dead yet", async () => {
+    const never = ["--set", "cluster.forward_timeout=10m", "--set", "cluster.suspicion_timeout=10m"]
+    const a = await farm.start("a@test", ...never)
+    const b = await farm.start("b@test", ...never, "--cluster", a.address)
+    await a.logged("cluster: link up", "node=b@test")
+    await b.logged("cluster: link up", "node=a@test")
+    const subscriber = await TestClient.open(b.port, 5)
+    await subscriber.connect({ clientId: "s", clean: false, properties: { sessionExpiryInterval: 1000 } })
+    await subscriber.subscribe("q", 2)
+    const publisher = await TestClient.open(a.port, 5)
+    await publisher.connect({ clientId: "p" })
+    await publisher.publish("q", "0", { qos: 1 })
+    await subscriber.receive("publish", { payload: "0" })
+    subscriber.drop()
+    await b.kill()
+    for (let i = 1; i < 10; i++) await publisher.publish("q", `${i}`, { qos: i % 2 === 0 ? 1 : 2 })
+    const again = await farm.start("b@test", ...never, "--cluster-listen", b.address, "--cluster", a.address)
+    const back = await TestClient.open(again.port, 5)
+    await back.connect({ clientId: "s", clean: false, properties: { sessionExpiryInterval: 1000 } })
+    assert.isTrue(back.connack.sessionPresent)
+    const seen = new Set<string>()
+    while (seen.size < 9) seen.add(String((await back.receive("publish")).payload))
+    publisher.drop()
+    back.drop()
+  })
+
+  it("refuse a node with another secret or without one, and both sides log the reason", async () => {
     const a = await farm.start("a@test", "--cluster-secret-file", secretFile("one"))
     const b = await farm.start("b@test", "--cluster-secret-file", secretFile("other"), "--cluster", a.address)
-    await b.logged("cluster: node refused", `address=${a.address} node=a@test reason="another cluster secret"`)
-    await a.logged("cluster: refused by a node", `node=b@test reason="another cluster secret"`)
+    await b.logged("cluster: node refused", `address=${a.address} node=a@test reason="different cluster secret"`)
+    await a.logged("cluster: refused by a node", `node=b@test reason="different cluster secret"`)
     const c = await farm.start("c@test", "--cluster", a.address)
-    await c.logged("cluster: node refused", `node=a@test reason="another cluster secret"`)
+    await c.logged("cluster: node refused", `node=a@test reason="different cluster secret"`)
     const d = await farm.start("d@test", "--cluster-secret-file", secretFile("one"), "--cluster", a.address)
     await d.logged("cluster: link up", "node=a@test")
     assert.notMatch(a.process.stderr, /link up.*node=[bc]@test/)
   })
 
-  it("on one machine over Unix sockets, the file of a killed node notwithstanding", async () => {
+  it("work on one machine over Unix sockets, even if a killed node has left its file", async () => {
     const listen = (name: string) => ["--cluster-listen", `unix:${join(farm.directory, `${name}.sock`)}`]
     const a = await farm.start("a@test", ...listen("a"))
     assert.strictEqual(a.address, `unix:${join(farm.directory, "a.sock")}`)
@@ -70,21 +97,21 @@ describe("nodes", { timeout: 60_000 }, () => {
     await again.logged("cluster: link up", "node=a@test")
   })
 
-  it("a node of another cluster is refused", async () => {
+  it("refuse a node of another cluster", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address, "--set", "cluster.name=other")
-    await b.logged("cluster: refused by a node", `reason="another cluster.name"`)
-    await a.logged("cluster: node refused", `node=b@test reason="another cluster.name"`)
+    await b.logged("cluster: refused by a node", `reason="different cluster.name"`)
+    await a.logged("cluster: node refused", `node=b@test reason="different cluster.name"`)
   })
 
-  it("of two nodes with one name the second is refused, and the first keeps its links", async () => {
+  it("refuse a second node with the same name, and the first keeps its links", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
     await b.logged("cluster: link up", "node=a@test")
     const double = await farm.start("other", "--node-name", "b@test", "--cluster", a.address)
-    await double.logged("cluster: refused by a node", `reason="a node with this node.name is in the cluster already"`)
+    await double.logged("cluster: refused by a node", `reason="the cluster already has a node with this node.name"`)
     const named = await farm.start("another", "--node-name", "a@test", "--cluster", a.address)
-    await named.logged("cluster: refused by a node", `reason="a node with this node.name is in the cluster already"`)
+    await named.logged("cluster: refused by a node", `reason="the cluster already has a node with this node.name"`)
     assert.notMatch(b.process.stderr, /link down/)
     assert.notMatch(a.process.stderr, /link down/)
   })
@@ -112,16 +139,16 @@ describe("nodes", { timeout: 60_000 }, () => {
       await plain.process.told(new RegExp(`cluster: (?:node refused|cannot reach a node).*${a.address}`))
       await a.logged("cluster: TLS handshake failed", "reason=")
       const stranger = await farm.start("d@test", ...withTls("stranger"), "--cluster", a.address)
-      await stranger.logged("cluster: cannot reach a node, trying on", `address=${a.address}`)
+      await stranger.logged("cluster: cannot reach a node, trying again", `address=${a.address}`)
       const calledByPlain = await farm.start("e@test", ...good, "--cluster", plain.address)
-      await calledByPlain.logged("cluster: cannot reach a node, trying on", `address=${plain.address}`)
+      await calledByPlain.logged("cluster: cannot reach a node, trying again", `address=${plain.address}`)
       assert.notMatch(a.process.stderr, /link up.*node=[cde]@test/)
     }
   )
 
-  it("settings that let strangers in are none: one line and exit 78", async () => {
+  it("do not start with settings that would admit unknown nodes: one line and exit code 78", async () => {
     const ended = await farm.start("a@test", "--cluster-listen", "0.0.0.0:0").catch((error: unknown) => String(error))
-    assert.match(String(ended), /cluster\.listen: 0\.0\.0\.0 can be reached from other machines/)
+    assert.match(String(ended), /cluster\.listen: other machines can reach 0\.0\.0\.0/)
     const missing = await farm.start("b@test", "--cluster-secret-file", "/nowhere").catch((error: unknown) =>
       String(error)
     )

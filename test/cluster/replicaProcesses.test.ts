@@ -29,8 +29,8 @@ const retained = async (node: ClusterNode, expected: string): Promise<void> => {
   client.drop()
 }
 
-describe("users, rules and bans", { timeout: 60_000 }, () => {
-  it("made on one node hold on all, and when it is made to forget one all do", async () => {
+describe("users, rules and bans", { timeout: 300_000 }, () => {
+  it("apply on all nodes after a change on one, and are deleted on all", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
     await b.logged("cluster: link up", "node=a@test")
@@ -52,8 +52,8 @@ describe("users, rules and bans", { timeout: 60_000 }, () => {
   })
 })
 
-describe("retained messages between nodes", { timeout: 60_000 }, () => {
-  it("are on every node, also on one that joins later or was away while they changed", async () => {
+describe("retained messages between nodes", { timeout: 300_000 }, () => {
+  it("are on every node, also on one that joins later or was offline during a change", async () => {
     const a = await farm.start("a@test")
     const b = await farm.start("b@test", "--cluster", a.address)
     await b.logged("cluster: link up", "node=a@test")

@@ -23,6 +23,9 @@ afterEach(async () => {
 const before = "the secret of the first year"
 const after = "the secret of the second year"
 
+/** A LinkedNode takes no part in membership: it must not be taken for dead meanwhile. */
+const patient = ["--set", "cluster.suspicion_timeout=10m"]
+
 const secretFile = (name: string): string => join(farm.directory, `${name}.secret`)
 
 const withSecret = (name: string, ...lines: ReadonlyArray<string>): ReadonlyArray<string> => {
@@ -30,8 +33,8 @@ const withSecret = (name: string, ...lines: ReadonlyArray<string>): ReadonlyArra
   return ["--cluster-secret-file", secretFile(name)]
 }
 
-describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
-  it("the secret, node by node: messages go on, nothing acknowledged is lost, and the old secret opens nothing any more", async () => {
+describe("changes while the cluster runs", { timeout: 300_000 }, () => {
+  it("a new secret, node by node: no acknowledged message is lost, and the old secret is refused afterwards", async () => {
     const names = ["a@test", "b@test", "c@test"] as const
     const a = await farm.start("a@test", ...withSecret("a@test", before))
     const b = await farm.start("b@test", ...withSecret("b@test", before), "--cluster", a.address)
@@ -70,9 +73,9 @@ describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
     for (const node of nodes) await change(node, 1, after, before)
     assert.notMatch(a.process.stderr + b.process.stderr + c.process.stderr, /link down/)
     for (const node of nodes) await change(node, 1, after)
-    assert.notMatch(a.process.stderr + b.process.stderr + c.process.stderr, /another cluster secret/)
+    assert.notMatch(a.process.stderr + b.process.stderr + c.process.stderr, /different cluster secret/)
     const late = await farm.start("late@test", ...withSecret("late", before), "--cluster", a.address)
-    await late.logged("cluster: node refused", `reason="another cluster secret"`)
+    await late.logged("cluster: node refused", `reason="different cluster secret"`)
     const fresh = await farm.start("fresh@test", ...withSecret("fresh", after), "--cluster", a.address)
     await fresh.logged("cluster: link up", "node=c@test")
 
@@ -103,7 +106,7 @@ describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
     await a.logged("cluster: TLS handshake failed", "reason=")
     put("b", "other")
     b.process.signal("SIGHUP")
-    await b.logged("cluster: certificates changed, for links from now on", "")
+    await b.logged("cluster: certificates changed for new links", "")
     await a.logged("cluster: link up", "node=b@test")
     const shown = await new Promise<string>((resolve, reject) => {
       const client = files.pair("client")
@@ -124,7 +127,7 @@ describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
     assert.strictEqual((await a.ctl("cluster", "status")).stdout.match(/ up /g)?.length, 1)
   })
 
-  it("a reload that changes nothing asks for no restart, not for the name that a node without one has of its address", async () => {
+  it("a reload without changes asks for no restart, even if the node's name comes from its address", async () => {
     const a = await farm.start("a", "--node-name", "emqttd@127.0.0.1", "--set", "cluster.advertise=203.0.113.1")
     a.process.signal("SIGHUP")
     await a.logged("settings read again", "")
@@ -132,11 +135,26 @@ describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
     assert.notMatch(a.process.stderr, /needs a restart|secret changed|certificates changed/)
   })
 
-  it("the version: a node that speaks a later one too joins; what this one does not know is passed over", async () => {
-    const a = await farm.start("a@test", "--set", "cluster.secret=s3cret")
+  it("nodes of release 0.1.0 are accepted while the setting is present", async () => {
+    const file = join(farm.directory, "upgrade.toml")
+    writeFileSync(file, "[cluster]\nallow_protocol_1 = true\n")
+    const a = await farm.start("a@test", "--set", "cluster.secret=s3cret", ...patient, "--config", file)
+    await a.process.told(/nodes of release 0\.1\.0 can take part.* remove_after_the_upgrade=cluster\.allow_protocol_1/)
+    young = new LinkedNode("old@test", { versions: { lowest: 1, highest: 1 } })
+    young.live().links.dialer.add([{ host: "127.0.0.1", port: Number(a.address.split(":")[1]) }], young.now)
+    await a.logged("cluster: link up", "node=old@test")
+    writeFileSync(file, "[cluster]\n")
+    a.process.signal("SIGHUP")
+    await a.logged("cluster: setting changed", "key=cluster.allow_protocol_1 value=false links_closed=1")
+    await a.logged("cluster: node refused", `the other one 1" hint="cluster.allow_protocol_1 = true`)
+    assert.notMatch(a.process.stderr, /needs a restart/)
+  })
+
+  it("a node with a later version joins, and unknown fields are ignored", async () => {
+    const a = await farm.start("a@test", "--set", "cluster.secret=s3cret", ...patient)
     const [host = "", port = ""] = a.address.split(":")
     young = new LinkedNode("young@test", {
-      versions: { lowest: 1, highest: 2 },
+      versions: { lowest: 2, highest: 3 },
       settings: { heartbeatIntervalMillis: 60_000 }
     })
     young.live().links.dialer.add([{ host, port: Number(port) }], young.now)
@@ -151,11 +169,11 @@ describe("what is changed while the cluster runs", { timeout: 90_000 }, () => {
     await until(() => links.links.get("a@test")?.queue.bytes === 0)
     const { members } = JSON.parse((await a.ctl("cluster", "status", "--json")).stdout)
     const member = members.find(({ name }: { name: string }) => name === "young@test")
-    assert.deepInclude(member, { link: "up", protocol: 1, program: "" })
-    assert.notMatch(a.process.stderr, /not understood|link down/)
-    const tooYoung = new LinkedNode("later@test", { versions: { lowest: 2, highest: 3 } })
+    assert.deepInclude(member, { link: "up", protocol: 2, program: "" })
+    assert.notMatch(a.process.stderr, /invalid frame|link down/)
+    const tooYoung = new LinkedNode("later@test", { versions: { lowest: 3, highest: 4 } })
     tooYoung.live().links.dialer.add([{ host, port: Number(port) }], tooYoung.now)
-    await a.logged("cluster: node refused", "a@test speaks 1, the other one 2 to 3")
+    await a.logged("cluster: node refused", "a@test speaks 2, the other one 3 to 4")
     await tooYoung.close()
   })
 })

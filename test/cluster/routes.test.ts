@@ -233,7 +233,7 @@ describe("Routes", () => {
     for (const key of ["x/+", "y"]) set(a, key, 2)
     const told: Array<string> = []
     const bus = network.node("b", 1)
-    const routes = new Routes({ bus, own: new Filters(), onOwed: (name, owed) => told.push(`${name} ${owed}`) })
+    const routes = new Routes({ bus, own: new Filters(), onDurable: (name, owed) => told.push(`${name} ${owed}`) })
     bus.add(routes)
     routes.expect("a")
     const node = routes.numberOf("a")

@@ -27,7 +27,9 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
       instance: randomBytes(16),
       nonce: randomBytes(32),
       window: 4_194_304,
-      program: "a later one"
+      program: "a later one",
+      isProtected: false,
+      secretFile: ""
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)
@@ -55,10 +57,10 @@ describe(`strangers under load, seed ${seed}`, { timeout: 240_000 + rounds * 30_
       chaos.farm.start("double-2", "--node-name", b.name, ...knocks)
     ])
     const lines: ReadonlyArray<readonly [string, string]> = [
-      ["cluster: node refused", "another cluster secret"],
-      ["cluster: refused by a node", "another cluster.name"],
-      ["cluster: refused by a node", "a node with this node.name is in the cluster already"],
-      ["cluster: refused by a node", "a node with this node.name is in the cluster already"]
+      ["cluster: node refused", "different cluster secret"],
+      ["cluster: refused by a node", "different cluster.name"],
+      ["cluster: refused by a node", "the cluster already has a node with this node.name"],
+      ["cluster: refused by a node", "the cluster already has a node with this node.name"]
     ]
     for (const [index, stranger] of strangers.entries()) {
       const [line, reason] = lines[index] ?? ["", ""]

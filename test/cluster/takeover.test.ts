@@ -58,7 +58,8 @@ class Nodes {
           sessions,
           journal: services.journal,
           now,
-          moveMillis: 2_000,
+          // No test waits for these time-outs. On a busy machine, a node may need seconds for a hundred sessions.
+          moveMillis: 20_000,
           post: (task) => !this.full.has(name) && this.#tasks.push(task) > 0,
           flushRoutes: () => ({ epoch: 1, version: 1 }),
           knowsRoutes: () => true,
@@ -70,8 +71,8 @@ class Nodes {
             members: members(name),
             clock: new HybridClock(now),
             now,
-            claimMillis: 1_000,
-            moveMillis: 4_000,
+            claimMillis: 10_000,
+            moveMillis: 40_000,
             onYield,
             judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => moves.post(() => reply(may)))
           })
@@ -94,11 +95,11 @@ class Nodes {
     for (const task of this.#tasks.splice(0)) task()
     const now = performance.timeOrigin + performance.now()
     this.network.advance(Math.max(0, now - this.network.now))
-    setImmediate(() => this.#turn())
+    setTimeout(() => this.#turn(), 1)
   }
 
   async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise((resolve) => setImmediate(resolve))
+    while (!condition()) await new Promise((resolve) => setTimeout(resolve, 1))
   }
 
   async stop(): Promise<void> {
@@ -439,10 +440,12 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
     expect(eve.connack.sessionPresent).toBe(false)
     nodes.network.connect("a", "b")
     nodes.network.connect("a", "c")
-    await nodes.until(() => nodes.of("a").broker.sessions.get("s") === undefined && nodes.takeover("a").moving === 0)
-    await nodes.until(() => nodes.takeover("b").moving === 0)
+    const { counters } = nodes.of("b").broker
+    await nodes.until(() => counters.deliveries_dropped_denied_total > 0)
+    await nodes.until(() => nodes.takeover("a").moving === 0 && nodes.takeover("b").moving === 0)
     await eve.expectNothing()
-    expect(nodes.of("b").broker.counters.deliveries_dropped_denied_total).toBe(10)
+    expect(counters.deliveries_dropped_denied_total).toBe(10)
+    expect(nodes.of("a").broker.sessions.get("s")).toBeUndefined()
     await eve.subscribe("q", 1)
     const near = await nodes.of("b").connect(5, { clientId: "near" })
     await near.publish("q", "for eve", { qos: 1 })

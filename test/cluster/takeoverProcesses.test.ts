@@ -1,5 +1,7 @@
 // A session follows its client between real nodes over real links.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { writeFileSync } from "node:fs"
+import { join } from "node:path"
 import { TestClient } from "../support/TestClient.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 
@@ -24,7 +26,7 @@ const three = async () => {
   return [a, b, c] as const
 }
 
-describe("take-over between nodes", { timeout: 60_000 }, () => {
+describe("take-over between nodes", { timeout: 300_000 }, () => {
   it("the client finds its session wherever it connects, with what it is owed, and the former connection is told", async () => {
     const [a, b, c] = await three()
     const first = await connect(a, "s")
@@ -106,6 +108,26 @@ describe("take-over between nodes", { timeout: 60_000 }, () => {
       }
       client.drop()
     }
+  })
+
+  it("a session that a leaving node gives away keeps the limits of its zone", async () => {
+    const zoned = join(farm.directory, "zoned.toml")
+    writeFileSync(zoned, `[listeners.tcp]\nzone = "field"\n[queue]\ncapacity = 2\n[zones.field.queue]\ncapacity = 50\n`)
+    const a = await farm.start("a@test", "--config", zoned)
+    const b = await farm.start("b@test", "--config", zoned, "--cluster", a.address)
+    await b.logged("cluster: link up", "node=a@test")
+    await a.logged("cluster: link up", "node=b@test")
+    const away = await connect(a, "away")
+    await away.subscribe("q", 1)
+    await away.disconnect()
+    assert.strictEqual((await a.ctl("cluster", "leave")).code, 0)
+    await b.logged("cluster: member has left", "node=a@test")
+    const publisher = await connect(b, "p")
+    for (let i = 0; i < 10; i++) await publisher.publish("q", `${i}`, { qos: 1 })
+    const back = await connect(b, "away")
+    const packets = await back.receivePublishes(10)
+    assert.deepStrictEqual(packets.map(({ payload }) => String(payload)), [..."0123456789"])
+    for (const client of [publisher, back]) client.drop()
   })
 
   it("a node that is stopped stays until the sessions of its clients have followed them", async () => {

@@ -24,7 +24,7 @@ const tell = (what: string): void => {
   )
 }
 
-describe(`kill -9 under load, seed ${seed}`, { timeout: 60_000 + rounds * 60_000 }, () => {
+describe(`kill -9 under load, seed ${seed}`, { timeout: 300_000 + rounds * 60_000 }, () => {
   it("of one worker: clients go on at the other; nothing acknowledged is lost, order is kept, and it comes back", async () => {
     const started = node = await WorkerNode.start(...enough)
     const random = seeded(seed)
@@ -36,7 +36,7 @@ describe(`kill -9 under load, seed ${seed}`, { timeout: 60_000 + rounds * 60_000
       const victim = (await started.status()).workers.find((one) => one.worker === worker)
       killed.push(worker)
       process.kill(victim?.process ?? 0, "SIGKILL")
-      await started.process.told(new RegExp(`(?:worker ended, it is started again"[^]*){${round + 1}}`))
+      await started.process.told(new RegExp(`(?:worker ended and will be restarted"[^]*){${round + 1}}`))
       await load.progress(50)
       const starts = killed.filter((one) => one === worker).length + 1
       await started.process.told(new RegExp(`(?:is ready" worker=${worker}[^]*){${starts}}`))

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { formatDuration, formatSize, parseDuration, parseSize } from "../../src/config/Quantity.ts"
 
 describe("durations", () => {
-  it("are read in every writing", () => {
+  it("are read in all notations", () => {
     const cases: ReadonlyArray<readonly [string, number | undefined]> = [
       ["10s", 10_000],
       ["1m30s", 90_000],
@@ -28,7 +28,7 @@ describe("durations", () => {
     for (const [text, millis] of cases) assert.strictEqual(parseDuration(text), millis, text)
   })
 
-  it("are written as shortly as they are exact", () => {
+  it("are written in the shortest exact form", () => {
     assert.deepStrictEqual(
       [0, 1, 999, 1_000, 90_000, 7_200_000, 86_400_000 * 3650, 3_600_001, Infinity].map(formatDuration),
       ["0s", "1ms", "999ms", "1s", "1m30s", "2h", "3650d", "1h1ms", "never"]
@@ -46,7 +46,7 @@ describe("durations", () => {
 })
 
 describe("sizes", () => {
-  it("are read in every writing", () => {
+  it("are read in all notations", () => {
     const cases: ReadonlyArray<readonly [string, number | undefined]> = [
       ["1MiB", 1_048_576],
       ["64 KiB", 65_536],

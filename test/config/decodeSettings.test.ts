@@ -35,15 +35,15 @@ const faults = (layers: Layers): ReadonlyArray<string> => {
 
 const portFlag = (value: string): Assignment => ({ path: ["listeners", "tcp", "port"], value, origin: "--port" })
 
-describe("what is good", () => {
-  it("nothing at all gives the defaults", () => {
+describe("valid settings", () => {
+  it("an empty text gives the defaults", () => {
     assert.deepStrictEqual(settings({}), defaultSettings)
     assert.deepStrictEqual(settings({ yaml: "" }), defaultSettings)
     assert.deepStrictEqual(settings({ yaml: "# nothing\nnode:\nlisteners:\n  tcp:\n" }), defaultSettings)
     assert.deepStrictEqual(settings({ toml: "[node]\n[listeners.tcp]\n[retain]\n" }), defaultSettings)
   })
 
-  it("WebSocket on 8083 is there as long as nothing is said about listeners", () => {
+  it("the WebSocket listener exists as long as no listener is configured", () => {
     const placed = (layers: Layers) =>
       settings(layers).listeners.map(({ address, name, path, port, type }) =>
         `${name} ${type} ${address}:${port}${path}`
@@ -61,7 +61,7 @@ describe("what is good", () => {
     assert.notStrictEqual(settings({ toml: "[listeners.ws]\nport = 8083" }).listeners[1], defaultWebSocketListener)
   })
 
-  it("values in every writing", () => {
+  it("accepts all notations of values", () => {
     const { access, connection, listeners, log, node, retain, session } = settings({
       toml: `
 [node]
@@ -115,7 +115,7 @@ max_total = "1GB"
   })
 })
 
-describe("the overlay", () => {
+describe("the order of sources", () => {
   const toml = `[listeners.tcp]\nport = 1\naddress = "10.0.0.1"\n[session]\nmax_inflight = 1\n`
 
   it("defaults < file < environment < flags, key by key", () => {
@@ -124,10 +124,10 @@ describe("the overlay", () => {
     assert.strictEqual(decoded.listeners[0]?.port, 3)
     assert.strictEqual(decoded.listeners[0]?.address, "10.0.0.1")
     assert.strictEqual(decoded.session.maxInflight, 2)
-    assert.strictEqual(decoded.session.maxSubscriptions, 1000)
+    assert.strictEqual(decoded.session.maxSubscriptions, 100_000)
   })
 
-  it("the environment speaks every kind of value", () => {
+  it("the environment can set values of all types", () => {
     const decoded = settings({
       environment: {
         EMQTTD_CONNECTION__CONNECT_TIMEOUT: "5s",
@@ -151,7 +151,7 @@ describe("the overlay", () => {
     assert.deepStrictEqual(decoded.listeners.map(({ name, port }) => [name, port]), [["tcp", 1883], ["second", 1884]])
   })
 
-  it("a fault names who said it last", () => {
+  it("a fault names the source that took precedence", () => {
     const environment = { EMQTTD_LISTENERS__TCP__PORT: "x" }
     const expected = "listeners.tcp.port: expected a whole number from 0 to 65,535, got"
     assert.deepStrictEqual(faults({ toml: `[listeners.tcp]\nport = "y"` }), [`emqttd.toml:2: ${expected} "y"`])
@@ -160,7 +160,7 @@ describe("the overlay", () => {
     assert.strictEqual(settings({ toml: `[listeners.tcp]\nport = "y"`, flags: [portFlag("5")] }).listeners[0]?.port, 5)
   })
 
-  it("an unknown variable is a fault", () => {
+  it("reports an unknown variable", () => {
     assert.deepStrictEqual(
       faults({
         environment: { EMQTTD_SESION__MAX_INFLIGHT: "1", EMQTTD_SESSION__MAX_INFLIHGT: "1", EMQTTD__NODE: "1" }
@@ -173,7 +173,7 @@ describe("the overlay", () => {
     )
   })
 
-  it("a variable that makes a table of a value, or a value of a table, is told", () => {
+  it("reports a variable that sets a table as a value, or a value as a table", () => {
     assert.deepStrictEqual(faults({ toml, environment: { EMQTTD_SESSION__MAX_INFLIGHT__X: "1" } }), [
       "EMQTTD_SESSION__MAX_INFLIGHT__X: session.max_inflight: expected a whole number from 1 to 65,535, got a table"
     ])
@@ -184,7 +184,7 @@ describe("the overlay", () => {
 })
 
 describe("faults", () => {
-  it("all at once, each with its line, also those across tables", () => {
+  it("reports all faults at once with their lines, also those of several tables", () => {
     const toml = `# a comment
 [node]
 name = ""
@@ -213,6 +213,8 @@ keep_alive_multiplier = 0.5
 refused_subscriptions = [1]
 [log]
 level = "loud"
+[session]
+max_awaiting_pubrel = 100
 `
     assert.deepStrictEqual(faults({ toml }), [
       `emqttd.toml:3: node.name: expected a name like "emqttd@10.0.0.1", at most 255 characters, got ""`,
@@ -220,10 +222,10 @@ level = "loud"
       "emqttd.toml:6: listener: unknown key; did you mean listeners?",
       "emqttd.toml:9: listeners.tcp.port: expected a whole number from 0 to 65,535, got 70000",
       `emqttd.toml:10: listeners.tcp.type: expected "tcp", "tls", "ws" or "wss", got "quic"`,
-      "emqttd.toml:16: listeners.fourth.port: 0.0.0.0:1885 is taken by listeners.third; give one of them another port, or set listeners.third.enabled = false",
+      "emqttd.toml:16: listeners.fourth.port: 0.0.0.0:1885 is in use by listeners.third; give one of them another port, or set listeners.third.enabled = false",
       `emqttd.toml:18: connection.connect_timeout: expected a duration from "100ms" to "10m" (a bare number is milliseconds), got 10`,
       `emqttd.toml:19: connection.max_packet_size: expected a size from 128 bytes to 268,435,460 bytes (a bare number is bytes), got "1XB"`,
-      "emqttd.toml:20: connection.receive_maximum: 200 is more than session.max_awaiting_pubrel (100): a client within the one could break the other",
+      "emqttd.toml:20: connection.receive_maximum: 200 is more than session.max_awaiting_pubrel (100): a client could respect the first limit and exceed the second",
       "emqttd.toml:21: connection.max_inflight: unknown key; did you mean session.max_inflight?",
       "emqttd.toml:22: connection.maximum_qos: expected 0, 1 or 2, got 3",
       `emqttd.toml:23: connection.retain_available: expected true or false, got "maybe"`,
@@ -233,7 +235,7 @@ level = "loud"
     ])
   })
 
-  it("in YAML as in TOML", () => {
+  it("reports them for YAML as for TOML", () => {
     const yaml = `
 node: { name: "" }
 connection:
@@ -259,12 +261,12 @@ session:
     ])
   })
 
-  it("a default that a setting clashes with blames the setting", () => {
+  it("blames the configured value if it conflicts with a default", () => {
     assert.deepStrictEqual(faults({ toml: "[session]\nmax_awaiting_pubrel = 50" }), [
-      "emqttd.toml:2: connection.receive_maximum: 100 is more than session.max_awaiting_pubrel (50): a client within the one could break the other"
+      "emqttd.toml:2: connection.receive_maximum: 100 is more than session.max_awaiting_pubrel (50): a client could respect the first limit and exceed the second"
     ])
     assert.deepStrictEqual(faults({ toml: "[listeners.mine]\nport = 1883" }), [
-      "emqttd.toml:2: listeners.mine.port: 0.0.0.0:1883 is taken by listeners.tcp; give one of them another port, or set listeners.tcp.enabled = false"
+      "emqttd.toml:2: listeners.mine.port: 0.0.0.0:1883 is in use by listeners.tcp; give one of them another port, or set listeners.tcp.enabled = false"
     ])
     const apart = "[listeners.mine]\nport = 1883\n[listeners.tcp]\nenabled = false"
     assert.strictEqual(settings({ toml: apart }).listeners.length, 2)
@@ -272,7 +274,7 @@ session:
     assert.strictEqual(settings({ toml: free }).listeners.length, 3)
   })
 
-  it("names of listeners that the environment could not say", () => {
+  it("reports listener names that the environment cannot express", () => {
     for (const name of ["Mine", "a__b", "_a", "-a", "a".repeat(65)]) {
       assert.match(
         faults({ toml: `[listeners.${name}]\nport = 1` })[0] ?? "",
@@ -281,7 +283,7 @@ session:
     }
   })
 
-  it("ranges hold at both ends", () => {
+  it("checks both ends of each range", () => {
     const cases: ReadonlyArray<readonly [string, string, ReadonlyArray<unknown>, ReadonlyArray<unknown>]> = [
       ["listeners.tcp", "port", [0, 65_535], [-1, 65_536, 1.5, "1.5", "", true]],
       ["connection", "max_packet_size", [128, 268_435_460], [127, 268_435_461]],
@@ -306,7 +308,7 @@ session:
     }
   })
 
-  it("syntax errors have their line", () => {
+  it("reports the line of a syntax error", () => {
     assert.deepStrictEqual(faults({ toml: "[node\nname = 1" }), ["emqttd.toml:1: syntax: expected ']' (column 6)"])
     assert.deepStrictEqual(faults({ toml: "\n\nport 1883" }), ["emqttd.toml:3: syntax: expected '=' (column 6)"])
     assert.deepStrictEqual(faults({ toml: "[node]\n[log]\n[node]" }), [
@@ -327,18 +329,18 @@ session:
         faults({ toml: `[auth_jwt]\nsecret = ${value}` })[0]?.replace(/ \(column.*/, "")
       ),
       [
-        "emqttd.toml:2: syntax: invalid value; a text stands in quotes",
+        "emqttd.toml:2: syntax: invalid value; a text needs quotes",
         "emqttd.toml:2: syntax: invalid date-time",
         "emqttd.toml:2: syntax: integer out of range"
       ]
     )
     assert.deepStrictEqual(faults({ yaml: "auth_jwt:\n  secret: *hunter2" }), [
-      "emqttd.yaml:2: syntax: unknown alias; a text that begins with * stands in quotes"
+      "emqttd.yaml:2: syntax: unknown alias; a text that begins with * needs quotes"
     ])
     assert.deepStrictEqual(faults({ yaml: "- a\n- b" }), ['emqttd.yaml:1: expected tables of settings, got ["a","b"]'])
   })
 
-  it("keys that mean something to JavaScript are unknown keys", () => {
+  it("treats keys with a meaning in JavaScript as unknown keys", () => {
     assert.deepStrictEqual(faults({ toml: "[__proto__]\na = 1\n[node]\nconstructor = 1\n__proto__ = 2" }), [
       "emqttd.toml:1: __proto__: unknown key",
       "emqttd.toml:4: node.constructor: unknown key",

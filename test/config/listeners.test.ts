@@ -22,8 +22,8 @@ const settingsOf = (text: string): Settings => {
 
 const pair = `certificate = "a"\nkey = "b"\n`
 
-describe("a listener by its name", () => {
-  it("has the type and the port of the original", () => {
+describe("the defaults by the name of a listener", () => {
+  it("are the type and the port of the original", () => {
     const settings = settingsOf(`[listeners.tls]\n${pair}[listeners.ws]\n[listeners.wss]\n${pair}`)
     assert.deepStrictEqual(
       settings.listeners.map(({ name, port, type }) => [name, type, port]).toSorted(),
@@ -31,11 +31,33 @@ describe("a listener by its name", () => {
     )
   })
 
-  it("or those of its type, unless it has a port", () => {
+  it("are the port of its type, if only the type is set", () => {
     const text = `[listeners.secure]\ntype = "tls"\n${pair}[listeners.other]\ntype = "tls"\nport = 1\n${pair}`
     assert.deepStrictEqual(
       settingsOf(text).listeners.filter(({ type }) => type === "tls").map(({ name, port }) => [name, port]),
       [["secure", 8883], ["other", 1]]
+    )
+  })
+})
+
+describe("paths of WebSocket", () => {
+  it.each<readonly [string, string | ReadonlyArray<string>]>([
+    [`"/ws"`, "/ws"],
+    [`"/a,b"`, "/a,b"],
+    [`"/mqtt, /ws"`, ["/mqtt", "/ws"]],
+    [`["/mqtt"]`, "/mqtt"],
+    [`["/mqtt", "/"]`, ["/mqtt", "/"]]
+  ])("path = %s", (written, path) => {
+    assert.deepStrictEqual(
+      settingsOf(`[listeners.ws]\npath = ${written}`).listeners.find(({ type }) => type === "ws")?.path,
+      path
+    )
+  })
+
+  it.each([`"mqtt"`, `[]`, `["/mqtt", "ws"]`, `["/a b"]`])("not path = %s", (written) => {
+    assert.match(
+      String(decoded(`[listeners.ws]\npath = ${written}`)),
+      /^e\.toml:2: listeners\.ws\.path: expected a path that/
     )
   })
 })
@@ -47,7 +69,7 @@ describe("faults", () => {
       "e.toml:1: listeners.tls.key: missing: a listener of type tls needs one"
     ]],
     [`[listeners.tls]\n${pair}client_certificate = "optional"`, [
-      `e.toml:1: listeners.tls.ca: missing: client_certificate = "optional" needs authorities to judge by`
+      `e.toml:1: listeners.tls.ca: missing: client_certificate = "optional" needs the authorities that sign client certificates`
     ]],
     [`[listeners.tcp]\ncertificate_as = "user_name_cn"`, [
       `e.toml:2: listeners.tcp.certificate_as: needs client_certificate = "optional" or "required"`
@@ -59,11 +81,17 @@ describe("faults", () => {
     [`[listeners.tcp]\nmountpoint = "a/#"`, [
       `e.toml:2: listeners.tcp.mountpoint: expected a topic of at most 1,024 bytes without + and #, not beginning with $, got "a/#"`
     ]],
+    [`[listeners.tcp]\nmountpoint = "t/%u"`, [
+      `e.toml:2: listeners.tcp.mountpoint: "t/%u" lets the client "an" read the topics of "ann": write "t/%u/"`
+    ]],
+    [`[listeners.tcp]\nmountpoint = "%u-%c/x"`, [
+      `e.toml:2: listeners.tcp.mountpoint: "%u-%c/x" lets the client "an" read the topics of "ann": write "%u/-%c/x"`
+    ]],
     [`[listeners.tcp]\naddress = "unix:relative"`, [
       `e.toml:2: listeners.tcp.address: expected an IP address or a host name, without port, or unix: and a path, got "unix:relative"`
     ]],
-    ["[zones.a.connection]\nreceive_maximum = 200", [
-      "e.toml:2: zones.a.connection.receive_maximum: 200 is more than session.max_awaiting_pubrel (100): a client within the one could break the other"
+    ["[zones.a.connection]\nreceive_maximum = 200\n[session]\nmax_awaiting_pubrel = 100", [
+      "e.toml:2: zones.a.connection.receive_maximum: 200 is more than session.max_awaiting_pubrel (100): a client could respect the first limit and exceed the second"
     ]],
     ["[zones.a.session]\nmax_sessions = 3", [
       "e.toml:2: zones.a.session.max_sessions: unknown key; did you mean zones.a.session.max_expiry?"
@@ -77,15 +105,20 @@ describe("faults", () => {
     )
   })
 
-  it("two on one Unix socket", () => {
+  it.each(["", "site", "t/%u/", "%c/x", "t/%u-data/", "%u/of/%c/"])("none with mountpoint = %j", (mountpoint) => {
+    const text = `[listeners.tcp]\nmountpoint = ${JSON.stringify(mountpoint)}`
+    assert.include(settingsOf(text).listeners.map((one) => one.mountpoint), mountpoint)
+  })
+
+  it("reports two listeners on one Unix socket", () => {
     const same = `address = "unix:/tmp/x.sock"`
     const found = decoded(`[listeners.tcp]\n${same}\n[listeners.second]\n${same}\nport = 7`)
-    assert.match(String(found), /unix:\/tmp\/x\.sock is taken by listeners\.tcp/)
+    assert.match(String(found), /unix:\/tmp\/x\.sock is in use by listeners\.tcp/)
   })
 })
 
 describe("a zone", () => {
-  it("has its own values, and the node's for the rest", () => {
+  it("has its own values, and otherwise those of the node", () => {
     const settings = settingsOf(`[connection]\nmax_packet_size = 1000\n[zones.a.connection]\nreceive_maximum = 7`)
     const zoned = zonedSettings(settings, "a")
     assert.include(zoned.connection, { receiveMaximum: 7, maxPacketSize: 1000 })
@@ -102,7 +135,7 @@ describe("a reload", () => {
     session: { ...session, maxSessions: 5, maxInflight: 6 }
   }
 
-  it("takes what holds for the next client, and names the rest", () => {
+  it("applies settings for new clients, and names the others", () => {
     const live = withLiveTables(defaultSettings, next)
     assert.deepStrictEqual(live.listeners, [])
     assert.strictEqual(live.router, router)
@@ -115,7 +148,7 @@ describe("a reload", () => {
 })
 
 describe("networks", () => {
-  it("are IPv4, IPv6, or one address; what is none is undefined", () => {
+  it("are IPv4, IPv6 or single addresses, and anything else is undefined", () => {
     for (const text of ["10.0.0.0/8", "1.2.3.4", "fd00::/8", "::1", "0.0.0.0/0"]) {
       assert.isDefined(networkOf(text), text)
     }
@@ -124,7 +157,7 @@ describe("networks", () => {
     }
   })
 
-  it("contain an address, however a socket writes it", () => {
+  it("contain an address in any notation", () => {
     const networks = networksOf(["10.0.0.0/8", "fe80::/10"])
     for (const address of ["10.255.0.1", "::ffff:10.1.1.1", "fe80::1%eth0"]) {
       assert.isTrue(isWithin(networks, address), address)

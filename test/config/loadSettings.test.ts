@@ -4,7 +4,7 @@ import type { Environment } from "../../src/config/environment.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
 
 const failure = (tag: PlatformError.SystemErrorTag, cause?: unknown) =>
-  PlatformError.systemError({ _tag: tag, module: "FileSystem", method: "readFileString", cause })
+  PlatformError.systemError({ _tag: tag, module: "FileSystem", method: "readFile", cause })
 
 /** A disk with these files; a value that is an error is what reading gives. */
 const disk = (files: { readonly [name: string]: string | PlatformError.PlatformError }) =>
@@ -13,9 +13,9 @@ const disk = (files: { readonly [name: string]: string | PlatformError.PlatformE
       const found = files[name]
       return found instanceof PlatformError.PlatformError ? Effect.fail(found) : Effect.succeed(found !== undefined)
     },
-    readFileString: (name) => {
+    readFile: (name) => {
       const found = files[name] ?? failure("NotFound")
-      return typeof found === "string" ? Effect.succeed(found) : Effect.fail(found)
+      return typeof found === "string" ? Effect.succeed(new TextEncoder().encode(found)) : Effect.fail(found)
     }
   })
 
@@ -31,8 +31,8 @@ const load = (
     Effect.provide(disk(files))
   )
 
-describe("the file", () => {
-  it.effect("is looked for in its order, and none is fine", () =>
+describe("the settings file", () => {
+  it.effect("is searched in a fixed order, and may be missing", () =>
     Effect.gen(function* () {
       const here = { "emqttd.toml": inflight(1) }
       const there = { "/etc/emqttd/emqttd.toml": inflight(2) }
@@ -46,7 +46,7 @@ describe("the file", () => {
       assert.deepStrictEqual(yield* load(here, { environment: { EMQTTD_CONFIG: "" } }), ["emqttd.toml", 1])
     }))
 
-  it.effect("that is named has to be there; one that is there has to be readable", () =>
+  it.effect("must exist if it is named, and must be readable if it exists", () =>
     Effect.gen(function* () {
       const directory = Object.assign(new Error("EISDIR"), { code: "EISDIR" })
       assert.deepStrictEqual(yield* load({}, { file: "a.toml" }), ["a.toml: no such file"])
@@ -60,7 +60,7 @@ describe("the file", () => {
       assert.match(String(yield* load({ "emqttd.toml": failure("Busy") })), /^emqttd\.toml: cannot be read \(/)
     }))
 
-  it.effect("whose syntax is wrong gives that fault alone; others come together", () =>
+  it.effect("with a syntax error gives only that fault; other faults are reported together", () =>
     Effect.gen(function* () {
       const environment = { EMQTTD_SESSION__MAX_INFLIGHT: "x" }
       assert.deepStrictEqual(yield* load({ "emqttd.toml": "[node" }, { environment }), [

@@ -6,15 +6,36 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { valueAt } from "../../src/config/SettingsSource.ts"
 import { knownKeys } from "../../src/config/SettingsSchema.ts"
 
 const root = path.resolve(import.meta.dirname, "../..")
 const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
 const manual = read("etc/emqttd.toml")
 const isSetting = /^#([a-z][a-z0-9_]* = )/
-const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1")).join("\n")
+/** There is no bridge by default, so the headers of their tables are comments too. */
+const isTableHeader = /^#(\[{1,2}(?:bridges\.cloud|message_rules\.|sinks\.|plugin_settings\.))/
+const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
+  .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace('filter = ""', 'filter = "a"')
+
+/** The settings of the manual if all its lines are active. */
+const complete: Settings = {
+  ...defaultSettings,
+  bridges: [{
+    ...bridgeDefaults,
+    name: "cloud",
+    addresses: ["mqtt://broker.invalid"],
+    topics: [{ ...bridgeTopicDefaults, filter: "a" }]
+  }],
+  message_rules: [{ ...messageRuleDefaults, name: "temperatures", sql: "" }],
+  sinks: [{ ...sinkDefaults, name: "database", type: "postgres" }],
+  plugin_settings: [{ name: "humidity", inProcess: false, values: {} }]
+}
 
 const settingsOf = (text: string): Settings => {
   const decoded = Result.flatMap(
@@ -35,31 +56,37 @@ const overlaid = (under: unknown, over: unknown): unknown =>
     : over
 
 describe("etc/emqttd.toml", () => {
-  it("as it is, it changes nothing", () => assert.deepStrictEqual(settingsOf(manual), defaultSettings))
+  it("changes nothing as it is", () => assert.deepStrictEqual(settingsOf(manual), defaultSettings))
 
-  it("with every line uncommented it says the defaults, each setting once, in the schema's own writing", () => {
+  it("has the defaults in the schema's own notation if all its lines are active, each setting once", () => {
     const parsed = Toml.parse(uncommented)
     assert.isTrue(Result.isSuccess(parsed))
     const tree: unknown = JSON.parse(JSON.stringify(Result.getOrThrow(parsed)))
     // Listeners share their keys: each stands once, in the table of one that it concerns.
-    const inAll = settingsTree(defaultSettings)
+    const inAll = settingsTree(complete)
     assert.deepStrictEqual(overlaid(inAll, tree), inAll)
-    assert.deepStrictEqual(settingsOf(uncommented), defaultSettings)
+    assert.deepStrictEqual(settingsOf(uncommented), complete)
   })
 
-  it("leaves no setting out, and explains each", () => {
+  it("has every setting with an explanation", () => {
     const documented: Array<string> = []
     let table = ""
     const lines = manual.split("\n")
     for (const [index, line] of lines.entries()) {
-      table = /^\[([a-z_.]+)\]$/.exec(line)?.[1]?.replace(/^listeners\.(?:tcp|ws)$/, "listeners.*") ?? table
+      table = /^#?\[{1,2}([a-z_.]+)\]{1,2}$/.exec(line)?.[1]?.replace(/^listeners\.(?:tcp|ws)$/, "listeners.*")
+        .replace("bridges.cloud", "bridges.*")
+        .replace("message_rules.temperatures", "message_rules.*").replace("sinks.database", "sinks.*")
+        .replace("plugin_settings.humidity", "plugin_settings.*") ?? table
       if (!isSetting.test(line)) continue
       documented.push(`${table}.${/^#([a-z0-9_]+)/.exec(line)?.[1]}`)
       assert.match(lines[index - 1] ?? "", /^# \S/, `line ${index + 1} has no explanation above it`)
     }
     assert.deepStrictEqual(
       [...new Set(documented)].toSorted(),
-      [...knownKeys].flatMap(([table, keys]) => keys.map((key) => `${table}.${key}`)).toSorted()
+      // The keys of [http_listeners.*] are described in [http], and `topics` is a list of tables.
+      [...knownKeys].filter(([table]) => table !== "http_listeners.*").flatMap(([table, keys]) =>
+        keys.map((key) => `${table}.${key}`)
+      ).filter((key) => key !== "bridges.*.topics").toSorted()
     )
   })
 
@@ -68,8 +95,19 @@ describe("etc/emqttd.toml", () => {
   })
 })
 
+describe("docs/moving.md", () => {
+  it("has the current defaults in its last column", () => {
+    const rows = read("docs/moving.md").matchAll(/^\| .*\(`(\w+)\.(\w+)`\) .*\| +(\S+) +\|$/gm)
+    const stated = [...rows].map(([, table = "", key = "", value]) => [`${table}.${key}`, value])
+    const tree = settingsTree(defaultSettings)
+    const inForce = stated.map(([path = ""]) => [path, String(valueAt(tree, path.split(".")))])
+    assert.isAtLeast(stated.length, 12)
+    assert.deepStrictEqual(stated, inForce)
+  })
+})
+
 describe("etc/paho.toml", () => {
-  it("has what the suite asks for", () => {
+  it("has the settings that the test suite needs", () => {
     const { access, connection, listeners, session } = settingsOf(read("etc/paho.toml"))
     assert.deepStrictEqual(access.refusedSubscriptions, ["test/nosubscribe"]) // test_subscribe_failure
     assert.notStrictEqual(access.anonymous, "nowhere")
@@ -87,7 +125,7 @@ describe("etc/paho.toml", () => {
 describe("renderSettings", () => {
   const changed: Settings = {
     ...defaultSettings,
-    node: { ...defaultSettings.node, dataDir: `C:\\a "b"\u007f\n`, memoryHighWatermark: 0.25 },
+    node: { ...defaultSettings.node, dataDir: `C:\\a "b"`, memoryHighWatermark: 0.25 },
     listeners: [
       { ...defaultSettings.listeners[0]!, port: 1 },
       { ...defaultSettings.listeners[0]!, name: "second-one", address: "::", port: 2, enabled: false }
@@ -99,7 +137,13 @@ describe("renderSettings", () => {
       noMatch: "deny",
       denyCovers: false
     },
-    connection: { ...defaultSettings.connection, maxPacketSize: 1_000_001, connectTimeoutMillis: 1_500, maximumQoS: 0 },
+    connection: {
+      ...defaultSettings.connection,
+      responseInformation: "\u007f\n",
+      maxPacketSize: 1_000_001,
+      connectTimeoutMillis: 1_500,
+      maximumQoS: 0
+    },
     session: { ...defaultSettings.session, maxExpiryMillis: 3_600_000, persistentExpiryMillis: Infinity }
   }
 
@@ -108,7 +152,7 @@ describe("renderSettings", () => {
     assert.deepStrictEqual(settingsOf(renderToml(changed)), changed)
   })
 
-  it("JSON gives the same settings again: it is YAML", () => {
+  it("JSON gives the same settings again, because it is YAML", () => {
     for (const settings of [defaultSettings, changed]) {
       const source = parseSettings("x.yaml", renderJson(settings))
       assert.deepStrictEqual(Result.getOrThrow(decodeSettings([Result.getOrThrow(source)])), settings)

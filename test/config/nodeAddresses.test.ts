@@ -8,6 +8,7 @@ import { type ClusterSettings, defaultSettings, type Settings } from "../../src/
 const settings = (cluster: Partial<ClusterSettings>, name = defaultSettings.node.name): Settings => ({
   ...defaultSettings,
   node: { ...defaultSettings.node, name },
+  connection: { ...defaultSettings.connection, maxPacketSize: 1024 * 1024 },
   cluster: { ...defaultSettings.cluster, ...cluster }
 })
 
@@ -15,7 +16,7 @@ const faults = (cluster: Partial<ClusterSettings>): ReadonlyArray<string> =>
   clusterFaults(settings(cluster)).map(({ paths, message }) => `${paths[0]?.join(".")}: ${message}`)
 
 describe("addresses of nodes", () => {
-  it("are read in all their forms", () => {
+  it("are read in all forms", () => {
     const read = (text: string) => nodeAddressOf(text)
     assert.deepStrictEqual(read("10.0.0.1"), { host: "10.0.0.1", port: 4370 })
     assert.deepStrictEqual(read("host.example:1"), { host: "host.example", port: 1 })
@@ -25,7 +26,7 @@ describe("addresses of nodes", () => {
     for (const wrong of ["", "a:b", "a:65536", "a b", "fd00::1", "unix:", "http://a"]) assert.isUndefined(read(wrong))
   })
 
-  it("without a secret a node listens on loopback, with one everywhere, and tells others an address of its own", () => {
+  it("without a secret a node listens only on loopback addresses, with a secret on all, and it announces its own", () => {
     assert.deepStrictEqual(clusterListensOn(settings({}).cluster), { host: "127.0.0.1", port: 4370 })
     const everywhere = settings({ secret: "x" }).cluster
     assert.deepStrictEqual(clusterListensOn(everywhere), { host: "0.0.0.0", port: 4370 })
@@ -40,32 +41,35 @@ describe("addresses of nodes", () => {
     )
   })
 
-  it("a node of a cluster without a name has one of its address; every other keeps its own", () => {
+  it("a cluster node without a name gets one from its address, and other nodes keep theirs", () => {
     assert.strictEqual(nodeNameOf(settings({})), "emqttd@127.0.0.1")
     assert.strictEqual(nodeNameOf(settings({ listen: "127.0.0.1:4371" })), "emqttd@127.0.0.1:4371")
     assert.strictEqual(nodeNameOf(settings({ listen: "127.0.0.1:4371", advertise: "10.0.0.7" })), "emqttd@10.0.0.7")
     assert.strictEqual(nodeNameOf(settings({ listen: "127.0.0.1:4371" }, "mine@here")), "mine@here")
   })
 
-  it("settings that would let strangers in, or could not work, are faults", () => {
+  it("reports settings that would admit unknown nodes or cannot work", () => {
     assert.deepStrictEqual(faults({ tls: true, secret: "a", secretFile: "b" }), [], "nothing holds without a cluster")
     assert.match(
       faults({ listen: "10.0.0.1:4370" }).join(),
-      /^cluster\.listen: 10\.0\.0\.1 can be reached from other machines/
+      /^cluster\.listen: other machines can reach 10\.0\.0\.1/
     )
     assert.deepStrictEqual(faults({ listen: "10.0.0.1:4370", secret: "x" }), [])
     assert.deepStrictEqual(faults({ listen: "[::1]:4370" }), [])
-    assert.match(faults({ peers: ["[::1]", "10.0.0.2:4371"] }).join(), /^cluster\.peers: 10\.0\.0\.2 is not loopback/)
+    assert.match(
+      faults({ peers: ["[::1]", "10.0.0.2:4371"] }).join(),
+      /^cluster\.peers: 10\.0\.0\.2 is not a loopback address/
+    )
     assert.deepStrictEqual(faults({ peers: ["10.0.0.2:4371"], secret: "x" }), [])
     assert.deepStrictEqual(faults({ peers: ["127.0.0.1:4371", "[::1]", "localhost", "unix:/a"] }), [])
     assert.match(
       faults({ peers: ["a"], secret: "a", secretFile: "b" }).join(),
-      /^cluster\.secret_file: there is a secret as well/
+      /^cluster\.secret_file: cluster\.secret is set too/
     )
     assert.strictEqual(faults({ peers: ["a"], tls: true }).length, 3)
     assert.match(
       faults({ peers: ["a"], maxFrameBytes: 1024 * 1024 }).join(),
-      /^cluster\.max_frame: has to be 256 KiB above/
+      /^cluster\.max_frame: must be at least 256 KiB larger/
     )
   })
 })

@@ -1,8 +1,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { Toml, Yaml } from "effect/encoding"
-import { tomlPositions } from "../../src/config/tomlPositions.ts"
-import { yamlPositions } from "../../src/config/yamlPositions.ts"
+import type { SettingsScan } from "../../src/config/SettingsScan.ts"
+import { scanToml, tomlPositions } from "../../src/config/tomlPositions.ts"
+import { scanYaml } from "../../src/config/yamlPositions.ts"
+
+const yamlPositions = (text: string) => scanYaml(text).positions
 
 /** Asserts that the text parses, and the line of each key named. */
 const expectLines = (positions: ReadonlyMap<string, number>, expected: { readonly [path: string]: number }) =>
@@ -12,7 +15,7 @@ const expectLines = (positions: ReadonlyMap<string, number>, expected: { readonl
   )
 
 describe("lines of TOML keys", () => {
-  it("in every form a key can have", () => {
+  it("are found for all forms of keys", () => {
     const text = [
       "# [not] a = table",
       "top = 1",
@@ -71,20 +74,10 @@ describe("lines of TOML keys", () => {
     })
     for (const path of positions.keys()) assert.isFalse(path.includes("inside") || path.includes("not"), path)
   })
-
-  it("ends on any text, also one the parser refuses", () => {
-    const pieces = ["[", "]", "{", "}", "=", `"`, "'", `"""`, "'''", ",", ".", "a", "\n", " ", "#", "\\", "é", "\uFEFF"]
-    const random = seeded(1)
-    for (let run = 0; run < 2000; run++) {
-      const text = Array.from({ length: 1 + random(30) }, () => pieces[random(pieces.length)]).join("")
-      tomlPositions(text)
-      yamlPositions(text)
-    }
-  })
 })
 
 describe("lines of YAML keys", () => {
-  it("in every form a key can have", () => {
+  it("are found for all forms of keys", () => {
     const text = [
       "---",
       "# not: a key",
@@ -169,7 +162,7 @@ const randomShape = (random: (below: number) => number, depth: number): Shape =>
 }
 
 describe("random documents", () => {
-  it("TOML: each key where it was written (1,000 documents)", () => {
+  it("TOML: finds the line of each key (1,000 documents)", () => {
     const random = seeded(7)
     for (let run = 0; run < 1000; run++) {
       const lines: Array<string> = []
@@ -204,7 +197,7 @@ describe("random documents", () => {
     }
   })
 
-  it("YAML: each key where it was written (1,000 documents)", () => {
+  it("YAML: finds the line of each key (1,000 documents)", () => {
     const random = seeded(9)
     for (let run = 0; run < 1000; run++) {
       const lines: Array<string> = []
@@ -244,13 +237,55 @@ describe("random documents", () => {
       }
       write(randomShape(random, 3), [], "")
       const text = lines.join("\n")
-      try {
-        Yaml.parse(text)
-      } catch (error) {
-        assert.fail(`${String(error)}:\n${text}`)
-      }
-      const positions = yamlPositions(text)
+      const { joined, positions } = scanYaml(text)
+      assert.deepStrictEqual(Yaml.parse(joined), Yaml.parse(text), text)
       for (const [path, line] of expected) assert.strictEqual(positions.get(path), line, `${path} in\n${text}`)
     }
   })
+})
+
+describe("steps", () => {
+  const pieces = [
+    ...[
+      "[",
+      "]",
+      "{",
+      "}",
+      "=",
+      '"',
+      "'",
+      '"""',
+      "'''",
+      ",",
+      ".",
+      "a",
+      "bc",
+      "\n",
+      "\n",
+      " ",
+      "  ",
+      "#",
+      "\\",
+      "é",
+      "\uFEFF"
+    ],
+    ...[":", ": ", "- ", "&a", "*a", "|", ">", "%", "---", "1", "\t", "\r\n", "''", "<<"]
+  ]
+  const scans: ReadonlyArray<readonly [string, (text: string) => SettingsScan]> = [["TOML", scanToml], [
+    "YAML",
+    scanYaml
+  ]]
+
+  it.each(scans)(
+    "%s: any text is scanned to its end, twice the text in twice the steps (2,000 patterns)",
+    (_, scan) => {
+      const random = seeded(3)
+      for (let run = 0; run < 2000; run++) {
+        const begin = Array.from({ length: random(4) }, () => pieces[random(pieces.length)]).join("")
+        const pattern = Array.from({ length: 1 + random(6) }, () => pieces[random(pieces.length)]).join("")
+        const [once, twice] = [100, 200].map((times) => scan(begin + pattern.repeat(times)).steps)
+        assert.isAtMost(twice ?? 0, 2.2 * (once ?? 0) + 50, JSON.stringify([begin, pattern]))
+      }
+    }
+  )
 })

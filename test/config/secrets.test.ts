@@ -31,9 +31,9 @@ const holders: ReadonlyArray<readonly [table: string, key: string, value: (secre
 ]
 
 describe("a secret in the settings", () => {
-  it("there are some", () => assert.isAbove(holders.length, 8))
+  it("the schema has secret settings", () => assert.isAbove(holders.length, 8))
 
-  it.each(holders)("%s.%s is in no dump", (table, key, value) => {
+  it.each(holders)("%s.%s is not shown in a dump", (table, key, value) => {
     const settings = settingsOf(`[${table}]\n${key} = ${value("sesame-open")}\n`)
     for (const shown of [renderToml(settings), renderJson(settings)]) {
       assert.notInclude(shown, "sesame")
@@ -52,7 +52,7 @@ describe("a secret in the settings", () => {
     }
   )
 
-  it("is not in what a log would make of it", () => {
+  it("is not shown in the log", () => {
     for (const [table, key] of holders.filter(([table]) => table.startsWith("auth_"))) {
       if (key !== "secret" && key !== "password") continue
       const settings = settingsOf(`[${table}]\n${key} = "sesame-open"\n`)
@@ -64,13 +64,13 @@ describe("a secret in the settings", () => {
     }
   })
 
-  it("where it stands is no secret", () => {
+  it("the name of its file may be shown", () => {
     assert.strictEqual(shownSecret(Redacted.make("file:///etc/emqttd/key")), "file:///etc/emqttd/key")
     assert.strictEqual(shownSecret(Redacted.make("")), "")
     assert.strictEqual(shownSecret(Redacted.make("x")), "********")
   })
 
-  it("an address keeps all but its password", () => {
+  it("an address is shown without its password", () => {
     const rows: ReadonlyArray<readonly [string, string]> = [
       ["postgres://u:p@h:5432/db?x=a:b@c", "postgres://u:********@h:5432/db?x=a:b@c"],
       ["redis://:p@h", "redis://:********@h"],

@@ -4,7 +4,7 @@ import { nearest } from "../../src/config/suggest.ts"
 
 const keys = [...knownKeys.values()].flat()
 
-it("a slip finds its key", () => {
+it("finds the key for a typing error", () => {
   const cases: ReadonlyArray<readonly [string, string]> = [
     ["max_inflihgt", "max_inflight"],
     ["maxinflight", "max_inflight"],
@@ -19,7 +19,7 @@ it("a slip finds its key", () => {
   for (const [slip, meant] of cases) assert.strictEqual(nearest(slip, keys), meant, slip)
 })
 
-it("a known key finds itself, and what is no slip finds nothing", () => {
+it("finds a known key itself, and nothing for a very different word", () => {
   for (const key of keys) assert.strictEqual(nearest(key, keys), key)
   for (const word of ["", "x", "unheard_of", "zebra", "cluster_seeds"]) {
     assert.strictEqual(nearest(word, keys), undefined, word)

@@ -5,7 +5,7 @@ import { templateFor } from "../../src/access/authentication/passwords/PasswordH
 import { makeScramKeys } from "../../src/access/scram/ScramKeys.ts"
 import type { User } from "../../src/access/users/User.ts"
 import { frame, text } from "../support/bytes.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes, props, publishBytes, subscribeBytes } from "../support/packets.ts"
 import { clientFinal, type Mechanism } from "../support/scramClient.ts"
 import type { TestClient } from "../support/TestClient.ts"
@@ -26,12 +26,12 @@ const userOf = async (name: string, password: string, superuser = false): Promis
 })
 
 beforeAll(async () => {
-  inner = await startInnerBroker((settings) => ({
+  inner = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     authentication: { ...settings.authentication, timeoutMillis: 300 },
     auth_scram: { mechanisms: [method, "SCRAM-SHA-512"], iterations: 4_096 }
   }))
-  const { users } = inner.broker.kept
+  const { users } = inner.broker.builtIn
   users.put(await userOf("bob", "pencil"))
   users.put(await userOf("root", "secret", true))
   users.put({ ...await userOf("old", "x"), scram: new Map() })
@@ -91,7 +91,7 @@ describe("enhanced authentication at CONNECT", () => {
 
   it("it is that user then, and a superuser where the database says so", async () => {
     const client = await comesIn("root", "secret")
-    const id = [...inner.broker.listeners[0]?.connections ?? []].find(({ subject }) => subject.userName === "root")
+    const id = [...inner.broker.listeners.open[0]?.connections ?? []].find(({ subject }) => subject.userName === "root")
     expect(id?.subject.superuser).toBe(true)
     await client.subscribe("$SYS/#")
   })

@@ -307,14 +307,19 @@ describe.each(both)("client identifiers, MQTT level %i", (version) => {
     const clientId = broker.id()
     const clients = await Promise.all(Array.from({ length: 20 }, () => broker.open(version)))
     for (const client of clients) client.send(connectBytes(version, { clientId }))
-    const last = clients.map(async (client) => {
+    let ended = 0
+    const allButOne = Promise.withResolvers<void>()
+    const ends = clients.map(async (client) => {
       await accepted(client)
       await client.expectRefused(0x8e)
+      if (++ended === clients.length - 1) allButOne.resolve()
     })
-    const open = (await Promise.allSettled(last)).filter((result) => result.status === "rejected")
-    expect(open.length).toBe(1)
+    await Promise.race([allButOne.promise, Promise.all(ends)])
+    await (await broker.connect(version)).ping()
+    expect(ended).toBe(clients.length - 1)
     const topic = broker.topic()
     const again = await broker.connect(version, { clientId })
+    await Promise.all(ends)
     await again.subscribe(topic)
     again.send(publishBytes(version, 0x30, topic))
     await again.receive("publish", { topic })

@@ -177,11 +177,12 @@ describe.concurrent("keep alive", () => {
       const topic = broker.topic()
       const watcher = await broker.connect(version)
       await watcher.subscribe(topic)
+      // The broker counts from CONNECT, and CONNACK may come later.
+      const start = Date.now()
       const client = await broker.connect(version, {
         keepalive: 1,
         will: { topic, payload: "gone", qos: 0, retain: false }
       })
-      const start = Date.now()
       await client.expectRefused(0x8d)
       const elapsed = Date.now() - start
       expect(elapsed).toBeGreaterThanOrEqual(1400)
@@ -190,14 +191,19 @@ describe.concurrent("keep alive", () => {
   )
 
   it.each(both)("[MQTT-3.1.2-24] [MQTT5-3.1.2-22] any packet keeps it open · v%i", async (version) => {
-    const client = await broker.connect(version, { keepalive: 1 })
+    const publisher = await broker.connect(version, { keepalive: 2 })
+    const pinger = await broker.connect(version, { keepalive: 2 })
     const topic = broker.topic()
-    await broker.passed(1)
-    client.send(publishBytes(version, 0x30, topic))
-    await broker.passed(1)
-    await client.ping()
-    await broker.passed(1)
-    await client.ping()
+    let pings = 0
+    const sending = setInterval(() => {
+      publisher.send(publishBytes(version, 0x30, topic))
+      pinger.send("c0 00")
+      pings++
+    }, 200)
+    await broker.passed(4).finally(() => clearInterval(sending))
+    await publisher.ping()
+    for (; pings > 0; pings--) await pinger.receiveBytes("d0 00")
+    await pinger.ping()
   })
 
   it.each(both)("keep alive 0 is no keep alive · v%i", async (version) => {
@@ -208,29 +214,29 @@ describe.concurrent("keep alive", () => {
 })
 
 describe.skipIf(isExternal)("timeouts and limits of connections", { concurrent: true }, () => {
-  const strict = useBroker({
-    connection: { connectTimeoutMillis: 500, maxPacketSize: 256, maxTopicLevels: 3, maxKeepAliveSeconds: 1 }
-  })
+  const hasty = useBroker({ connection: { connectTimeoutMillis: 500 } })
+  const watchful = useBroker({ connection: { maxKeepAliveSeconds: 1 } })
+  const strict = useBroker({ connection: { maxPacketSize: 256, maxTopicLevels: 3 } })
 
   it("[MQTT5-3.1.2-21] [MQTT5-3.2.2-21] the Server Keep Alive is what counts", async () => {
-    const client = await strict.connect(5, { keepalive: 1000 })
+    const client = await watchful.connect(5, { keepalive: 1000 })
     expect(client.connack.properties?.serverKeepAlive).toBe(1)
     await client.expectRefused(0x8d)
   })
 
   it("a connection without a CONNECT is closed after the connect timeout", async () => {
-    const client = await strict.open(5)
+    const client = await hasty.open(5)
     await client.expectClosed()
   })
 
   it("a CONNECT that is begun and not finished is closed too", async () => {
-    const client = await strict.open(4)
+    const client = await hasty.open(4)
     client.send(connectBytes(4, { clientId: "x" }).subarray(0, 5))
     await client.expectClosed()
   })
 
   it.each(both)("[MQTT5-3.2.2-15] a packet above the maximum is refused at its header · v%i", async (version) => {
-    const client = await strict.connect(version, { keepalive: 1 })
+    const client = await strict.connect(version)
     client.send("30 80 80 40")
     await client.expectRefused(0x95)
   })
@@ -264,10 +270,10 @@ describe.skipIf(isExternal)("timeouts and limits of connections", { concurrent: 
   })
 
   it.each(both)("a topic with too many levels is refused · v%i", async (version) => {
-    const client = await strict.connect(version, { keepalive: 1 })
+    const client = await strict.connect(version)
     client.send(publishBytes(version, 0x30, "a/b/c/d"))
     await client.expectRefused(0x90)
-    const other = await strict.connect(version, { keepalive: 1 })
+    const other = await strict.connect(version)
     expect(await other.subscribe("a/b/c/d")).toBe(version === 5 ? 0x8f : 0x80)
     expect(await other.subscribe("a/b/c")).toBe(0)
   })

@@ -76,8 +76,7 @@ describe.each(both)("the broker receives, MQTT level %i", (version) => {
   it("[MQTT-4.3.3-2] [MQTT5-4.3.3-11] a PUBREL for what is not known is answered by PUBCOMP, so that the publisher comes to an end", async () => {
     const client = await broker.connect(version)
     client.send("62 02 00 63")
-    if (version === 4) await client.receiveBytes("70 02 00 63")
-    else await client.receive("pubcomp", { messageId: 0x63, reasonCode: 0x92 })
+    await client.receiveBytes("70 02 00 63")
   })
 
   it("[MQTT-3.6.1-1] PUBREL with other flags than 0010 closes the connection", async () => {
@@ -224,10 +223,18 @@ describe("reason codes of MQTT 5", () => {
     await client.receiveBytes("70 02 00 02")
   })
 
-  it("[MQTT5-3.6.2-1] [MQTT5-3.7.2-1] an unknown identifier is answered with 0x92", async () => {
+  it("[MQTT5-3.7.2-1] a PUBREL that comes again is answered with success again", async () => {
     const client = await broker.connect(5)
-    client.send("62 02 00 63")
-    await client.receive("pubcomp", { messageId: 0x63, reasonCode: 0x92 })
+    client.send(publishBytes(5, 0x34, broker.topic(), { messageId: 7 }))
+    await client.receive("pubrec", { messageId: 7 })
+    for (let time = 0; time < 2; time++) {
+      client.send("62 02 00 07")
+      await client.receiveBytes("70 02 00 07")
+    }
+  })
+
+  it("[MQTT5-3.6.2-1] a PUBREC for an unknown identifier is answered with 0x92", async () => {
+    const client = await broker.connect(5)
     client.send("50 02 00 63")
     await client.receive("pubrel", { messageId: 0x63, reasonCode: 0x92 })
   })
@@ -276,7 +283,7 @@ describe("reason codes of MQTT 5", () => {
     client.send("62 02 00 02")
     await client.receiveBytes("70 02 00 02")
     client.send("62 02 00 03")
-    await client.receiveBytes("70 03 00 03 92")
+    await client.receiveBytes("70 02 00 03")
     client.send("50 02 00 04")
     await client.receiveBytes("62 03 00 04 92")
   })

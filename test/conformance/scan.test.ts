@@ -81,7 +81,7 @@ describe("Conformance", () => {
     expect(conformance.gaps()).toEqual([
       "src/a.ts:7 [MQTT-9.9.9-9] names no statement",
       "[MQTT5-3.3.2-18] has no test: order of user properties",
-      "[MQTT31-1] has no place in src: MQIsdp"
+      "[MQTT31-1] has no line in src: MQIsdp"
     ])
   })
 })

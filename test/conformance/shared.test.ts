@@ -27,9 +27,10 @@ const received = async (clients: ReadonlyArray<TestClient>): Promise<Array<Array
 const refuses = async (version: Version, filter: string): Promise<void> => {
   const client = await broker.connect(version)
   client.send(subscribeBytes(version, filter))
+  if (version === 5 || /.[+#]|#./.test(filter.replace("$share/", ""))) return client.expectRefused(0x82)
+  // An ordinary filter in MQTT 3.1.1, which the broker does not take.
   const answer = await client.nextOrClosed()
-  if (answer === undefined || answer[0] === 0xe0) return client.expectClosed()
-  expect(answer.at(-1)).toBe(version === 5 ? 0x8f : 0x80)
+  expect(answer?.at(-1)).toBe(0x80)
 }
 
 describe.each(both)("shared subscriptions, MQTT level %i", (version) => {

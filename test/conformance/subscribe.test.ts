@@ -141,7 +141,7 @@ describe.each(both)("SUBSCRIBE, MQTT level %i", (version) => {
   it("a refused filter does not keep the others from being granted", async () => {
     const client = await broker.connect(version)
     const topic = broker.topic()
-    client.send(frame(0x82, "00 05", props(version), text("$share//x"), 0, text(topic), 1))
+    client.send(frame(0x82, "00 05", props(version), text("$queue/"), 0, text(topic), 1))
     await client.receiveBytes(frame(0x90, "00 05", props(version), version === 5 ? "8f" : "80", "01"))
     client.send(publishBytes(version, 0x30, topic, { payload: "x" }))
     await client.receive("publish", { topic })

@@ -7,18 +7,13 @@ import type { Version } from "../support/TestClient.ts"
 
 const broker = useBroker()
 
-/** A bad filter: SUBACK with a failure for 5 and 3.1.1, or the end of the connection. */
+/** An ill-formed filter ends the connection, in a SUBSCRIBE and in an UNSUBSCRIBE. */
 const refuses = async (version: Version, filter: string): Promise<void> => {
-  const client = await broker.connect(version)
-  client.send(subscribeBytes(version, filter))
-  const answer = await client.nextOrClosed()
-  if (answer === undefined) return client.expectClosed()
-  if (answer[0] === 0xe0) {
-    expect([0x81, 0x82, 0x8f]).toContain(answer[2])
-    return client.expectClosed()
+  for (const packet of [subscribeBytes(version, filter), unsubscribeBytes(version, filter)]) {
+    const client = await broker.connect(version)
+    client.send(packet)
+    await client.expectRefused(0x82)
   }
-  expect(answer[0]).toBe(0x90)
-  expect(answer.at(-1)).toBe(version === 5 ? 0x8f : 0x80)
 }
 
 describe.each(both)("filters, MQTT level %i", (version) => {

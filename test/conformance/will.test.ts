@@ -125,7 +125,7 @@ describe.each(both)("wills, MQTT level %i", (version) => {
     await again.receive("publish", { payload: "gone", qos: 1 })
   })
 
-  it.each(["a/#", "+", ""])("a will topic that is no topic name is refused: %s", async (topic) => {
+  it.each(["a/#", "+", ""])("an invalid will topic is refused: %s", async (topic) => {
     const client = await broker.open(version)
     client.send(
       connectBytes(version, { flags: 0x06, clientId: broker.id(), rest: [props(version), text(topic), text("x")] })

@@ -2,14 +2,14 @@
 import { Deferred, Effect } from "effect"
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "vitest"
 import { Authentication } from "../../src/access/authentication/Authentication.ts"
-import { type Answer, type AuthLink, type Credentials } from "../../src/access/authentication/AuthLink.ts"
+import { type Answer, type Authenticator, type Credentials } from "../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
-import { parsePasswordFile } from "../../src/access/authentication/parsePasswordFile.ts"
-import { passwordFileLink } from "../../src/access/authentication/passwordFileLink.ts"
+import { parsePasswordFile } from "../../src/access/authentication/authenticators/parsePasswordFile.ts"
+import { passwordFileAuthenticator } from "../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
-import { parseAclConfig } from "../../src/access/rules/parseAclConfig.ts"
+import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { wireSettings } from "../support/Wire.ts"
 
 let inner: InnerBroker
@@ -18,7 +18,7 @@ let serial = 0
 const id = (): string => `auth${++serial}`
 
 beforeAll(async () => {
-  inner = await startInnerBroker((settings) => ({
+  inner = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0, mountpoint: "" }]
   }))
@@ -29,9 +29,12 @@ beforeEach(() => {
 })
 
 /** From here on every client is answered so. */
-const answer = (check: AuthLink["check"], stillAllows: AuthLink["stillAllows"] = () => true): Authentication => {
+const answer = (
+  check: Authenticator["check"],
+  stillAllows: Authenticator["stillAllows"] = () => true
+): Authentication => {
   const { counters, log } = inner.broker.services
-  const link: AuthLink = {
+  const link: Authenticator = {
     name: "test",
     cacheable: false,
     check: (credentials) => {
@@ -42,7 +45,7 @@ const answer = (check: AuthLink["check"], stillAllows: AuthLink["stillAllows"] =
   }
   return inner.broker.services.authentication.chain = new Authentication([link], {
     ...defaultSettings.authentication,
-    nobodyKnows: () => "nobody",
+    unknownClientReason: () => "nobody",
     guard: new FailureGuard(defaultSettings.authentication),
     now: () => inner.broker.services.scheduler.now,
     counters,
@@ -65,7 +68,7 @@ describe("an answer that takes time", () => {
       client.sendConnect({ clientId: id(), username: "ann" })
       while (asked.length === 0) await new Promise((resolve) => setImmediate(resolve))
       answer(() => allowed(), ({ userName }) => stays && userName === "ann")
-      Deferred.doneUnsafe(gate, Effect.succeed(allowed()))
+      Deferred.doneUnsafe(gate, Effect.succeed(allowed({ userName: "ann" })))
       if (stays) assert.strictEqual((await client.receive("connack")).reasonCode, 0)
       else await client.expectConnectRefused(0x87)
     }
@@ -123,7 +126,7 @@ describe("what a refused client learns", () => {
       "ann:$6$yLN5QWLwOmn7F8Qs$6TXEDD12vKI7Z3dY2erCbsS2GFNRofrHEKQuwXEeU701sYKtVtyaGUDTeGw9j2l6SdqgNEgvI+GwZATUKTxZnA==\n"
     )
     const passwords = new PasswordChecks(defaultSettings.authentication, counters)
-    answer(passwordFileLink("password_file", users, passwords).check)
+    answer(passwordFileAuthenticator("password_file", users, passwords).check)
     const frames: Array<string> = []
     for (const username of ["ann", "eve"]) {
       const client = await inner.open(5)
@@ -161,7 +164,7 @@ describe("what a link says of a client holds", () => {
 
   it("rules of its own go before all others", async () => {
     const clientId = id()
-    const { rules } = parseAclConfig("claims", `{deny, all, publish, ["${clientId}/no"]}.`)
+    const { rules } = parseRules("acl_config", "claims", `{deny, all, publish, ["${clientId}/no"]}.`)
     answer(() => allowed({ rules }))
     const client = await inner.connect(5, { clientId })
     client.send({

@@ -3,7 +3,7 @@
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it, type TestContext } from "vitest"
 import { Effect } from "effect"
 import { type AuthRedisSettings, defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { missingRedis, RedisServer } from "../support/RedisServer.ts"
 
 let redis: RedisServer | undefined
@@ -32,7 +32,7 @@ const filled = () => {
 
 const start = async (change: Partial<AuthRedisSettings> = {}, other: Partial<Settings> = {}) => {
   filled()
-  return inner = await startInnerBroker((settings) => ({
+  return inner = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     auth_redis: { ...defaultSettings.auth_redis, url: server().url(), breakerFailures: 0, ...change },
     authentication: { ...settings.authentication, links: ["redis", "anonymous"] },
@@ -89,7 +89,7 @@ describe("users and rules in Redis", () => {
     assert.isUndefined(broker.session("c1").subscriptions?.get("in"))
     await server().kill()
     await Effect.runPromise(broker.broker.reloadRules())
-    await told("access rules not fetched again: those from before stay").finally(() => server().resume())
+    await told("access rules not fetched again, the former ones stay").finally(() => server().resume())
     assert.isDefined(broker.session("c1").subscriptions?.get("own/bob/#"))
   })
 
@@ -97,7 +97,7 @@ describe("users and rules in Redis", () => {
     await server().kill()
     const settings = { url: server().url(), timeoutMillis: 5_000 }
     const starting = async () => {
-      inner = await startInnerBroker((given) => ({
+      inner = await startInnerBrokerWithoutStore((given) => ({
         ...given,
         auth_redis: { ...defaultSettings.auth_redis, ...settings },
         authentication: { ...given.authentication, links: ["redis"] }
@@ -112,7 +112,7 @@ describe("users and rules in Redis", () => {
     early.sendConnect({ clientId: "e", ...as("bob", "hunter2") })
     const { reasonCode } = await early.receive("connack").finally(() => server().resume())
     assert.strictEqual(reasonCode, 0x88)
-    assert.isTrue(broker.lines.some((line) => line.includes("authentication link failed") && line.includes("redis: ")))
+    assert.isTrue(broker.lines.some((line) => line.includes("authenticator failed") && line.includes("redis: ")))
     assert.isFalse(broker.lines.some((line) => line.includes("hunter2")))
     filled()
     await broker.connect(5, as("bob"))

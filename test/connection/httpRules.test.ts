@@ -21,7 +21,14 @@ const start = async (
   const server = await Effect.runPromise(Effect.provideService(TestServer.start(), Scope.Scope, scope))
   const broker = inner = await startInnerBroker((settings) => ({
     ...settings,
-    auth_http: { ...defaultSettings.auth_http, aclReq: `${server.url}/acl`, breakerFailures: 0, ...http },
+    auth_http: {
+      ...defaultSettings.auth_http,
+      aclReq: `${server.url}/acl`,
+      breakerFailures: 0,
+      // Some tests hold answers back until several clients have connected.
+      timeoutMillis: 60_000,
+      ...http
+    },
     authorization: {
       ...settings.authorization,
       sources: [{ type: "http", path: "" }],

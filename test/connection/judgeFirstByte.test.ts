@@ -1,6 +1,6 @@
 // What comes to the wrong port is named for the operator, and a CONNECT is left to be judged as a packet.
 import { assert, describe, it } from "vitest"
-import { judgeFirstByte } from "../../src/connection/handshake.ts"
+import { judgeFirstByte } from "../../src/connection/connect/judgeFirstByte.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { bytes } from "../support/bytes.ts"
 

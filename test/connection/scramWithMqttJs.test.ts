@@ -45,7 +45,7 @@ describe("SCRAM with MQTT.js", () => {
       auth_scram: offered
     }))
     try {
-      inner.broker.kept.users.put(await Effect.runPromise(makeUser("bob", "pencil", false, offered)))
+      inner.broker.builtIn.users.put(await Effect.runPromise(makeUser("bob", "pencil", false, offered)))
       const port = inner.broker.addresses[0]?.port ?? 0
       assert.match(await comesIn(port, "pencil"), /^v=[A-Za-z0-9+/]{86}==$/)
       assert.match(await comesIn(port, "brush"), /Not authorized/)

@@ -100,6 +100,25 @@ describe("same_user, after a restart", () => {
 })
 
 describe("anyone", () => {
+  it("a SUBSCRIBE of the client before, that comes late, gives the new one nothing", async () => {
+    const inner = await startInnerBroker()
+    await inner.connect(5, { clientId: "c", username: "ann", clean: false, properties: kept })
+    const connection = inner.connection("c")
+    const eve = await inner.connect(5, { clientId: "c", username: "eve", clean: false, properties: kept })
+    const one = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const
+    const packet = {
+      _tag: "Subscribe",
+      packetIdentifier: 1,
+      subscriptionIdentifier: 0,
+      userProperties: [],
+      subscriptions: [{ ...one, topicFilter: "of/ann" }]
+    } as const
+    inner.session("c").command({ _tag: "Subscribe", connection, packet })
+    await eve.subscribe("of/eve")
+    assert.deepStrictEqual(inner.session("c").subscriptions?.topicFilters(), ["of/eve"])
+    await inner.stop()
+  })
+
   it("as the standard has it: who comes later has the client id", async () => {
     const inner = await startInnerBroker()
     const first = await inner.connect(5, { clientId: "c", username: "ann" })

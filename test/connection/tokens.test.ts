@@ -6,7 +6,7 @@ import { defaultListener, defaultSettings, type ListenerSettings, type Settings 
 import { secret, sign } from "../access/authentication/tokens.ts"
 import { TestServer } from "../access/http/TestServer.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { socketWire } from "../support/Wire.ts"
 
@@ -22,7 +22,7 @@ afterEach(async () => {
 })
 
 const startWith = async (change: Partial<Settings>): Promise<InnerBroker> =>
-  inner = await startInnerBroker((settings) => ({ ...settings, ...change }))
+  inner = await startInnerBrokerWithoutStore((settings) => ({ ...settings, ...change }))
 const startServer = (): Promise<TestServer> =>
   Effect.runPromise(Effect.provideService(TestServer.start(), Scope.Scope, scope))
 
@@ -110,7 +110,7 @@ describe("a client with a token", () => {
       if (version === 5) assert.strictEqual((await other.receive("connack")).reasonCode, 0x86)
       else assert.strictEqual((await other.receive("connack")).returnCode, 4)
     }
-    assert.isTrue(broker.lines.some((line) => line.includes("jwt: the signature is not by our key")))
+    assert.isTrue(broker.lines.some((line) => line.includes("jwt: the signature is not by a configured key")))
     for (const line of broker.lines) {
       assert.notInclude(line, wrong.slice(-20))
       assert.notInclude(line, short.slice(-20))

@@ -240,7 +240,7 @@ export class CrashRun {
       if (child.pid !== undefined && !over) process.kill(child.pid, "SIGKILL")
       await ended
     }
-    const deadline = Date.now() + 20_000
+    const deadline = Date.now() + 100_000
     while (!(await answers(this.port))) {
       if (over || Date.now() > deadline) throw new Error(`the broker does not listen\n${this.printed}`)
       await new Promise((resolve) => setTimeout(resolve, 20)) // between two attempts to connect

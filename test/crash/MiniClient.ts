@@ -16,7 +16,7 @@ export interface MiniOptions {
   readonly onSession?: (present: boolean) => void
 }
 
-const patience = 20_000
+const patience = 60_000
 
 export class MiniClient {
   sessionPresent = false

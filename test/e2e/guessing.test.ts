@@ -12,6 +12,8 @@ import { BrokerProcess } from "./support/BrokerProcess.ts"
 
 const atATime = 64
 const mebibyte = 1024 * 1024
+/** Deno collects garbage late: with a heap of 100 MiB (--max-old-space-size), memory stays where it was. */
+const mostGrowth = (process.versions["deno"] === undefined ? 64 : 160) * mebibyte
 
 let directory = ""
 let broker: BrokerProcess | undefined
@@ -32,7 +34,7 @@ hashes_waiting = 8
 path = "${users}"
 `
   )
-}, 60_000)
+}, 300_000)
 afterAll(async () => {
   await broker?.stop()
   fs.rmSync(directory, { recursive: true, force: true })
@@ -132,9 +134,6 @@ describe("10,000 wrong passwords", () => {
     assert.isAtMost(one.get(4) ?? 0, 21) // one more is being checked when the 20th fails
     assert.strictEqual((one.get(3) ?? 0) + (one.get(4) ?? 0), 10_000)
 
-    // A runtime takes what it needs for so many at once and keeps it: from here on it needs no more.
-    const before = residentBytes()
-
     // Each with a client id of its own: hashes are made so many at a time, the rest is told to come again.
     const many = await attack(3_000, (index) => `bot-${index}`, async () => {
       serving = serving.then(serve)
@@ -142,16 +141,19 @@ describe("10,000 wrong passwords", () => {
     })
     assert.strictEqual((many.get(3) ?? 0) + (many.get(4) ?? 0), 3_000)
 
+    // A runtime takes what it needs for so many at once and keeps it: from here on it needs no more.
+    const before = residentBytes()
+    await attack(3_000, (index) => `another-bot-${index}`, async () => {})
     await attack(7_000, () => "victim", async () => {})
     assert.deepStrictEqual([served, cameIn], [13, 10])
     assert.strictEqual(await guess("victim", "right"), 3, "nobody is listened to with that client id yet")
     await (await connected("another")).disconnect()
     const after = residentBytes()
     if (before !== undefined && after !== undefined) {
-      assert.isBelow(after - before, 64 * mebibyte, `${before} → ${after}`)
+      assert.isBelow(after - before, mostGrowth, `${before} → ${after}`)
     }
     await witness.disconnect()
     assert.notInclude(broker?.errorOutput, "wrong-")
-    assert.match(broker?.errorOutput ?? "", /not listened to for a while.*client_id=victim/)
+    assert.match(broker?.errorOutput ?? "", /refused for a while.*client_id=victim/)
   })
 })

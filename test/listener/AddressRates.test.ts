@@ -8,7 +8,7 @@ const rates = (perSecond: number, burst: number, bound: number) => {
 }
 
 describe("AddressRates", () => {
-  it("each network has its own rate", () => {
+  it("limits each network separately", () => {
     const known = rates(2, 0, 100)
     assert.deepStrictEqual(["a", "a", "a", "b", "b", "b"].map((one) => known.admits(one, 0)), [
       true,
@@ -22,7 +22,7 @@ describe("AddressRates", () => {
     assert.isFalse(known.admits("a", 500))
   })
 
-  it("a million networks take no more room than the bound; the quiet ones go, not the busy one", () => {
+  it("remembers a limited number of networks, and forgets the inactive ones first", () => {
     const known = rates(1, 0, 1_000)
     assert.isTrue(known.admits("busy", 0))
     for (let n = 0; n < 1_000_000; n++) {
@@ -32,7 +32,7 @@ describe("AddressRates", () => {
     assert.strictEqual(known.size, 1_000)
   })
 
-  it("a change of the bound shrinks it, one of the rate lets all start anew, the same settings change nothing", () => {
+  it("a new bound reduces the number of networks, and a new rate resets all of them", () => {
     const known = rates(1, 0, 100)
     for (let n = 0; n < 50; n++) known.admits(`n${n}`, 0)
     known.change(1, 0, 100)

@@ -8,7 +8,7 @@ import { join } from "node:path"
 import { defaultListener, type ListenerSettings, type Settings } from "../../src/config/Settings.ts"
 import type { ListenerFailed } from "../../src/listener/transport.ts"
 import { RawClient } from "../platform/RawClient.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { TestClient } from "../support/TestClient.ts"
 
 const listener = (name: string, settings: Partial<ListenerSettings> = {}): ListenerSettings => ({
@@ -26,7 +26,7 @@ let clients: Array<TestClient> = []
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), "emqttd-listeners-"))
-  inner = await startInnerBroker((all) => settings = { ...all, listeners: [listener("a"), listener("b")] })
+  inner = await startInnerBrokerWithoutStore((all) => settings = { ...all, listeners: [listener("a"), listener("b")] })
 })
 afterEach(async () => {
   for (const client of clients) client.drop()
@@ -35,7 +35,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true })
 })
 
-const status = (name: string) => inner.broker.doors.list().find((one) => one.name === name)
+const status = (name: string) => inner.broker.listeners.list().find((one) => one.name === name)
 const portOf = (name: string): number => status(name)?.port ?? 0
 
 const client = async (name: string, clientId: string): Promise<TestClient> => {
@@ -57,18 +57,18 @@ const failureOf = (effect: Effect.Effect<unknown, ListenerFailed>): Promise<stri
   Effect.runPromise(Effect.match(effect, { onFailure: ({ message }) => message, onSuccess: () => "no failure" }))
 
 describe("by name", () => {
-  it("stop sends its clients away, and touches nobody else; start opens it again", async () => {
+  it("stop disconnects only the clients of this listener, and start opens it again", async () => {
     const [here, there] = [await client("a", "here"), await client("b", "there")]
     const port = portOf("a")
-    const stopped = Effect.runPromise(inner.broker.doors.stop("a"))
+    const stopped = Effect.runPromise(inner.broker.listeners.stop("a"))
     await here.expectRefused(0x98)
     assert.isTrue(await stopped)
     assert.isFalse(await accepts(port))
     assert.include(status("a"), { status: "stopped", connections: 0 })
     await there.ping()
-    assert.isFalse(await Effect.runPromise(inner.broker.doors.stop("a")))
-    assert.isTrue(await Effect.runPromise(inner.broker.doors.start("a")))
-    assert.isFalse(await Effect.runPromise(inner.broker.doors.start("a")))
+    assert.isFalse(await Effect.runPromise(inner.broker.listeners.stop("a")))
+    assert.isTrue(await Effect.runPromise(inner.broker.listeners.start("a")))
+    assert.isFalse(await Effect.runPromise(inner.broker.listeners.start("a")))
     await (await client("a", "again")).ping()
     assert.include(status("a"), { status: "running", connections: 1 })
     assert.deepStrictEqual(
@@ -77,16 +77,16 @@ describe("by name", () => {
     )
   })
 
-  it("one that is not in the settings cannot be started or stopped", async () => {
-    const { start, stop } = inner.broker.doors
+  it("a listener that is not in the settings cannot be started or stopped", async () => {
+    const { start, stop } = inner.broker.listeners
     for (const act of [start, stop]) {
-      assert.match(await failureOf(act.call(inner.broker.doors, "c")), /^listener c: there is no table/)
+      assert.match(await failureOf(act.call(inner.broker.listeners, "c")), /^listener c: the settings have no listener/)
     }
   })
 
-  it("many at once are done one after the other", async () => {
-    const { doors } = inner.broker
-    const wishes = Array.from({ length: 20 }, (_, i) => i % 2 === 0 ? doors.stop("a") : doors.start("a"))
+  it("handles several changes one after the other", async () => {
+    const { listeners } = inner.broker
+    const wishes = Array.from({ length: 20 }, (_, i) => i % 2 === 0 ? listeners.stop("a") : listeners.start("a"))
     const done = await Effect.runPromise(Effect.all(wishes, { concurrency: "unbounded" }))
     assert.isTrue(done.every((one) => one))
     assert.strictEqual(status("a")?.status, "running")
@@ -94,7 +94,7 @@ describe("by name", () => {
 })
 
 describe("a reload", () => {
-  it("starts what is new, closes what is gone and leaves the rest alone", async () => {
+  it("starts new listeners, closes removed ones and does not affect the others", async () => {
     const [here, there] = [await client("a", "here"), await client("b", "there")]
     const port = portOf("b")
     const reloaded = reload([listener("b"), listener("c"), listener("d", { enabled: false })])
@@ -103,14 +103,14 @@ describe("a reload", () => {
     await there.ping()
     assert.strictEqual(portOf("b"), port)
     await (await client("c", "new")).ping()
-    assert.deepStrictEqual(inner.broker.doors.list().map(({ name, status }) => [name, status]), [
+    assert.deepStrictEqual(inner.broker.listeners.list().map(({ name, status }) => [name, status]), [
       ["b", "running"],
       ["c", "running"],
       ["d", "stopped"]
     ])
   })
 
-  it("changes what holds for the next client without another socket", async () => {
+  it("applies settings for new clients without a new socket", async () => {
     const early = await client("a", "early")
     const port = portOf("a")
     await reload([listener("a", { maxConnections: 1 }), listener("b", { mountpoint: "m/" })], {
@@ -127,7 +127,7 @@ describe("a reload", () => {
     assert.deepStrictEqual([...inner.session("mounted").subscriptions?.topicFilters() ?? []], ["m/x"])
   })
 
-  it("moves a listener to another address, and its clients stay", async () => {
+  it("moves a listener to another address and keeps its clients", async () => {
     const path = join(folder, "mqtt.sock")
     const early = await client("a", "early")
     const port = portOf("a")
@@ -141,7 +141,7 @@ describe("a reload", () => {
     assert.strictEqual(status("a")?.connections, 1)
   })
 
-  it("an address that cannot be had leaves the listener where it was, and says why", async () => {
+  it("keeps the old address if the new one is not available, and says why", async () => {
     const early = await client("a", "early")
     const port = portOf("a")
     const taken = portOf("b")
@@ -155,7 +155,7 @@ describe("a reload", () => {
     assert.include(inner.lines, `settings read again {"not_changed":"a"}`)
   })
 
-  it("tries again what failed before; what was stopped by hand stays stopped until it is changed", async () => {
+  it("tries a failed listener again, but a stopped one stays stopped until its settings change", async () => {
     const other = createServer()
     const path = join(folder, "taken.sock")
     await new Promise<void>((resolve) => other.listen(path, resolve))
@@ -163,14 +163,14 @@ describe("a reload", () => {
     await reload(wanted)
     assert.strictEqual(status("c")?.status, "stopped")
     await new Promise((resolve) => other.close(resolve))
-    await Effect.runPromise(inner.broker.doors.stop("a"))
+    await Effect.runPromise(inner.broker.listeners.stop("a"))
     await reload(wanted)
     assert.deepStrictEqual(["a", "c"].map((name) => status(name)?.status), ["stopped", "running"])
     await reload([listener("a", { maxConnections: 5 }), ...wanted.slice(1)])
     assert.strictEqual(status("a")?.status, "running")
   })
 
-  it("names what needs a restart", async () => {
+  it("names the settings that need a restart", async () => {
     await reload(settings.listeners, {
       router: { ...settings.router, topicCache: 1024 },
       session: { ...settings.session, maxSessions: 5, maxInflight: 7 }
@@ -193,7 +193,7 @@ describe("a Unix socket's file", () => {
   }
   const reason = () => inner.lines.find((line) => line.startsWith("listener not changed"))
 
-  it("that nobody listens on any more is replaced", async () => {
+  it("is replaced if no process listens on it", async () => {
     // What a process leaves that was killed: closed without being removed.
     const path = join(folder, "door.sock")
     const { execPath } = process
@@ -210,7 +210,7 @@ describe("a Unix socket's file", () => {
     assert.strictEqual(status("unix")?.status, "running")
   })
 
-  it("that somebody listens on is in use", async () => {
+  it("is in use if a process listens on it", async () => {
     const other = createServer()
     await new Promise<void>((resolve) => other.listen(join(folder, "door.sock"), resolve))
     await startOn()
@@ -218,10 +218,10 @@ describe("a Unix socket's file", () => {
     await new Promise((resolve) => other.close(resolve))
   })
 
-  it("that is another kind of file stays", async () => {
+  it("is not touched if it is another kind of file", async () => {
     writeFileSync(join(folder, "door.sock"), "precious")
     await startOn()
-    assert.include(reason(), "a file that is no socket has this name")
+    assert.include(reason(), "this path exists and is not a socket")
     assert.isTrue(statSync(join(folder, "door.sock")).isFile())
   })
 })

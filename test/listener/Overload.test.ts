@@ -1,7 +1,7 @@
 // The judge at the doors: what is refused with which reason, and when a mark is entered and left.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type OverloadSettings } from "../../src/config/Settings.ts"
-import { networkKey } from "../../src/access/Access.ts"
+import { networkKey } from "../../src/access/addresses.ts"
 import { Handshakes } from "../../src/listener/Handshakes.ts"
 import { Overload } from "../../src/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -29,20 +29,20 @@ const judge = (overload: Partial<OverloadSettings> = {}, serverReference = "") =
 }
 
 describe("Overload", () => {
-  it("connections: the one above the mark is refused, not the one at it", () => {
+  it("connections: refuses only those above the limit", () => {
     const { judge: overload } = judge({ maxConnections: 2 })
-    overload.connections = 1
+    overload.places = 1
     assert.isUndefined(overload.judge(0, "a"))
-    overload.connections = 2
+    overload.places = 2
     assert.deepStrictEqual(overload.judge(0, "a"), {
       reasonCode: 0x97,
       reason: "overload.max_connections reached"
     })
-    overload.connections = 1
+    overload.places = 1
     assert.isUndefined(overload.judge(1, "a"))
   })
 
-  it("handshakes under way, in all and from one network; another network is let in", () => {
+  it("unfinished handshakes: limited in all and for each network", () => {
     const { judge: overload } = judge({ maxHandshakes: 3, maxHandshakesPerAddress: 2 })
     for (const connection of [{}, {}]) overload.handshakes.begin(connection, "a")
     assert.strictEqual(overload.judge(0, "a")?.reason, "overload.max_handshakes_per_address reached")
@@ -51,9 +51,9 @@ describe("Overload", () => {
     assert.strictEqual(overload.judge(0, "b")?.reason, "overload.max_handshakes reached")
   })
 
-  it("0 is no limit: neither of connections nor of one address, which is not even asked for", () => {
+  it("0 means no limit, and then addresses are not read", () => {
     const { judge: overload } = judge({ maxConnections: 0, maxHandshakesPerAddress: 0 })
-    overload.connections = 10_000_000
+    overload.places = 10_000_000
     assert.isUndefined(overload.judge(0, ""))
     const peer = {
       get remoteAddress(): string {
@@ -63,7 +63,7 @@ describe("Overload", () => {
     assert.strictEqual(overload.networkOf(peer), "")
   })
 
-  it("a mark is entered once, told once, and left ten seconds after it was last reached", () => {
+  it("a limit is logged once, and ends ten seconds after it was last reached", () => {
     const { counters, judge: overload, lines } = judge()
     for (const now of [0, 5_000, 9_000]) overload.refuse(now, "listeners.x.max_connections", 0x97)
     overload.tick(18_999, 0)
@@ -72,12 +72,12 @@ describe("Overload", () => {
     assert.deepStrictEqual(overload.marks, [])
     assert.deepStrictEqual(lines, [
       "overload: new clients are refused: listeners.x.max_connections ",
-      "overload over: new clients are let in: listeners.x.max_connections 3"
+      "overload ended: new clients are accepted: listeners.x.max_connections 3"
     ])
     assert.deepInclude(counters.snapshot(), { overload_entered_total: 1, overload_refused_total: 3 })
   })
 
-  it("memory: refuses while it is high and a second longer, however many try", () => {
+  it("memory: refuses clients while it is high and a second longer, however many try", () => {
     const { judge: overload, memory } = judge()
     memory.high = true
     overload.tick(0, 0)
@@ -92,7 +92,7 @@ describe("Overload", () => {
     assert.isUndefined(overload.judge(1_000, "a"))
   })
 
-  it("the event loop: late again and again is overload, one pause or a clock that was set is not", () => {
+  it("event loop: repeated delays are an overload, but a single pause or a changed clock is not", () => {
     const { judge: overload } = judge({ maxEventLoopLagMillis: 100 })
     overload.tick(0, 3_600_000)
     assert.isUndefined(overload.judge(0, "a"))
@@ -106,7 +106,7 @@ describe("Overload", () => {
     assert.isUndefined(off.judge(100, "a"))
   })
 
-  it("with a server reference clients are sent there, but not those who are themselves too many", () => {
+  it("redirects clients to the server reference, but not those that are too fast themselves", () => {
     const reasonOf = (redirect: OverloadSettings["redirect"], setting: string, reasonCode: number) =>
       judge({ redirect }, "b:1883").judge.refuse(0, setting, reasonCode).reasonCode
     assert.deepStrictEqual([
@@ -120,7 +120,7 @@ describe("Overload", () => {
 })
 
 describe("Handshakes", () => {
-  it("counts who has begun and not ended, by network; an end counts once", () => {
+  it("counts unfinished handshakes by network, and each end once", () => {
     const handshakes = new Handshakes()
     const [first, second] = [{}, {}]
     handshakes.begin(first, "a")

@@ -2,14 +2,16 @@
 // tells the operator, and certificates that are exchanged while clients are connected.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { spawn } from "node:child_process"
 import { copyFileSync, writeFileSync } from "node:fs"
 import { connect as connectTcp, type Socket } from "node:net"
+import { join } from "node:path"
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls"
 import { defaultListener, type ListenerSettings } from "../../src/config/Settings.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { RawClient } from "../platform/RawClient.ts"
-import { type CertificateName, certificates, opensslMissing } from "../support/certificates.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type CertificateName, Certificates, certificates, opensslMissing } from "../support/certificates.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { socketWire, upgradeRequest } from "../support/Wire.ts"
@@ -38,7 +40,7 @@ const startWith = async (settings: Partial<ListenerSettings>): Promise<InnerBrok
     key: files.file("server.key"),
     ...settings
   }
-  return inner = await startInnerBroker((all) => ({ ...all, listeners: [listener] }))
+  return inner = await startInnerBrokerWithoutStore((all) => ({ ...all, listeners: [listener] }))
 }
 
 const portOf = ({ broker }: InnerBroker): number => broker.addresses[0]?.port ?? 0
@@ -93,13 +95,13 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
     await client.ping()
   })
 
-  it("speaks only the versions that it is told", async () => {
+  it("accepts only the configured versions", async () => {
     const broker = await startWith({ tlsVersions: ["1.3"] })
     await (await mqtt(broker)).ping()
     await refused(broker, { maxVersion: "TLSv1.2" })
   })
 
-  it("shows each client the certificate of the name that it asks for", async () => {
+  it("shows each client the certificate for its server name", async () => {
     const files = certificates()
     const sniCertificates = ["other.example", "*.other.example"]
       .map((name) => `${name}=${files.file("other.crt")}:${files.file("other.key")}`)
@@ -110,7 +112,7 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
     assert.strictEqual(await nameShown(broker, "localhost"), "localhost")
   })
 
-  it("is told what a client without TLS is, and the operator too", async () => {
+  it("reports a client without TLS, to the client and to the operator", async () => {
     const broker = await startWith({})
     const raw = await RawClient.connect(portOf(broker))
     raw.socket.write(connectBytes(4, { clientId: "plain" }))
@@ -130,7 +132,7 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
 describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
   const withCa = (settings: Partial<ListenerSettings>) => startWith({ ca: certificates().file("ca.crt"), ...settings })
 
-  it("required: only who has a good one comes in", async () => {
+  it("required: accepts only clients with a valid certificate", async () => {
     const broker = await withCa({ clientCertificate: "required" })
     await (await mqtt(broker, as("client"))).ping()
     await refused(broker, {})
@@ -138,7 +140,47 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     assert.strictEqual(broker.broker.counters.connections_opened_total, 1)
   })
 
-  it("optional: none is fine, one that is not good is not", async () => {
+  it("a refused client gets a TLS alert, if the runtime can send one", async () => {
+    /** The alerts that `openssl s_client` has read. */
+    const alerts = (broker: InnerBroker, version: string, name?: CertificateName): Promise<string> => {
+      const files = certificates()
+      const pair = name === undefined ? [] : ["-cert", files.file(`${name}.crt`), "-key", files.file(`${name}.key`)]
+      const options = [
+        "-connect",
+        `127.0.0.1:${portOf(broker)}`,
+        `-${version}`,
+        "-CAfile",
+        files.file("ca.crt"),
+        "-msg"
+      ]
+      // With an open input it stays until the server ends.
+      const client = spawn("openssl", ["s_client", ...options, ...pair], { stdio: ["pipe", "pipe", "ignore"] })
+      let text = ""
+      client.stdout.on("data", (part) => text += String(part))
+      return new Promise((resolve) =>
+        client.once(
+          "close",
+          () => resolve([...text.matchAll(/<<<.*Alert.*, (\w+ \w+)/g)].map(([, alert]) => alert).join())
+        )
+      )
+    }
+    const required = await withCa({ clientCertificate: "required" })
+    // Deno may close the socket before its alert has left.
+    if (onBun) {
+      assert.match(await alerts(required, "tls1_2"), /^fatal (?:handshake_failure|certificate_required)$/)
+      assert.strictEqual(await alerts(required, "tls1_3"), "fatal certificate_required")
+      for (const version of ["tls1_2", "tls1_3"]) {
+        assert.strictEqual(await alerts(required, version, "stranger"), "warning close_notify")
+      }
+    }
+    await required.stop()
+    const optional = await withCa({ clientCertificate: "optional" })
+    for (const version of ["tls1_2", "tls1_3"]) {
+      assert.strictEqual(await alerts(optional, version, "stranger"), "warning close_notify")
+    }
+  })
+
+  it("optional: accepts clients without a certificate, but not with an invalid one", async () => {
     const broker = await withCa({ clientCertificate: "optional" })
     await (await mqtt(broker, as("client"), "a")).ping()
     await (await mqtt(broker, {}, "b")).ping()
@@ -176,7 +218,7 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     }
   )
 
-  it("the name of a certificate counts over WebSocket too", async () => {
+  it("the certificate's name also counts over WebSocket", async () => {
     const broker = await withCa({ type: "wss", clientCertificate: "required", certificateAs: "client_id_cn" })
     const socket = await handshake(broker, as("client"))
     let received = Buffer.alloc(0)
@@ -189,11 +231,45 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     assert.strictEqual(broker.session("client-1").clientId, "client-1")
   })
 
-  it("the user name of a certificate counts in the mount point", async () => {
+  it("pages of another origin cannot use a browser's certificate", async () => {
+    const broker = await withCa({ type: "wss", clientCertificate: "optional" })
+    const host = `127.0.0.1:${portOf(broker)}`
+    const status = async (origin: string, options: ConnectionOptions): Promise<string> => {
+      const socket = await handshake(broker, options)
+      const head = upgradeRequest("/mqtt", ["Sec-WebSocket-Protocol: mqtt", `Origin: ${origin}`])
+      socket.write(head.replace("Host: 127.0.0.1", `Host: ${host}`))
+      return new Promise((resolve) => socket.once("data", (bytes) => resolve(String(bytes).slice(9, 12))))
+    }
+    assert.strictEqual(await status(`https://${host}`, as("client")), "101")
+    assert.strictEqual(await status("https://localhost:9", as("client")), "403")
+    assert.strictEqual(await status("https://localhost:9", {}), "101")
+  })
+
+  it("the mount point uses the certificate's user name", async () => {
     const broker = await withCa({ clientCertificate: "required", certificateAs: "user_name_cn", mountpoint: "of/%u/" })
     const client = await mqtt(broker, as("client"), "m")
     await client.subscribe("a")
     assert.deepStrictEqual([...broker.session("m").subscriptions?.topicFilters() ?? []], ["of/client-1/a"])
+  })
+
+  it("uses all authorities and all revocation lists of the files (Bun)", async () => {
+    const second = new Certificates("Second CA")
+    const folder = second.folder
+    const both = (name: string) => {
+      const file = join(folder, `both-${name}`)
+      writeFileSync(file, certificates().text(name) + second.text(name))
+      return file
+    }
+    const crl = onBun ? { crl: both("crl.pem") } : {}
+    const broker = await withCa({ clientCertificate: "required", ca: both("ca.crt"), ...crl })
+    const pairOf = (files: Certificates, name: CertificateName): ConnectionOptions => {
+      const { certificate, key } = files.pair(name)
+      return { cert: certificate, key }
+    }
+    for (const files of [certificates(), second]) {
+      await (await mqtt(broker, pairOf(files, "client"), folder)).ping()
+      if (onBun) await refused(broker, pairOf(files, "revoked"))
+    }
   })
 
   it.skipIf(!onBun)("one that is on the list of revoked ones is not good (Bun)", async () => {
@@ -202,10 +278,26 @@ describe.skipIf(opensslMissing !== undefined)("client certificates", () => {
     await refused(broker, as("revoked"))
   })
 
+  it.skipIf(!onBun)(
+    "one that is revoked while its client is connected: the client goes with the next reload",
+    async () => {
+      const crl = certificates().file("crl-in-force.pem")
+      copyFileSync(certificates().file("crl-empty.pem"), crl)
+      const broker = await withCa({ clientCertificate: "required", crl })
+      const good = await mqtt(broker, as("client"), "good")
+      const revoked = await mqtt(broker, as("revoked"), "revoked")
+      copyFileSync(certificates().file("crl.pem"), crl)
+      await Effect.runPromise(broker.broker.reload(broker.broker.services.settings))
+      assert.strictEqual((await revoked.receive("disconnect")).reasonCode, 0x87)
+      await good.ping()
+      assert.strictEqual(broker.broker.counters.connections_revoked_total, 1)
+    }
+  )
+
   it.skipIf(onBun)("a list of revoked ones that Deno would not read keeps the listener closed", async () => {
     const failed = await withCa({ clientCertificate: "required", crl: certificates().file("crl.pem") })
       .then(() => "started", (error: unknown) => String(error))
-    assert.include(failed, "listener tls: crl: only Bun can, and this is Deno")
+    assert.include(failed, "listener tls: crl: Deno does not support revocation lists. Run emqttd with Bun.")
   })
 })
 
@@ -218,7 +310,7 @@ describe.skipIf(opensslMissing !== undefined)("handshakes under way", () => {
     return opened
   }
 
-  it("above the limit the next one is closed; who is connected keeps its service, and who comes later comes in", async () => {
+  it("max_handshakes: closes further connections, does not affect connected clients, and later accepts new ones", async () => {
     const broker = await startWith({ maxHandshakes: 3 })
     const client = await mqtt(broker, {}, "early")
     const waiting = await silent(broker, 3)
@@ -234,7 +326,7 @@ describe.skipIf(opensslMissing !== undefined)("handshakes under way", () => {
     await late.ping()
   })
 
-  it("a banned address is closed before its handshake, and so is one that comes too fast", async () => {
+  it("closes connections of banned addresses and of too fast ones before the handshake", async () => {
     const broker = await startWith({})
     const { bans, counters, settings } = broker.broker.services
     const value = "127.0.0.1"
@@ -251,7 +343,7 @@ describe.skipIf(opensslMissing !== undefined)("handshakes under way", () => {
     await client.ping()
   })
 
-  it("one that takes too long is closed", async () => {
+  it("closes a handshake that takes too long", async () => {
     const broker = await startWith({ handshakeTimeoutMillis: 100 })
     const [one] = await silent(broker, 1)
     await one?.until(() => one.closed || one.ended)
@@ -268,9 +360,9 @@ describe.skipIf(opensslMissing !== undefined)("certificates that are exchanged",
     copyFileSync(files.file(`${name}.key`), target.key)
     return target
   }
-  const reload = ({ broker }: InnerBroker) => Effect.runPromise(broker.doors.reloadCertificates)
+  const reload = ({ broker }: InnerBroker) => Effect.runPromise(broker.listeners.reloadCertificates)
 
-  it("new clients see the new one, and nobody is dropped", async () => {
+  it("new clients see the new certificate, and no client is disconnected", async () => {
     const broker = await startWith(put("server"))
     const early = await mqtt(broker, {}, "early")
     assert.strictEqual(await nameShown(broker, "localhost"), "localhost")
@@ -298,7 +390,7 @@ describe.skipIf(opensslMissing !== undefined)("certificates that are exchanged",
     await reload(broker)
     assert.strictEqual(await nameShown(broker, "localhost"), "localhost")
     const fields = { listener: "tls", reason }
-    assert.include(broker.lines, `certificate not changed: the former stays in force ${JSON.stringify(fields)}`)
+    assert.include(broker.lines, `certificate not changed: the old one stays in force ${JSON.stringify(fields)}`)
     put("other")
     await reload(broker)
     assert.strictEqual(await nameShown(broker, "localhost"), "other.example")
@@ -306,7 +398,7 @@ describe.skipIf(opensslMissing !== undefined)("certificates that are exchanged",
 })
 
 describe.skipIf(opensslMissing !== undefined)("behind a proxy", () => {
-  it("the PROXY header comes before the handshake", async () => {
+  it("reads the PROXY header before the handshake", async () => {
     const broker = await startWith({ proxyProtocol: true })
     const below = connectTcp({ host: "127.0.0.1", port: portOf(broker) })
     sockets.push(below)

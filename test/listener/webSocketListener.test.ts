@@ -1,14 +1,16 @@
 // A WebSocket listener of a real broker, byte by byte: what clients get that are wrong here, and what the operator reads of them.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
-import { defaultWebSocketListener } from "../../src/config/Settings.ts"
+import { defaultSettings, defaultWebSocketListener } from "../../src/config/Settings.ts"
 import { Effect } from "effect"
 import { generate } from "mqtt-packet"
 import { createServer, type Server } from "node:net"
 import { RawClient } from "../platform/RawClient.ts"
 import { connectBytes, publishBytes, subscribeBytes } from "../support/packets.ts"
-import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { serverFrame, upgradeRequest } from "../support/Wire.ts"
 import { clientFrame } from "../support/wsPackage.ts"
+
+const { access } = defaultSettings
 
 /** A WebSocket whose every byte the test sees. */
 class RawWebSocket {
@@ -78,7 +80,7 @@ describe("a listener of type ws", () => {
 
   const start = async (changes: Partial<typeof defaultWebSocketListener> = {}): Promise<void> => {
     const listener = { ...defaultWebSocketListener, address: "127.0.0.1", port: 0, ...changes }
-    inner = await startInnerBroker((settings) => ({ ...settings, listeners: [listener] }))
+    inner = await startInnerBrokerWithoutStore((settings) => ({ ...settings, listeners: [listener] }))
     port = inner.broker.addresses[0]?.port ?? 0
   }
   beforeEach(() => start())
@@ -106,15 +108,33 @@ describe("a listener of type ws", () => {
     return client
   }
 
+  /** The broker handles the end of a connection in a turn of its own. */
+  const emptied = async (): Promise<void> => {
+    while (inner.broker.connections > 0) await new Promise((resolve) => setImmediate(resolve))
+  }
+
   const lineWith = (text: string): string => inner.lines.find((line) => line.includes(text)) ?? inner.lines.join("\n")
 
-  it("[MQTT-6.0.0-1] [MQTT5-6.0.0-1] a packet comes and goes in a binary frame", async () => {
+  it("a reload decides whether pages of other sites may connect from the broker's own machine", async () => {
+    const statusOf = async (): Promise<string | undefined> => {
+      const page = ["Sec-WebSocket-Protocol: mqtt", "Origin: https://example.com"]
+      return (await (await open(upgradeRequest("/mqtt", page))).head()).split(" ")[1]
+    }
+    for (const [anonymous, status] of [["anywhere", "101"], ["loopback", "403"], ["nowhere", "101"]] as const) {
+      await Effect.runPromise(
+        inner.broker.reload({ ...inner.broker.services.settings, access: { ...access, anonymous } })
+      )
+      assert.strictEqual(await statusOf(), status, anonymous)
+    }
+  })
+
+  it("[MQTT-6.0.0-1] [MQTT5-6.0.0-1] sends and receives packets in binary frames", async () => {
     const client = await connected()
     client.send(clientFrame(2, Buffer.from("c000", "hex")))
     assert.deepStrictEqual(await client.frame(), [2, "d000"])
   })
 
-  it("[MQTT-6.0.0-2] [MQTT5-6.0.0-2] packets are cut and joined over frames, from the request on", async () => {
+  it("[MQTT-6.0.0-2] [MQTT5-6.0.0-2] accepts several packets or parts of them in one frame, also right after the request", async () => {
     const packets = Buffer.concat([
       connectBytes(4, { clientId: "c" }),
       subscribeBytes(4, "t", { qos: 0 }),
@@ -134,7 +154,7 @@ describe("a listener of type ws", () => {
     assert.match(all, /^20020000(?:9003[0-9a-f]{4}00)(?:3004000174)(?:31)(?:3004000174)(?:32)$/)
   })
 
-  it("all that one turn sends is one frame, and a large one is whole", async () => {
+  it("sends everything of one turn in one frame, also if it is large", async () => {
     const client = await connected()
     client.send(clientFrame(2, subscribeBytes(4, "t", { qos: 0 })))
     await client.frame()
@@ -148,7 +168,7 @@ describe("a listener of type ws", () => {
     assert.isTrue(all === large.toString("hex"))
   })
 
-  it("a client that does not read for a while gets whole frames, in order, and QoS 0 is dropped meanwhile", async () => {
+  it("a slow client gets whole frames in order, and loses only QoS 0 messages", async () => {
     const client = await connected()
     client.send(clientFrame(2, subscribeBytes(4, "t", { qos: 0 })))
     await client.frame()
@@ -184,11 +204,11 @@ describe("a listener of type ws", () => {
     }
   })
 
-  it("another path at run time: it holds for the next client, and who is there stays", async () => {
+  it("a new path applies to new clients, and connected ones stay", async () => {
     const client = await connected()
     const { settings } = inner.broker.services
     const listeners = settings.listeners.map((one) => ({ ...one, path: "/elsewhere" }))
-    assert.deepStrictEqual(await Effect.runPromise(inner.broker.doors.apply({ ...settings, listeners })), [])
+    assert.deepStrictEqual(await Effect.runPromise(inner.broker.listeners.apply({ ...settings, listeners })), [])
     port = inner.broker.addresses[0]?.port ?? 0
     assert.match(await (await open(upgradeRequest())).whole(), /^HTTP\/1.1 404 [^]*at \/elsewhere/)
     assert.match(await (await open(upgradeRequest("/elsewhere"))).head(), /^HTTP\/1.1 101 /)
@@ -196,13 +216,31 @@ describe("a listener of type ws", () => {
     assert.deepStrictEqual(await client.frame(), [2, "d000"])
   })
 
-  it("a Ping is answered with its payload, while a message is in fragments", async () => {
+  it("accepts several paths, and lists them in the answer to another one", async () => {
+    await inner.stop()
+    await start({ path: ["/mqtt", "/"] })
+    for (const path of ["/mqtt", "/", "/?x=1"]) {
+      assert.match(await (await open(upgradeRequest(path))).head(), /^HTTP\/1.1 101 /, path)
+    }
+    assert.match(await (await open(upgradeRequest("/ws"))).whole(), /^HTTP\/1.1 404 [^]*at \/mqtt and \/:/)
+  })
+
+  it("sends a Ping after ws_ping_interval without other traffic", async () => {
+    await inner.stop()
+    await start({ wsPingIntervalMillis: 200 })
+    const client = await connected()
+    assert.deepStrictEqual(await client.frame(), [9, ""])
+    client.send(clientFrame(10, ""))
+    assert.deepStrictEqual(await client.frame(), [9, ""])
+  })
+
+  it("answers a Ping with its payload, also between fragments", async () => {
     const client = await connected()
     client.send(clientFrame(2, "\u0000", false), clientFrame(9, "there?"))
     assert.deepStrictEqual(await client.frame(), [10, Buffer.from("there?").toString("hex")])
   })
 
-  it("DISCONNECT is answered with a Close frame of 1000 and the end", async () => {
+  it("answers DISCONNECT with a Close frame of code 1000", async () => {
     const client = await connected()
     client.send(clientFrame(2, Buffer.from("e000", "hex")))
     assert.deepStrictEqual(await client.frame(), [8, close(1000)])
@@ -212,7 +250,7 @@ describe("a listener of type ws", () => {
     assert.isUndefined(client.raw.error)
   })
 
-  it("a Close frame is answered with its code, and the client's will goes out", async () => {
+  it("answers a Close frame with its code, and publishes the client's will", async () => {
     const watcher = await connected()
     watcher.send(clientFrame(2, subscribeBytes(4, "gone", { qos: 0 })))
     await watcher.frame()
@@ -245,7 +283,7 @@ describe("a listener of type ws", () => {
     )
     assert.match(lineWith("websocket error"), reason)
     assert.strictEqual(inner.broker.counters.websocket_errors_total, 1)
-    assert.strictEqual(inner.broker.connections, 0)
+    await emptied()
     await client.close()
     assert.isUndefined(client.raw.error)
   })
@@ -273,15 +311,15 @@ describe("a listener of type ws", () => {
     assert.match(lineWith("websocket refused"), /^websocket refused .*"listener":"ws","peer":"127.0.0.1:\d+"/)
     assert.match(lineWith("websocket refused"), line)
     assert.strictEqual(inner.broker.counters.websocket_refused_total, 1)
-    assert.strictEqual(inner.broker.connections, 0)
+    await emptied()
     await client.close()
     assert.isUndefined(client.raw.error)
   })
 
-  it("a request that does not end is closed with 408 after connect_timeout", async () => {
+  it("closes an incomplete request with 408 after connect_timeout", async () => {
     await inner.stop()
     const listener = { ...defaultWebSocketListener, address: "127.0.0.1", port: 0 }
-    inner = await startInnerBroker((settings) => ({
+    inner = await startInnerBrokerWithoutStore((settings) => ({
       ...settings,
       connection: { ...settings.connection, connectTimeoutMillis: 100 },
       listeners: [listener]
@@ -291,30 +329,48 @@ describe("a listener of type ws", () => {
     assert.match(await client.whole(), /^HTTP\/1.1 408 /)
   })
 
-  it("the default one that nobody has asked for costs a line where its port is in use, not the start", async () => {
+  it("the default listener only logs a warning if its port is in use", async () => {
     const [held] = await Promise.all([holding(defaultWebSocketListener.port), inner.stop()])
-    inner = await startInnerBroker((settings) => ({
+    inner = await startInnerBrokerWithoutStore((settings) => ({
       ...settings,
       listeners: [...settings.listeners, defaultWebSocketListener]
     }))
     assert.deepStrictEqual(inner.broker.addresses.map(({ name }) => name), ["tcp"])
     assert.match(lineWith("no WebSocket"), /cannot listen on 0.0.0.0:8083: the address is in use.*listeners.ws.port/)
-    const asked = startInnerBroker((settings) => ({ ...settings, listeners: [{ ...defaultWebSocketListener }] }))
+    const asked = startInnerBrokerWithoutStore((settings) => ({
+      ...settings,
+      listeners: [{ ...defaultWebSocketListener }]
+    }))
     assert.match(await asked.then(() => "started", String), /listener ws: cannot listen on 0.0.0.0:8083/)
     held?.close()
   })
 
-  it("X-Forwarded-For is who the client is, where it is trusted", async () => {
-    const request = upgradeRequest("/mqtt", ["Sec-WebSocket-Protocol: mqtt", "X-Forwarded-For: 192.0.2.7"])
-    const untrusted = await open(request, connect)
-    await untrusted.head()
-    assert.deepStrictEqual(await untrusted.frame(), [2, connack])
+  it("a client does not count as local if its proxy on this machine names another address", async () => {
+    const elsewhere = upgradeRequest("/mqtt", ["Sec-WebSocket-Protocol: mqtt", "X-Forwarded-For: 192.0.2.7"])
+    for (let i = 0; i < 2; i++) {
+      const client = await open(elsewhere, connect)
+      await client.head()
+      // access.anonymous = "loopback"
+      assert.deepStrictEqual(await client.frame(), [2, "20020005"])
+    }
+    const warnings = inner.lines.filter((line) => line.startsWith("clients of a proxy on this machine do not count"))
+    assert.strictEqual(warnings.length, 1)
+    assert.include(warnings[0], "listeners.ws.trust_forwarded_for")
+    const local = upgradeRequest("/mqtt", ["Sec-WebSocket-Protocol: mqtt", "X-Forwarded-For: 127.0.0.1"])
+    const client = await open(local, connect)
+    await client.head()
+    assert.deepStrictEqual(await client.frame(), [2, connack])
+  })
+
+  it("uses X-Forwarded-For where it is trusted, and refuses a request without it", async () => {
     await inner.stop()
     await start({ trustForwardedFor: true })
+    const request = upgradeRequest("/mqtt", ["Sec-WebSocket-Protocol: mqtt", "X-Forwarded-For: 192.0.2.7"])
     const client = await open(request, connect)
     await client.head()
-    // access.anonymous = "loopback": it is not on this machine.
     assert.deepStrictEqual(await client.frame(), [2, "20020005"])
     assert.match(lineWith("connection refused"), /"peer":"192.0.2.7:0"/)
+    assert.match(await (await open(upgradeRequest())).whole(), /^HTTP\/1.1 400 [^]*X-Forwarded-For/)
+    assert.match(lineWith("websocket refused"), /"status":400,"reason":"trust_forwarded_for is set, and/)
   })
 })

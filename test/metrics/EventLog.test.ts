@@ -10,7 +10,7 @@ const written = (level?: LogLevel | "trace") => {
 }
 
 describe("EventLog", () => {
-  it("ten lines of a kind in a window; then they are counted, and the next window's first line says how many", () => {
+  it("writes ten lines of a kind in a window, counts the others, and gives their number in the next window", () => {
     const { clock, lines, log } = written()
     for (let line = 0; line < 15; line++) log.warning("refused", { line })
     log.info("another kind", {})
@@ -20,7 +20,14 @@ describe("EventLog", () => {
     assert.deepStrictEqual(lines.at(-1), ["warning", "refused", { line: 15, suppressed_before: 5 }])
   })
 
-  it("a field has a bound, at every level: a client chooses its names", () => {
+  it("writes every answer to the operator, unless its level is off", () => {
+    const { lines, log } = written("warning")
+    for (let key = 0; key < 30; key++) log.answer("warning", "setting changed: needs a restart", { key })
+    log.answer("info", "settings read again", {})
+    assert.strictEqual(lines.length, 30)
+  })
+
+  it("cuts long fields at every level, because clients choose their names", () => {
     const { lines, log } = written("debug")
     const fields = { client_id: "c".repeat(65_535), user_name: "u".repeat(longestField), size: 1, none: undefined }
     const cut = { ...fields, client_id: `${"c".repeat(longestField)}… (65535 characters)` }
@@ -37,7 +44,7 @@ describe("EventLog", () => {
     assert.strictEqual(lines.length, 15)
   })
 
-  it("fields that cost something are made for lines that are written alone", () => {
+  it("builds expensive fields only for lines that are written", () => {
     const { lines, log } = written("info")
     let made = 0
     const fields = () => ({ made: ++made })
@@ -51,5 +58,33 @@ describe("EventLog", () => {
     const few = written("error")
     few.log.warning("below the level", fields)
     assert.deepStrictEqual([made, few.lines.length], [10, 0])
+  })
+
+  it("joins repeated events about one client into one line, and keeps those of other clients separate", () => {
+    const { clock, lines, log } = written()
+    for (let time = 1; time <= 50; time++) log.about("a", "info", "gone", { client_id: "a", time })
+    for (const client of ["b", "c"]) log.about(client, "info", "gone", { client_id: client })
+    assert.deepStrictEqual(lines.map(([, , fields]) => fields), [
+      { client_id: "a", time: 1 },
+      { client_id: "b" },
+      { client_id: "c" }
+    ])
+    clock.now = 999
+    log.settle()
+    assert.strictEqual(lines.length, 3)
+    clock.now = 1_000
+    log.settle()
+    assert.deepStrictEqual(lines.slice(3), [["info", "gone", { client_id: "a", time: 50, times: 49 }]])
+    log.about("a", "info", "gone", { client_id: "a", time: 51 })
+    assert.deepStrictEqual(lines.at(-1), ["info", "gone", { client_id: "a", time: 51 }])
+  })
+
+  it("limits the lines about many clients", () => {
+    const { clock, lines, log } = written()
+    for (let client = 0; client < 20_000; client++) log.about(`${client}`, "info", "gone", { client })
+    assert.strictEqual(lines.length, 200)
+    clock.now = 1_000
+    log.about("late", "info", "gone", { client: "late" })
+    assert.deepStrictEqual(lines.at(-1)?.[2], { client: "late", suppressed_before: 19_800 })
   })
 })

@@ -21,7 +21,7 @@ describe("FrameReader", () => {
   const small = frame(0x30, '"a"', "'x'")
   const large = frame(0x30, '"a"', Buffer.alloc(300, 0x78))
 
-  it("says false for nothing", () => {
+  it("next returns false if there is nothing to read", () => {
     const reader = new FrameReader(100)
     assert.isFalse(reader.next())
     reader.push(Buffer.alloc(0))
@@ -29,7 +29,7 @@ describe("FrameReader", () => {
     assert.strictEqual(reader.pendingBytes, 0)
   })
 
-  it("a whole packet is read where it lies, with its body's start", () => {
+  it("reads a whole packet without copying it", () => {
     const reader = new FrameReader(1000)
     const chunk = Buffer.concat([ping, large])
     reader.push(chunk)
@@ -42,7 +42,7 @@ describe("FrameReader", () => {
     assert.strictEqual(reader.pendingBytes, 0)
   })
 
-  it("keeps no chunk once it is drained", () => {
+  it("keeps no chunk after all its packets were read", () => {
     const reader = new FrameReader(1000)
     reader.push(Buffer.concat([ping, large.subarray(0, 10)]))
     drain(reader)
@@ -51,7 +51,7 @@ describe("FrameReader", () => {
   })
 
   for (const size of [1, 2, 3, 7, 100]) {
-    it(`chunks of ${size} give what one chunk gives`, () => {
+    it(`chunks of ${size} give the same packets as one chunk`, () => {
       const all = Buffer.concat([ping, small, large, ping, large, small])
       const reader = new FrameReader(1000)
       const frames: Array<string> = []
@@ -64,7 +64,7 @@ describe("FrameReader", () => {
     })
   }
 
-  it("takes chunks that were pushed before the last was drained", () => {
+  it("accepts a chunk before the last one was read completely", () => {
     const reader = new FrameReader(1000)
     reader.push(Buffer.concat([ping, small]))
     assert.isTrue(reader.next())
@@ -73,14 +73,14 @@ describe("FrameReader", () => {
     assert.deepStrictEqual(drain(reader), hex(small, large))
   })
 
-  it("takes a plain Uint8Array that is a view", () => {
+  it("accepts a plain Uint8Array that is a view", () => {
     const memory = new Uint8Array([9, 9, 0xc0, 0x00, 9])
     const reader = new FrameReader(10)
     reader.push(memory.subarray(2, 4))
     assert.deepStrictEqual(drain(reader), ["c000"])
   })
 
-  it("a joined packet owns its memory: the chunks may go", () => {
+  it("a joined packet has its own memory", () => {
     const reader = new FrameReader(1000)
     const first = Buffer.from(large.subarray(0, 20))
     reader.push(first)
@@ -90,7 +90,7 @@ describe("FrameReader", () => {
     assert.deepStrictEqual(drain(reader), hex(large))
   })
 
-  it("a large packet in small chunks is whole", () => {
+  it("joins a large packet from small chunks", () => {
     const payload = Buffer.alloc(300_000, 0x61)
     payload.writeUInt32BE(0xdeadbeef, 299_990)
     const packet = frame(0x30, '"topic"', payload)
@@ -106,7 +106,7 @@ describe("FrameReader", () => {
     assert.strictEqual(found, 1)
   })
 
-  it("memory grows with what has come, not with what a header promises", () => {
+  it("memory grows with the received bytes, not with the size in the header", () => {
     const reader = new FrameReader(268_435_460)
     reader.push(bytes("30 ff ff ff 7f 00"))
     assert.isFalse(reader.next())
@@ -115,7 +115,7 @@ describe("FrameReader", () => {
     assert.isTrue(joined instanceof Uint8Array && joined.buffer.byteLength <= 8192)
   })
 
-  describe("the maximum packet size is judged on the header", () => {
+  describe("the maximum packet size is checked in the header", () => {
     const cases: ReadonlyArray<[string, number, string, boolean]> = [
       ["a packet of exactly the limit", 12, "30 0a", true],
       ["one byte more", 11, "30 0a", false],
@@ -142,7 +142,7 @@ describe("FrameReader", () => {
       }
     }
 
-    it("holds no more of a packet than the limit, with a chunk that goes on", () => {
+    it("stores no more of a packet than the limit, even from a large chunk", () => {
       const reader = new FrameReader(50)
       reader.push(frame(0x30, Buffer.alloc(40)).subarray(0, 30))
       drain(reader)
@@ -161,7 +161,7 @@ describe("FrameReader", () => {
     })
   })
 
-  describe("lengths that are none", () => {
+  describe("invalid lengths", () => {
     const cases: ReadonlyArray<[string, string, string]> = [
       ["[MQTT-1.5.5-1] 0 in two bytes", "c0 80 00", "MQTT-1.5.5-1"],
       ["[MQTT-1.5.5-1] 127 in two bytes", "30 ff 00", "MQTT-1.5.5-1"],

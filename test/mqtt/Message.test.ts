@@ -42,7 +42,7 @@ describe("Message.frame", () => {
   const plain4 = frame(0x30, '"a"', "'x'")
   const plain5 = frame(0x30, '"a"', "00 'x'")
 
-  it("is the message itself when it came in as exactly these bytes", () => {
+  it("is the received packet itself if it has exactly these bytes", () => {
     const message = decodePublish(plain4, 4)
     assert.strictEqual(message.frame(4), message)
     assert.strictEqual(message.frame(3), message)
@@ -64,7 +64,7 @@ describe("Message.frame", () => {
   })
 
   for (const header of [0x31, 0x32, 0x33, 0x34, 0x35, 0x3a, 0x3d]) {
-    it(`from 0x${header.toString(16)}: RETAIN, DUP, QoS and the packet identifier are gone`, () => {
+    it(`clears RETAIN, DUP, QoS and the packet identifier from 0x${header.toString(16)}`, () => {
       const identifier = (header & 6) === 0 ? "" : "ab cd"
       for (const version of [3, 4, 5] as const) {
         const data = frame(header, '"a"', identifier, version === 5 ? "00" : "", "'x'")
@@ -75,11 +75,11 @@ describe("Message.frame", () => {
     })
   }
 
-  it("the older versions get no properties", () => {
+  it("older versions get no properties", () => {
     expectFrame(decodePublish(frame(0x30, '"a"', properties(`03 "c" 26 "k" "v"`), "'x'"), 5), 4, plain4)
   })
 
-  it("[MQTT-3.3.2-7] the publisher's topic alias is gone, and the topic name is there", () => {
+  it("[MQTT-3.3.2-7] replaces the publisher's topic alias by the topic name", () => {
     const reader = new FrameReader(1_000)
     reader.push(Buffer.concat([
       frame(0x30, '"a"', properties(`23 00 03 26 "k" "v"`), "'x'"),
@@ -99,7 +99,7 @@ describe("Message.frame", () => {
     expectFrame(message, 5, frame(0x30, '"a"', properties(`03 "c" 26 "k" "v"`), "'x'"))
   })
 
-  it("fixed headers of every length, growing and shrinking", () => {
+  it("writes fixed headers of every length", () => {
     for (const size of [124, 125, 126, 127, 128, 16_379, 16_380, 16_381, 2_097_148, 2_097_149]) {
       const payload = Buffer.alloc(size, 0x61)
       expectFrame(decodePublish(frame(0x30, '"a"', payload), 4), 5, frame(0x30, '"a"', "00", payload))
@@ -110,7 +110,7 @@ describe("Message.frame", () => {
 
 describe("Message.make", () => {
   for (const qos of [0, 1, 2] as const) {
-    it(`is as if it had come in, QoS ${qos}`, () => {
+    it(`equals a received message, QoS ${qos}`, () => {
       const message = make({ qos, retain: true, properties: all })
       assert.strictEqual(message.topic, "a/b")
       assert.strictEqual(message.topicName.levels, 2)
@@ -129,7 +129,7 @@ describe("Message.make", () => {
     })
   }
 
-  it("with nothing but a topic", () => {
+  it("needs only a topic", () => {
     const message = make({ payload: "" })
     assert.isNull(message.properties)
     assert.strictEqual(message.expiresAt, 0)
@@ -138,7 +138,7 @@ describe("Message.make", () => {
     assert.isNull(make({ properties: {} }).properties)
   })
 
-  it("takes a topic beyond ASCII, and a TopicName as it is", () => {
+  it("accepts a topic beyond ASCII, and an existing TopicName", () => {
     const name = new TopicTable({ slots: 2 }).of("ä/ö")
     const message = Message.make({
       topic: name,
@@ -169,13 +169,13 @@ describe("Message.make", () => {
     assert.strictEqual(message.payload.toString(), "abc")
   })
 
-  it("[MQTT-3.3.2-2] refuses what is no topic name", () => {
+  it("[MQTT-3.3.2-2] refuses an invalid topic name", () => {
     for (const topic of ["", "a/#", "+", "a\0", "\ud800", "a".repeat(65_536)]) {
       refuses(() => make({ topic }), 0x90, "MQTT-3.3.2-2")
     }
   })
 
-  it("an expiry of 0 at time 0 is an expiry", () => {
+  it("an expiry at time 0 counts as an expiry", () => {
     const message = make({ properties: { messageExpiryInterval: 0 }, now: 0 })
     assert.notStrictEqual(message.expiresAt, 0)
     assert.isTrue(message.isExpired(1))
@@ -191,7 +191,7 @@ describe("Message.detach", () => {
     return publishDecoder().decode(reader, 4, "p", 0)
   }
 
-  it("leaves a large chunk, and the message stays what it was", () => {
+  it("copies the message out of a large chunk without changing it", () => {
     const message = inChunk(65_536, 64)
     const frameBefore = hexOf(message.frame(5))
     const bytesBefore = hexOf(message)
@@ -207,7 +207,7 @@ describe("Message.detach", () => {
     assert.strictEqual(message.buffer, buffer)
   })
 
-  it("stays where the chunk is small, or is mostly the message", () => {
+  it("copies nothing if the chunk is small or mostly the message", () => {
     for (const message of [inChunk(4_096, 64), inChunk(65_536, 40_000)]) {
       const { buffer } = message
       message.detach()
@@ -215,7 +215,7 @@ describe("Message.detach", () => {
     }
   })
 
-  it("a frame that is the message itself stays right", () => {
+  it("a frame that is the received packet stays valid", () => {
     const reader = new FrameReader(100_000)
     const packet = frame(0x30, '"a"', "'x'")
     reader.push(Buffer.concat([packet, Buffer.alloc(50_000)]))

@@ -2,14 +2,14 @@ import { assert, describe, it } from "@effect/vitest"
 import { Output } from "../../src/mqtt/Output.ts"
 
 describe("Output", () => {
-  it("appends behind what is there", () => {
+  it("appends after the existing bytes", () => {
     const out = new Output(16)
     out.append(Buffer.from("xabcx"), 1, 4)
     out.append(Buffer.from("def"), 0, 3)
     assert.strictEqual(out.buffer.toString("latin1", 0, out.position), "abcdef")
   })
 
-  it("reserve keeps the buffer while there is room, to the last byte", () => {
+  it("reserve keeps the buffer as long as the bytes fit", () => {
     const out = new Output(16)
     const { buffer } = out
     out.position = 10
@@ -21,14 +21,14 @@ describe("Output", () => {
     assert.isTrue(out.buffer.length >= 7)
   })
 
-  it("gives room for more than it ever had", () => {
+  it("reserve makes room for more bytes than the buffer has", () => {
     const out = new Output(16)
     out.append(Buffer.alloc(100_000, 7), 0, 100_000)
     assert.strictEqual(out.position, 100_000)
     assert.strictEqual(out.buffer[99_999], 7)
   })
 
-  it("clear starts anew in the same memory, unless one tick made it huge", () => {
+  it("clear reuses the memory, unless one tick made the buffer huge", () => {
     const out = new Output(16)
     out.append(Buffer.from("abc"), 0, 3)
     const { buffer } = out
@@ -40,7 +40,7 @@ describe("Output", () => {
     assert.strictEqual(out.buffer.length, 16)
   })
 
-  it("copies ranges of every length rightly", () => {
+  it("copies ranges of every length correctly", () => {
     const source = Buffer.from(Array.from({ length: 200 }, (_, i) => i))
     for (let length = 0; length <= 200; length++) {
       const out = new Output(256)

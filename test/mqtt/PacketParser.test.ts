@@ -14,7 +14,7 @@ describe("parsePacket", () => {
     ["nothing", Buffer.alloc(0)]
   ]
   for (const [name, data] of bad) {
-    it(`${name}: a ProtocolError, and nothing of it is left to the next packet`, () => {
+    it(`${name}: throws a ProtocolError, which does not affect the next packet`, () => {
       for (const version of [3, 4, 5] as const) {
         refuses(() => parsePacket(version, "subscribe", data), 0x81, "MQTT5-4.13.1")
         const packet = parsePacket(version, "subscribe", subscribe(version))
@@ -23,7 +23,7 @@ describe("parsePacket", () => {
     })
   }
 
-  it("CONNECT of any version leaves the parsers of the versions as they are, also after one that was refused", () => {
+  it("a CONNECT of any version does not affect the parsers of the versions, even if it was refused", () => {
     for (const version of [5, 4, 3] as const) {
       refuses(() => parsePacket(1, "connect", frame(0x10, '"MQTT" 05 03')), 0x81, "MQTT5-4.13.1")
       assert.strictEqual(parsePacket(4, "subscribe", subscribe(4)).subscriptions.length, 1)
@@ -40,13 +40,13 @@ describe("parsePacket", () => {
     }
   })
 
-  it("mqtt-packet builds no cache of 65,536 buffers when it writes", () => {
+  it("mqtt-packet builds no cache of 65,536 buffers", () => {
     const before = process.memoryUsage().heapUsed
     generate({ cmd: "puback", messageId: 1 })
     assert.isTrue(process.memoryUsage().heapUsed - before < 4_000_000)
   })
 
-  it("copied: memory of its own", () => {
+  it("returns a copy with its own memory", () => {
     const source = Buffer.from("abc")
     const copy = copied(source)
     source.fill(0)

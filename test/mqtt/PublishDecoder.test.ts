@@ -67,7 +67,7 @@ describe("PublishDecoder", () => {
         assert.isTrue(decodePublish(frame(0x30, '"t"', props(version), payload), version).payload.equals(payload))
       })
 
-      it("packet identifier and DUP are those of the last packet", () => {
+      it("packet identifier and DUP belong to the last packet", () => {
         const decoder = publishDecoder()
         decoder.decode(readerOf(frame(0x3a, '"t"', "00 07", props(version))), version, "me", 0)
         assert.deepStrictEqual([decoder.packetIdentifier, decoder.dup], [7, true])
@@ -107,7 +107,7 @@ describe("PublishDecoder", () => {
         it(`refuses ${name}`, () => refuses(() => decodePublish(data, version), reason, clause))
       }
 
-      it("refuses more levels than the limit, and not as many as it", () => {
+      it("refuses more topic levels than the limit", () => {
         const decoder = publishDecoder({ maximumTopicLevels: 3 })
         const decode = (topic: string) => decoder.decode(readerOf(frame(0x30, `"${topic}"`, rest)), version, "me", 0)
         assert.strictEqual(decode("a/b/c").topicName.levels, 3)
@@ -115,7 +115,7 @@ describe("PublishDecoder", () => {
         refuses(() => decode("a/b/c/d"), 0x90, "MQTT5-3.3.2.1")
       })
 
-      it("refuses more bytes of topic than the limit, and not as many as it", () => {
+      it("refuses a longer topic than the limit", () => {
         const decoder = publishDecoder({ maximumTopicLength: 4 })
         const decode = (topic: string) => decoder.decode(readerOf(frame(0x30, `"${topic}"`, rest)), version, "me", 0)
         assert.strictEqual(decode("abcd").topic, "abcd")
@@ -125,13 +125,13 @@ describe("PublishDecoder", () => {
   }
 
   for (const version of [3, 4] as const) {
-    it(`[MQTT-4.7.3-1] version ${version}: refuses a topic name without a character`, () => {
+    it(`[MQTT-4.7.3-1] version ${version}: refuses an empty topic name`, () => {
       refuses(() => decodePublish(frame(0x30, "00 00 78"), version), 0x90, "MQTT-4.7.3-1")
     })
   }
 
   describe("properties of MQTT 5", () => {
-    it("[MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-20] each of them is what it was", () => {
+    it("[MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-20] decodes each property", () => {
       const data = withProperties(`01 01 02 00 00 00 0a 03 "text/plain" 08 "reply/to" 09 00 03 00 ff 01 26 "k" "v"`)
       const message = decodePublish(data, 5, 5_000)
       assert.deepStrictEqual(message.properties, {
@@ -149,7 +149,7 @@ describe("PublishDecoder", () => {
       assert.strictEqual(message.properties, message.properties)
     })
 
-    it("in any order", () => {
+    it("accepts properties in any order", () => {
       const message = decodePublish(withProperties(`26 "k" "v" 09 00 00 02 00 00 00 00 01 00`), 5)
       assert.deepStrictEqual(message.properties, {
         payloadFormatIndicator: 0,
@@ -178,7 +178,7 @@ describe("PublishDecoder", () => {
       assert.strictEqual(message.payload.toString(), "x")
     })
 
-    it("are read from the bytes even after these were moved", () => {
+    it("properties can be read after the message was moved", () => {
       const reader = new FrameReader(10_000)
       reader.push(Buffer.concat([withProperties(`08 "r" 09 00 01 07`), Buffer.alloc(8_000)]))
       assert.isTrue(reader.next())
@@ -196,18 +196,18 @@ describe("PublishDecoder", () => {
       ["topic alias", "23 00 01"]
     ]
     for (const [name, property] of twice) {
-      it(`refuses two of ${name}, also with another between them`, () => {
+      it(`refuses two of ${name}, also with another property between them`, () => {
         refuses(() => decodePublish(withProperties(property, property), 5), 0x82, "MQTT5-2.2.2.2")
         refuses(() => decodePublish(withProperties(property, `26 "a" "b"`, property), 5), 0x82, "MQTT5-2.2.2.2")
       })
     }
 
-    it("content type and topic alias together are no duplicates", () => {
+    it("accepts content type and topic alias together", () => {
       assert.strictEqual(decodePublish(withProperties(`03 "a" 23 00 01`), 5).properties?.contentType, "a")
       assert.strictEqual(decodePublish(withProperties(`23 00 01 03 "a"`), 5).properties?.contentType, "a")
     })
 
-    it("refuses every property that a PUBLISH does not have", () => {
+    it("refuses all properties that PUBLISH does not have", () => {
       const allowed = [0x01, 0x02, 0x03, 0x08, 0x09, 0x23, 0x26, 0x0b]
       for (let identifier = 0; identifier < 256; identifier++) {
         if (allowed.includes(identifier)) continue
@@ -254,7 +254,7 @@ describe("PublishDecoder", () => {
       it(`refuses ${name}`, () => refuses(() => decodePublish(data, 5), reason, clause))
     }
 
-    it("property bytes in a packet of 3.1.1 are payload", () => {
+    it("MQTT 3.1.1: bytes that look like properties are payload", () => {
       const message = decodePublish(withProperties("01 02"), 4)
       assert.strictEqual(message.payload.toString("hex"), "02010278")
     })
@@ -264,7 +264,7 @@ describe("PublishDecoder", () => {
     const set = (alias: string, topic = '"t/1"') => frame(0x30, topic, properties("23", alias), "'x'")
     const use = (alias: string) => frame(0x30, "00 00", properties("23", alias), "'y'")
 
-    it("[MQTT-3.3.2-12] an alias that was set stands for its topic, as the same TopicName", () => {
+    it("[MQTT-3.3.2-12] an alias gives the same TopicName as the packet that set it", () => {
       const decoder = publishDecoder()
       const first = decodeWith(decoder, set("00 01"))
       const second = decodeWith(decoder, use("00 01"))
@@ -274,7 +274,7 @@ describe("PublishDecoder", () => {
       assert.isNull(second.properties)
     })
 
-    it("an alias may be set again, and others stay", () => {
+    it("an alias can be set again, which does not change the others", () => {
       const decoder = publishDecoder()
       decodeWith(decoder, set("00 01", '"a"'))
       decodeWith(decoder, set("00 0a", '"z"'))
@@ -283,7 +283,7 @@ describe("PublishDecoder", () => {
       assert.strictEqual(decodeWith(decoder, use("00 0a")).topic, "z")
     })
 
-    it("[MQTT-3.3.2-7] aliases are of one connection", () => {
+    it("[MQTT-3.3.2-7] aliases belong to one connection", () => {
       decodeWith(publishDecoder(), set("00 01"))
       refuses(() => decodeWith(publishDecoder(), use("00 01")), 0x82, "MQTT5-3.3.2.3.4")
     })
@@ -293,32 +293,32 @@ describe("PublishDecoder", () => {
       refuses(() => decodeWith(publishDecoder(), use("00 00")), 0x94, "MQTT-3.3.2-8")
     })
 
-    it("[MQTT-3.3.2-9] [MQTT-3.3.2-10] takes the largest that was announced and refuses more", () => {
+    it("[MQTT-3.3.2-9] [MQTT-3.3.2-10] accepts the announced maximum and refuses a higher alias", () => {
       assert.strictEqual(decodeWith(publishDecoder(), set("00 0a")).topic, "t/1")
       refuses(() => decodeWith(publishDecoder(), set("00 0b")), 0x94, "MQTT-3.3.2-9")
       refuses(() => decodeWith(publishDecoder(), set("ff ff")), 0x94, "MQTT-3.3.2-9")
       refuses(() => decodeWith(publishDecoder({ maximumTopicAlias: 0 }), set("00 01")), 0x94, "MQTT-3.3.2-9")
     })
 
-    it("refuses an alias that stands for nothing", () => {
+    it("refuses an alias that was not set", () => {
       const decoder = publishDecoder()
       decodeWith(decoder, set("00 01"))
       refuses(() => decodeWith(decoder, use("00 02")), 0x82, "MQTT5-3.3.2.3.4")
     })
 
-    it("refuses neither topic name nor alias", () => {
+    it("refuses a packet without topic name and alias", () => {
       refuses(() => decodePublish(frame(0x30, "00 00", properties(), "'x'"), 5), 0x82, "MQTT5-3.3.2.1")
       refuses(() => decodePublish(frame(0x30, "00 00", properties("01 00"), "'x'"), 5), 0x82, "MQTT5-3.3.2.1")
     })
 
-    it("an alias is not set by a topic name that is refused", () => {
+    it("a refused topic name does not set its alias", () => {
       const decoder = publishDecoder({ maximumTopicLevels: 2 })
       refuses(() => decodeWith(decoder, set("00 01", '"a/b/c"')), 0x90, "MQTT5-3.3.2.1")
       refuses(() => decodeWith(decoder, set("00 01", '"#"')), 0x90, "MQTT-3.3.2-2")
       refuses(() => decodeWith(decoder, use("00 01")), 0x82, "MQTT5-3.3.2.3.4")
     })
 
-    it("the alias of one packet is not that of the next", () => {
+    it("the next packet does not keep the alias", () => {
       const decoder = publishDecoder()
       decodeWith(decoder, set("00 01"))
       assert.strictEqual(decodeWith(decoder, frame(0x30, '"other"', properties(`03 "c"`))).topic, "other")

@@ -3,7 +3,7 @@ import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { connackReturnCode, ReasonCode, reasonName } from "../../src/mqtt/ReasonCode.ts"
 
 describe("ReasonCode", () => {
-  it("has all 43 of section 2.4, each value once but for success", () => {
+  it("has all 43 codes of section 2.4", () => {
     const values = Object.values(ReasonCode)
     assert.strictEqual(new Set(values).size, 43)
     assert.strictEqual(values.filter((code) => code === 0).length, 3)
@@ -28,7 +28,7 @@ describe("ReasonCode", () => {
     it(`0x${code.toString(16)} is ${name}`, () => assert.strictEqual(reasonName(code), name))
   }
 
-  it("every failure has a return code that is not acceptance, in every version before 5", () => {
+  it("every failure has a failing return code in versions before 5", () => {
     for (const code of Object.values(ReasonCode)) {
       const returned = connackReturnCode(code)
       assert.isTrue(code === 0 ? returned === 0 : returned >= 1 && returned <= 5, reasonName(code))
@@ -48,7 +48,7 @@ describe("ReasonCode", () => {
       assert.strictEqual(connackReturnCode(code), expected))
   }
 
-  it("a ProtocolError says the fact, the reason and the clause", () => {
+  it("a ProtocolError names the fault, the reason code and the clause", () => {
     const error = new ProtocolError(0x81, "MQTT-3.3.1-4", "a PUBLISH with QoS 3")
     assert.strictEqual(error.message, "a PUBLISH with QoS 3 (Malformed Packet, MQTT-3.3.1-4)")
     assert.isTrue(error instanceof Error)

@@ -10,7 +10,7 @@ const at = (table: TopicTable, text: string, before = "") => {
 }
 
 describe("TopicTable", () => {
-  it("gives the same object for the same bytes, wherever they lie", () => {
+  it("returns the same object for the same bytes at any position", () => {
     const table = new TopicTable({ slots: 16 })
     const first = at(table, "sensors/1/temperature")
     assert.strictEqual(first.text, "sensors/1/temperature")
@@ -19,7 +19,7 @@ describe("TopicTable", () => {
     assert.strictEqual(table.of("sensors/1/temperature"), first)
   })
 
-  it("does not live on the caller's buffer", () => {
+  it("does not keep the caller's buffer", () => {
     const table = new TopicTable({ slots: 16 })
     const data = Buffer.from("abcdefg")
     const name = table.lookup(data, 0, 7)
@@ -29,14 +29,14 @@ describe("TopicTable", () => {
     assert.strictEqual(table.lookup(data, 0, 7).text, "zzzzzzz")
   })
 
-  it("names that share a slot never answer for each other", () => {
+  it("never confuses names that share a slot", () => {
     const table = new TopicTable({ slots: 2 })
     for (let round = 0; round < 3; round++) {
       for (let i = 0; i < 200; i++) assert.strictEqual(at(table, `t/${i}`).text, `t/${i}`)
     }
   })
 
-  it("every length from 1 byte on, told apart by any one byte", () => {
+  it("distinguishes names of all lengths that differ in one byte", () => {
     const table = new TopicTable({ slots: 2 })
     for (let length = 1; length <= 40; length++) {
       const text = "abcdefghij".repeat(4).slice(0, length)
@@ -49,7 +49,7 @@ describe("TopicTable", () => {
     }
   })
 
-  it("[MQTT-1.5.3-3] [MQTT-1.5.4-3] characters beyond ASCII, and U+FEFF at the front, stay", () => {
+  it("[MQTT-1.5.3-3] [MQTT-1.5.4-3] keeps characters beyond ASCII, and U+FEFF at the start", () => {
     const table = new TopicTable({ slots: 16 })
     for (const text of ["ä/ö", "\ufeffa", "\u{1F600}/x", "日本語"]) {
       assert.strictEqual(at(table, text).text, text)
@@ -57,7 +57,7 @@ describe("TopicTable", () => {
     }
   })
 
-  it("a name longer than maximumBytes is checked but not kept", () => {
+  it("checks but does not store a name longer than maximumBytes", () => {
     const table = new TopicTable({ slots: 16, maximumBytes: 8 })
     const long = table.of("123456789")
     assert.strictEqual(long.text, "123456789")
@@ -75,7 +75,7 @@ describe("TopicTable", () => {
     ["[MQTT-1.5.4-1] a surrogate", "ed a0 80", 0x81, "MQTT-1.5.4-1"]
   ]
   for (const [name, hex, reason, clause] of refused) {
-    it(`refuses ${name}, and again the second time`, () => {
+    it(`refuses ${name} each time`, () => {
       const table = new TopicTable({ slots: 16 })
       const data = bytes(hex)
       for (let i = 0; i < 2; i++) refuses(() => table.lookup(data, 0, data.length), reason, clause)

@@ -31,7 +31,7 @@ describe("decodeAcknowledgement", () => {
         refuses(() => decodeAck(bytes(`${header} 01 00`), version), 0x81, "MQTT5-3.4.2")
       })
 
-      it(`[MQTT-2.2.2-2] [MQTT-2.1.3-1] [MQTT-3.6.1-1] ${name}, version ${version}: only its own flags`, () => {
+      it(`[MQTT-2.2.2-2] [MQTT-2.1.3-1] [MQTT-3.6.1-1] ${name}, version ${version}: refuses other fixed header flags`, () => {
         for (let flags = 0; flags < 16; flags++) {
           const right = flags === (type === 6 ? 2 : 0) || (version === 3 && type === 6 && flags === 10)
           const run = () => decodeAck(bytes((type << 4) | flags, "02 00 01"), version)
@@ -42,7 +42,7 @@ describe("decodeAcknowledgement", () => {
     }
 
     for (const version of [3, 4] as const) {
-      it(`${name}, version ${version}: nothing may follow the identifier`, () => {
+      it(`${name}, version ${version}: refuses bytes after the identifier`, () => {
         refuses(() => decodeAck(bytes(`${header} 03 00 01 00`), version), 0x81, "MQTT-4.8.0-1")
       })
     }
@@ -65,7 +65,7 @@ describe("decodeAcknowledgement", () => {
     return bytes("40", 4 + content.length, "00 01 00", content.length, content)
   }
 
-  it("a reason string and user properties, again and again, are taken", () => {
+  it("accepts a reason string and several user properties", () => {
     assert.strictEqual(decodeAck(long(`1f "why" 26 "a" "b" 26 "a" "b"`), 5), 1)
   })
 
@@ -93,17 +93,17 @@ describe("writeAcknowledgement", () => {
   }
 
   for (const [name, type, header] of kinds) {
-    it(`[MQTT-3.6.1-1] ${name}: four bytes for success in every version, and for any reason before MQTT 5`, () => {
+    it(`[MQTT-3.6.1-1] ${name}: is four bytes long for success, and for any reason before MQTT 5`, () => {
       for (const version of versions) assert.strictEqual(written(type, 0xabcd, 0, version), `${header}02abcd`)
       assert.strictEqual(written(type, 0xabcd, 0x92, 3), `${header}02abcd`)
       assert.strictEqual(written(type, 0xabcd, 0x92, 4), `${header}02abcd`)
     })
 
-    it(`${name}: a reason code goes to MQTT 5`, () =>
+    it(`${name}: only MQTT 5 gets the reason code`, () =>
       assert.strictEqual(written(type, 0x0102, 0x92, 5), `${header}03010292`))
   }
 
-  it("takes a new buffer where the old one is full, and leaves that one as it was", () => {
+  it("uses a new buffer if the old one is full, and does not change the old one", () => {
     const out = new Output(6)
     writeAcknowledgement(out, 4, 1, 0, 4)
     const before = out.buffer

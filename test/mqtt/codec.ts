@@ -6,6 +6,7 @@ import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import type { Message } from "../../src/mqtt/Message.ts"
 import { type ControlPacket, noMaximumPacketSize, type ProtocolVersion } from "../../src/mqtt/Packet.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
+import type { PublishHop } from "../../src/mqtt/publishLayout.ts"
 import { PublishDecoder, type PublishLimits } from "../../src/mqtt/PublishDecoder.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 
@@ -30,6 +31,20 @@ export const decodePacket = (data: Uint8Array, version: ProtocolVersion): Contro
 
 export const decodeAck = (data: Uint8Array, version: ProtocolVersion): number =>
   decodeAcknowledgement(readerOf(data), version)
+
+/** What a session asks of an outgoing PUBLISH: QoS 0 and nothing special unless `wanted` says otherwise. */
+export const publishHop = (version: ProtocolVersion, wanted: Partial<PublishHop> = {}): PublishHop => ({
+  version,
+  qos: 0,
+  dup: false,
+  retain: false,
+  packetIdentifier: 0,
+  subscriptionIdentifiers: undefined,
+  remainingExpiry: 0,
+  topicAlias: 0,
+  omitTopic: false,
+  ...wanted
+})
 
 /** The ProtocolError that `run` throws; anything else fails the test. */
 export const faultOf = (run: () => unknown): ProtocolError => {

@@ -51,7 +51,7 @@ describe("CONNECT", () => {
         assert.deepStrictEqual(decode(connect(version, 2, '"me"')), plain(version))
       })
 
-      it("[MQTT-3.1.3-6] an empty client id is for the connection to judge", () => {
+      it("[MQTT-3.1.3-6] accepts an empty client id, which the connection judges", () => {
         assert.deepStrictEqual(decode(connect(version, 2, "00 00")), { ...plain(version), clientId: "" })
       })
 
@@ -108,7 +108,7 @@ describe("CONNECT", () => {
         assert.deepStrictEqual([empty.username, empty.password], ["", new Uint8Array(0)])
       })
 
-      it("what it gives does not live on the chunk", () => {
+      it("the result does not keep the received chunk in memory", () => {
         const data = connect(version, 0xc6, '"me"', none, '"w"', '"pay"', '"user"', '"pass"')
         const packet = decode(data)
         data.fill(0)
@@ -116,7 +116,7 @@ describe("CONNECT", () => {
         assert.strictEqual(Buffer.from(packet.will?.payload ?? []).toString(), "pay")
       })
 
-      it("bit 7 of the level is a bridge's", () => {
+      it("bit 7 of the protocol level marks a bridge", () => {
         const name = version === 3 ? '"MQIsdp"' : '"MQTT"'
         const packet = decode(frame(0x10, name, 0x80 | version, "02 00 3c", none, '"me"'))
         assert.deepStrictEqual(packet, { ...plain(version), bridge: true })
@@ -191,10 +191,10 @@ describe("CONNECT", () => {
       }
 
       if (version !== 3) {
-        it("[MQTT-3.1.2-19] [MQTT5-3.1.2-17] refuses a flag for a user name that is not there", () => {
+        it("[MQTT-3.1.2-19] [MQTT5-3.1.2-17] refuses a user name flag without a user name", () => {
           refuses(() => decodePacket(connect(version, 0x82, '"me"'), 4), 0x81, "MQTT5-4.13.1")
         })
-        it("[MQTT-3.1.2-21] [MQTT5-3.1.2-19] refuses a flag for a password that is not there", () => {
+        it("[MQTT-3.1.2-21] [MQTT5-3.1.2-19] refuses a password flag without a password", () => {
           refuses(() => decodePacket(connect(version, 0xc2, '"me"', '"user"'), 4), 0x81, "MQTT5-4.13.1")
         })
       }
@@ -218,7 +218,7 @@ describe("CONNECT", () => {
     assert.strictEqual(Buffer.from(password ?? []).toString(), "pass")
   })
 
-  it("MQTT 3.1: the end of the packet takes precedence over the flags of user name and password", () => {
+  it("MQTT 3.1: the packet may end before user name and password in spite of their flags", () => {
     assert.deepStrictEqual(decode(connect(3, 0xc2, '"me"')), plain(3))
     assert.deepStrictEqual(decode(connect(3, 0xc2, '"me"', '"user"')), { ...plain(3), username: "user" })
     refuses(() => decodePacket(connect(3, 0xc2, '"me"', '"user"', "00"), 3), 0x81, "MQTT5-4.13.1")
@@ -244,7 +244,7 @@ describe("CONNECT", () => {
         refuses(() => decodePacket(frame(0x10, start, "02 00 3c 00 00 00"), 4), 0x84, clause)
       })
     }
-    it("refuses a name that is cut short, not UTF-8, or not there", () => {
+    it("refuses a protocol name that is incomplete, not UTF-8, or missing", () => {
       refuses(() => decodePacket(frame(0x10), 4), 0x81, "MQTT5-4.13.1")
       refuses(() => decodePacket(frame(0x10, "00 04 4d 51"), 4), 0x81, "MQTT5-4.13.1")
       refuses(() => decodePacket(frame(0x10, "00 04 4d 51 54 ff 04"), 4), 0x81, "MQTT-1.5.4-1")
@@ -269,7 +269,7 @@ describe("CONNECT", () => {
   })
 
   describe("properties", () => {
-    it("each of them", () => {
+    it("decodes each property", () => {
       const props = `11 00 00 00 0a 21 00 14 27 00 00 10 00 22 00 05 19 01 17 00 26 "b" "1" 26 "a" "2" 26 "b" "3" ` +
         `15 "SCRAM" 16 00 02 00 ff`
       assert.deepStrictEqual(decode(connectWith(5, 2, props, '"me"')), {
@@ -318,7 +318,7 @@ describe("CONNECT", () => {
       refuses(() => decodePacket(connectWith(5, 2, '15 "m" 16 "a" 16 "a"', '"me"'), 5), 0x82, "MQTT5-2.2.2.2")
     })
 
-    it("refuses every property that a CONNECT does not have", () => {
+    it("refuses all properties that CONNECT does not have", () => {
       const allowed = [0x11, 0x15, 0x16, 0x17, 0x19, 0x21, 0x22, 0x26, 0x27]
       for (let identifier = 0; identifier < 256; identifier++) {
         if (allowed.includes(identifier)) continue
@@ -370,13 +370,13 @@ describe("CONNECT", () => {
       })
     })
 
-    it("those of the will are not those of the connection", () => {
+    it("keeps the properties of the will apart from those of the connection", () => {
       const packet = decode(connectWith(5, 6, '26 "c" "1"', '"me"', properties('26 "w" "2"'), '"w"', '"p"'))
       assert.deepStrictEqual(packet.userProperties, [["c", "1"]])
       assert.deepStrictEqual(packet.will?.properties, { userProperties: [["w", "2"]] })
     })
 
-    it("a delay alone leaves no properties to the message", () => {
+    it("a will with only a delay gives a message without properties", () => {
       const { will } = decode(withWill("18 00 00 00 07"))
       assert.isNull(will?.properties)
       assert.strictEqual(will?.delayIntervalSeconds, 7)
@@ -389,7 +389,7 @@ describe("CONNECT", () => {
       })
     }
 
-    it("refuses every property that a will does not have", () => {
+    it("refuses all properties that a will does not have", () => {
       const allowed = [0x01, 0x02, 0x03, 0x08, 0x09, 0x18, 0x26]
       for (let identifier = 0; identifier < 256; identifier++) {
         if (allowed.includes(identifier)) continue

@@ -54,12 +54,10 @@ describe("SUBSCRIBE", () => {
         })
       })
 
-      it("a filter that is no topic filter is for the session to refuse, alone", () => {
-        const packet = decodePacket(subscribe(version, '"a#" 00', '"$share/g" 01', '"ok" 00'), version)
-        assert.deepStrictEqual(
-          packet._tag === "Subscribe" && packet.subscriptions.map(({ topicFilter }) => topicFilter),
-          ["a#", "$share/g", "ok"]
-        )
+      it("[MQTT-4.7.1-2] [MQTT-4.7.1-3] an invalid filter ends the connection", () => {
+        for (const filter of ["a#", "a/#/b", "+a", "$share/g/a+"]) {
+          refuses(() => decodePacket(subscribe(version, '"ok" 00', `"${filter}" 00`), version), 0x82, "MQTT-4.7.1-2")
+        }
       })
 
       it("500 filters", () => {
@@ -68,7 +66,7 @@ describe("SUBSCRIBE", () => {
         assert.strictEqual(packet._tag === "Subscribe" && packet.subscriptions.length, 500)
       })
 
-      it("[MQTT-3.8.1-1] fixed header flags 0010, with DUP in MQTT 3.1 alone", () => {
+      it("[MQTT-3.8.1-1] needs the fixed header flags 0010; only MQTT 3.1 also allows DUP", () => {
         onlyFlags(version, subscribe(version, '"a" 00'), version === 3 ? [2, 10] : [2], "MQTT-3.8.1-1")
       })
 
@@ -111,7 +109,7 @@ describe("SUBSCRIBE", () => {
     })
   }
 
-  it("[MQTT5-3.8.3-5] version 5: every options byte means what it says or is refused", () => {
+  it("[MQTT5-3.8.3-5] version 5: refuses invalid option bytes", () => {
     for (let options = 0; options < 256; options++) {
       const run = () => decodePacket(subscribe(5, '"a"', options), 5)
       const qos = options & 3
@@ -132,13 +130,13 @@ describe("SUBSCRIBE", () => {
     }
   })
 
-  it("[MQTT5-3.8.3-4] No Local on a shared subscription is refused, whatever it is called", () => {
+  it("[MQTT5-3.8.3-4] refuses No Local on a shared subscription, whatever the name of its group", () => {
     for (const filter of ["$share/g/a", "$queue/a", "$local/$share/g/a", "$local/$queue/a"]) {
       refuses(() => decodePacket(subscribe(5, `"${filter}" 04`), 5), 0x82, "MQTT5-3.8.3-4")
       refuses(() => decodePacket(subscribe(5, '"a" 00', `"${filter}" 05`), 5), 0x82, "MQTT5-3.8.3-4")
       assert.strictEqual(decodePacket(subscribe(5, `"${filter}" 01`), 5)._tag, "Subscribe")
     }
-    for (const filter of ["$local/a", "$SYS/#", "a", "$share/g"]) {
+    for (const filter of ["$local/a", "$SYS/#", "a", "$share"]) {
       assert.strictEqual(decodePacket(subscribe(5, `"${filter}" 04`), 5)._tag, "Subscribe")
     }
   })
@@ -164,7 +162,7 @@ describe("SUBSCRIBE", () => {
     for (const [name, props, reason, clause] of refused) {
       it(`refuses ${name}`, () => refuses(() => decodePacket(withProperties(props), 5), reason, clause))
     }
-    it("refuses every other", () => onlyProperties(5, withProperties, [0x0b, 0x26]))
+    it("refuses all other properties", () => onlyProperties(5, withProperties, [0x0b, 0x26]))
   })
 })
 
@@ -174,16 +172,16 @@ describe("UNSUBSCRIBE", () => {
 
   for (const version of versions) {
     describe(`version ${version}`, () => {
-      it("several filters, valid or not, in their order", () => {
-        assert.deepStrictEqual(decodePacket(unsubscribe(version, '"b" "a/#" "b" "x#"'), version), {
+      it("several filters, in their order", () => {
+        assert.deepStrictEqual(decodePacket(unsubscribe(version, '"b" "a/#" "b" "x"'), version), {
           _tag: "Unsubscribe",
           packetIdentifier: 7,
-          topicFilters: ["b", "a/#", "b", "x#"],
+          topicFilters: ["b", "a/#", "b", "x"],
           userProperties: []
         })
       })
 
-      it("[MQTT-3.10.1-1] fixed header flags 0010, with DUP in MQTT 3.1 alone", () => {
+      it("[MQTT-3.10.1-1] needs the fixed header flags 0010; only MQTT 3.1 also allows DUP", () => {
         onlyFlags(version, unsubscribe(version, '"a"'), version === 3 ? [2, 10] : [2], "MQTT-3.10.1-1")
       })
 
@@ -203,7 +201,7 @@ describe("UNSUBSCRIBE", () => {
     })
   }
 
-  it("user properties in their order, and no other property", () => {
+  it("accepts user properties in their order, and no other property", () => {
     const packet = decodePacket(frame(0xa2, "00 07", properties('26 "b" "1" 26 "a" "2"'), '"a"'), 5)
     assert.deepStrictEqual(packet._tag === "Unsubscribe" && packet.userProperties, [["b", "1"], ["a", "2"]])
     onlyProperties(5, (props) => frame(0xa2, "00 07", properties(props), '"a"'), [0x26])
@@ -217,7 +215,7 @@ describe("PINGREQ", () => {
     it(`version ${version}: refuses a body`, () => {
       refuses(() => decodePacket(bytes("c0 01 00"), version), 0x81, "MQTT5-3.12.1")
     })
-    it(`[MQTT-2.2.2-2] [MQTT-2.1.3-1] version ${version}: no flags`, () => {
+    it(`[MQTT-2.2.2-2] [MQTT-2.1.3-1] version ${version}: refuses other fixed header flags`, () => {
       onlyFlags(version, bytes("c0 00"), [0], "MQTT-2.2.2-2")
     })
   }
@@ -236,7 +234,8 @@ describe("DISCONNECT", () => {
   for (const version of versions) {
     it(`version ${version}: without a body`, () =>
       assert.deepStrictEqual(decodePacket(bytes("e0 00"), version), normal))
-    it(`[MQTT-3.14.1-1] version ${version}: no flags`, () => onlyFlags(version, bytes("e0 00"), [0], "MQTT-3.14.1-1"))
+    it(`[MQTT-3.14.1-1] version ${version}: refuses other fixed header flags`, () =>
+      onlyFlags(version, bytes("e0 00"), [0], "MQTT-3.14.1-1"))
   }
   for (const version of [3, 4] as const) {
     it(`version ${version}: refuses a body`, () => {
@@ -244,7 +243,7 @@ describe("DISCONNECT", () => {
     })
   }
 
-  it("[MQTT-3.14.2-1] version 5: the reason codes of a client and no other, with and without properties", () => {
+  it("[MQTT-3.14.2-1] version 5: accepts only the reason codes that a client may send, with and without properties", () => {
     const allowed = [0x00, 0x04, 0x80, 0x81, 0x82, 0x83, 0x90, 0x93, 0x94, 0x95, 0x96, 0x97, 0x98, 0x99]
     for (let code = 0; code < 256; code++) {
       for (const data of [frame(0xe0, code), frame(0xe0, code, "00")]) {
@@ -255,7 +254,7 @@ describe("DISCONNECT", () => {
     }
   })
 
-  it("version 5: each property", () => {
+  it("version 5: decodes each property", () => {
     const props = properties('11 00 00 00 0a 1f "why" 1c "there" 26 "b" "1" 26 "a" "2"')
     assert.deepStrictEqual(decodePacket(frame(0xe0, 0x04, props), 5), {
       _tag: "Disconnect",
@@ -267,7 +266,7 @@ describe("DISCONNECT", () => {
     })
   })
 
-  it("version 5: a session expiry interval of 0 is not absence", () => {
+  it("version 5: distinguishes a session expiry interval of 0 from a missing one", () => {
     const packet = decodePacket(frame(0xe0, 0, properties("11 00 00 00 00")), 5)
     assert.strictEqual(packet._tag === "Disconnect" && packet.sessionExpiryInterval, 0)
   })
@@ -286,13 +285,13 @@ describe("DISCONNECT", () => {
   for (const [name, data, reason, clause] of refused) {
     it(`version 5: refuses ${name}`, () => refuses(() => decodePacket(data, 5), reason, clause))
   }
-  it("version 5: refuses every other property", () => {
+  it("version 5: refuses all other properties", () => {
     onlyProperties(5, (props) => frame(0xe0, 0, properties(props)), [0x11, 0x1c, 0x1f, 0x26])
   })
 })
 
 describe("AUTH", () => {
-  it("each property", () => {
+  it("decodes each property", () => {
     const props = properties('15 "SCRAM" 16 00 02 00 ff 1f "why" 26 "b" "1" 26 "a" "2" 26 "b" "1"')
     assert.deepStrictEqual(decodePacket(frame(0xf0, 0x18, props), 5), {
       _tag: "Auth",
@@ -304,7 +303,7 @@ describe("AUTH", () => {
     })
   })
 
-  it("[MQTT-3.15.2-1] a client continues or authenticates anew, and nothing else", () => {
+  it("[MQTT-3.15.2-1] a client may only continue or authenticate again", () => {
     for (let code = 0; code < 256; code++) {
       const run = () => decodePacket(frame(0xf0, code, properties('15 "m"')), 5)
       if (code === 0x18 || code === 0x19) assert.strictEqual(run()._tag, "Auth")
@@ -313,7 +312,8 @@ describe("AUTH", () => {
     refuses(() => decodePacket(bytes("f0 00"), 5), 0x82, "MQTT-3.15.2-1")
   })
 
-  it("[MQTT-3.15.1-1] no flags", () => onlyFlags(5, frame(0xf0, 0x18, properties('15 "m"')), [0], "MQTT-3.15.1-1"))
+  it("[MQTT-3.15.1-1] refuses other fixed header flags", () =>
+    onlyFlags(5, frame(0xf0, 0x18, properties('15 "m"')), [0], "MQTT-3.15.1-1"))
 
   const refused: ReadonlyArray<[string, Buffer, number, string]> = [
     ["no properties", frame(0xf0, 0x18), 0x82, "MQTT5-3.15.2.2.2"],
@@ -325,17 +325,17 @@ describe("AUTH", () => {
   for (const [name, data, reason, clause] of refused) {
     it(`refuses ${name}`, () => refuses(() => decodePacket(data, 5), reason, clause))
   }
-  it("refuses every other property", () => {
+  it("refuses all other properties", () => {
     onlyProperties(5, (props) => frame(0xf0, 0x18, properties('15 "m"', props)), [0x15, 0x16, 0x1f, 0x26])
   })
-  it("is no packet before MQTT 5", () => {
+  it("does not exist before MQTT 5", () => {
     for (const version of [3, 4] as const) {
       refuses(() => decodePacket(frame(0xf0, 0x18, properties('15 "m"')), version), 0x81, "MQTT-4.8.0-1")
     }
   })
 })
 
-describe("what no client sends", () => {
+describe("packets that a client must not send", () => {
   for (const version of versions) {
     it(`version ${version}: type 0 is malformed`, () => {
       refuses(() => decodePacket(bytes("00 00"), version), 0x81, "MQTT5-2.1.2")
@@ -355,8 +355,8 @@ describe("what no client sends", () => {
   }
 })
 
-describe("the parser behind it", () => {
-  it("a packet that was refused leaves nothing to the next, and versions do not mix", () => {
+describe("the parser of mqtt-packet", () => {
+  it("a refused packet does not affect the next one, nor other versions", () => {
     for (let i = 0; i < 3; i++) {
       refuses(() => decodePacket(frame(0x82, "00 07", '"a"'), 4), 0x81, "MQTT5-4.13.1")
       assert.strictEqual(decodePacket(frame(0x82, "00 07", '"a" 00'), 4)._tag, "Subscribe")
@@ -366,7 +366,7 @@ describe("the parser behind it", () => {
     }
   })
 
-  it("the packet's bytes are not changed, nor is a shared packet given twice", () => {
+  it("does not change the received bytes, and never returns the same object twice", () => {
     const data = frame(0x8a, "00 07", '"a" 00')
     const before = data.toString("hex")
     decodePacket(data, 3)

@@ -18,7 +18,7 @@ const connack = (more: Partial<Connack>): Uint8Array =>
   encodeConnack({ version: 5, sessionPresent: false, reasonCode: 0, ...more })
 
 describe("encodeConnack", () => {
-  it("[MQTT-3.2.2-1] [MQTT-3.2.2-2] session present in 3.1.1 and 5; 3.1 has no such flag", () => {
+  it("[MQTT-3.2.2-1] [MQTT-3.2.2-2] writes session present for 3.1.1 and 5; 3.1 has no such flag", () => {
     expectBytes(connack({ version: 3, sessionPresent: true }), bytes("20 02 00 00"))
     expectBytes(connack({ version: 4, sessionPresent: true }), bytes("20 02 01 00"))
     expectBytes(connack({ version: 4 }), bytes("20 02 00 00"))
@@ -26,12 +26,12 @@ describe("encodeConnack", () => {
     expectBytes(connack({}), bytes("20 03 00 00 00"))
   })
 
-  it("[MQTT-3.2.2-4] [MQTT5-3.2.2-6] no session is present for who is refused", () => {
+  it("[MQTT-3.2.2-4] [MQTT5-3.2.2-6] a rejected client has no session present", () => {
     expectBytes(connack({ version: 4, sessionPresent: true, reasonCode: 0x87 }), bytes("20 02 00 05"))
     expectBytes(connack({ sessionPresent: true, reasonCode: 0x87 }), bytes("20 03 00 87 00"))
   })
 
-  it("[MQTT-3.1.2-2] [MQTT-3.1.3-8] reasons become return codes before MQTT 5, which sends them as they are", () => {
+  it("[MQTT-3.1.2-2] [MQTT-3.1.3-8] versions before 5 get return codes instead of reason codes", () => {
     for (const [reason, returned] of [[0x84, 1], [0x85, 2], [0x88, 3], [0x86, 4], [0x87, 5]] as const) {
       expectBytes(connack({ version: 3, reasonCode: reason }), Uint8Array.of(0x20, 2, 0, returned))
       expectBytes(connack({ version: 4, reasonCode: reason }), Uint8Array.of(0x20, 2, 0, returned))
@@ -39,7 +39,7 @@ describe("encodeConnack", () => {
     }
   })
 
-  it("each property", () => {
+  it("writes each property", () => {
     const cases: ReadonlyArray<[Partial<Connack>, string]> = [
       [{ sessionExpiryInterval: 0 }, "11 00 00 00 00"],
       [{ sessionExpiryInterval: 0xffff_ffff }, "11 ff ff ff ff"],
@@ -101,7 +101,7 @@ describe("encodeSuback", () => {
     expectBytes(encodeSuback(1, codes, 4), frame(0x90, "00 01", Buffer.from(codes)))
     expectBytes(encodeSuback(1, codes, 5), frame(0x90, "00 01 00", Buffer.from(codes)))
   })
-  it("reason string and user properties, to MQTT 5 alone", () => {
+  it("only MQTT 5 gets a reason string and user properties", () => {
     const more = { reasonString: "why", userProperties: [["a", "1"], ["a", "1"]] } as const
     expectBytes(
       encodeSuback(7, [0x87], 5, more),
@@ -112,7 +112,7 @@ describe("encodeSuback", () => {
 })
 
 describe("encodeUnsuback", () => {
-  it("[MQTT-3.10.4-4] [MQTT-3.11.3-1] codes in MQTT 5, the identifier alone before", () => {
+  it("[MQTT-3.10.4-4] [MQTT-3.11.3-1] MQTT 5 gets the codes, older versions only the identifier", () => {
     expectBytes(encodeUnsuback(0xabcd, [0, 0x11], 5), bytes("b0 05 ab cd 00 00 11"))
     expectBytes(encodeUnsuback(0xabcd, [0, 0x11], 4), bytes("b0 02 ab cd"))
     expectBytes(encodeUnsuback(0xabcd, [0, 0x11], 3), bytes("b0 02 ab cd"))
@@ -126,10 +126,10 @@ describe("encodeUnsuback", () => {
 })
 
 describe("encodeDisconnect", () => {
-  it("every reason code", () => {
+  it("writes every reason code", () => {
     for (const code of Object.values(ReasonCode)) expectBytes(encodeDisconnect(code), Uint8Array.of(0xe0, 2, code, 0))
   })
-  it("each property", () => {
+  it("writes each property", () => {
     expectBytes(encodeDisconnect(0x9d, { serverReference: "b" }), frame(0xe0, 0x9d, properties('1c "b"')))
     expectBytes(
       encodeDisconnect(0x82, { reasonString: "why", userProperties: [["b", "1"], ["a", "2"]] }),
@@ -140,7 +140,7 @@ describe("encodeDisconnect", () => {
 })
 
 describe("encodeAuth and pingresp", () => {
-  it("each property", () => {
+  it("writes each property", () => {
     const more = {
       authenticationMethod: "m",
       authenticationData: Uint8Array.of(0, 255),

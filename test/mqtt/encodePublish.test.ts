@@ -5,7 +5,7 @@ import type { Message } from "../../src/mqtt/Message.ts"
 import { Output } from "../../src/mqtt/Output.ts"
 import type { ProtocolVersion, QoS } from "../../src/mqtt/Packet.ts"
 import { frame, properties } from "../support/bytes.ts"
-import { decodePublish, publishDecoder } from "./codec.ts"
+import { decodePublish, publishDecoder, publishHop } from "./codec.ts"
 
 interface Wanted {
   readonly qos?: QoS
@@ -34,9 +34,18 @@ const written = (message: Message, version: ProtocolVersion, wanted: Wanted = {}
   out.buffer.fill(0xee)
   out.position = 5
   const { buffer } = out
-  writePublish(out, message, version, qos, dup, retain, identifier, identifiers, now, alias, omitTopic)
+  const hop = publishHop(version, {
+    qos,
+    dup,
+    retain,
+    packetIdentifier: identifier,
+    subscriptionIdentifiers: identifiers,
+    topicAlias: alias,
+    omitTopic
+  })
+  writePublish(out, message, hop, now)
   const start = out.buffer === buffer ? 5 : 0
-  const size = publishSize(message, version, qos, identifiers, alias, omitTopic)
+  const size = publishSize(message, hop)
   assert.strictEqual(out.position - start, size)
   assert.strictEqual(out.buffer.toString("hex", 0, start), "ee".repeat(start))
   if (start === 5) assert.strictEqual(out.buffer[out.position], 0xee)
@@ -74,14 +83,14 @@ describe("writePublish", () => {
     }
   }
 
-  it("leaves the message as it was", () => {
+  it("does not change the message", () => {
     const message = from(4, 1)
     const before = message.buffer.toString("hex")
     written(message, 4, { qos: 1, identifier: 9, dup: true, retain: true })
     assert.strictEqual(message.buffer.toString("hex"), before)
   })
 
-  it("a frame in the middle of its chunk", () => {
+  it("copies a message from the middle of its chunk", () => {
     const reader = new FrameReader(1_000)
     reader.push(
       Buffer.concat([frame(0x32, '"zz"', "00 01", "'first'"), frame(0x32, '"a/b"', "11 22", "'x'"), frame(0xc0)])
@@ -94,7 +103,7 @@ describe("writePublish", () => {
   })
 
   const sent = `01 01 03 "c" 08 "r" 09 00 02 00 ff 26 "b" "1" 26 "a" "2" 26 "b" "1"`
-  it("[MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20] properties go on unaltered", () => {
+  it("[MQTT-3.3.2-4] [MQTT-3.3.2-15] [MQTT-3.3.2-16] [MQTT-3.3.2-17] [MQTT-3.3.2-18] [MQTT-3.3.2-20] copies the properties unchanged", () => {
     for (const published of [0, 1, 2] as const) {
       const message = from(5, published, "'x'", sent)
       expectBytes(
@@ -106,7 +115,7 @@ describe("writePublish", () => {
     }
   })
 
-  it("[MQTT-3.3.4-3] [MQTT-3.3.4-4] subscription identifiers go first, all of them, and to MQTT 5 alone", () => {
+  it("[MQTT-3.3.4-3] [MQTT-3.3.4-4] writes all subscription identifiers first, only for MQTT 5", () => {
     const message = from(5, 1, "'x'", `26 "k" "v"`)
     const identifiers = [1, 127, 128, 16_384, 268_435_455]
     expectBytes(
@@ -117,7 +126,7 @@ describe("writePublish", () => {
     expectBytes(written(from(4, 0), 5, { identifiers: [5] }), frame(0x30, '"a/b"', properties("0b 05"), "'x'"))
   })
 
-  describe("[MQTT-3.3.2-6] what remains of the expiry", () => {
+  describe("[MQTT-3.3.2-6] the remaining expiry", () => {
     const sentAt = 1_000
     const cases: ReadonlyArray<[number, string]> = [
       [sentAt, "00 00 00 0a"],
@@ -143,14 +152,14 @@ describe("writePublish", () => {
         }
       })
     }
-    it("the largest interval, on arrival", () => {
+    it("accepts the largest interval", () => {
       const message = from(5, 0, "'x'", "02 ff ff ff ff")
       expectBytes(written(message, 5), frame(0x30, '"a/b"', properties("02 ff ff ff ff"), "'x'"))
     })
   })
 
   describe("topic aliases", () => {
-    it("[MQTT-3.3.2-11] towards the client: with the topic name, then without", () => {
+    it("[MQTT-3.3.2-11] sends an alias first with the topic name, then without it", () => {
       for (const [source, props] of [[4, ""], [5, ""], [5, `26 "k" "v"`]] as const) {
         const message = from(source, 1, "'x'", props)
         expectBytes(
@@ -164,11 +173,11 @@ describe("writePublish", () => {
       }
     })
 
-    it("are nothing to the older versions", () => {
+    it("older versions get no alias", () => {
       expectBytes(written(from(5, 0), 4, { alias: 3, omitTopic: true }), frame(0x30, '"a/b"', "'x'"))
     })
 
-    it("[MQTT-3.3.2-7] the publisher's own never goes out, whether or not the packet had a topic name", () => {
+    it("[MQTT-3.3.2-7] never sends the publisher's own alias", () => {
       const reader = new FrameReader(1_000)
       reader.push(Buffer.concat([
         frame(0x32, '"ä/b"', "11 22", properties(`26 "k" "v" 23 00 03 02 00 00 00 05`), "'x'"),
@@ -193,7 +202,7 @@ describe("writePublish", () => {
     })
   })
 
-  it("lengths around every border of the remaining length and the property length", () => {
+  it("is correct around all length limits of the packet and of its properties", () => {
     for (
       const size of [
         0,

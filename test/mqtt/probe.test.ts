@@ -102,7 +102,7 @@ const cases: ReadonlyArray<
   ["CONNACK from a client", "20 03 00 00 00", "0x82 MQTT5-2.1.2", "accepted"]
 ]
 
-describe("what mqtt-packet lets through", () => {
+describe("invalid packets that mqtt-packet accepts", () => {
   for (const [name, hex, expected, mqttPacket] of cases) {
     it(`${name}: ${expected}`, () => {
       const data = bytes(hex)

@@ -52,14 +52,14 @@ describe("scanUtf8", () => {
     it(`[MQTT-1.5.3-1] [MQTT-1.5.4-1] ill-formed: ${name}`, () => assert.strictEqual(scan(hex), illFormed))
   }
 
-  it("looks at its range alone", () => {
+  it("reads only its range", () => {
     const data = bytes("ff 'ab' ff")
     assert.strictEqual(scanUtf8(data, 1, 3), 0)
     // The character is whole in the buffer, but not in the range.
     assert.strictEqual(scanUtf8(bytes("c3 a4"), 0, 1), illFormed)
   })
 
-  it("agrees with the platform's decoder on every sequence of two bytes and on the edges of three and four", () => {
+  it("agrees with the platform's decoder on all sequences of two bytes and on edge cases of three and four", () => {
     const decoder = new TextDecoder("utf-8", { fatal: true })
     const disagreeing: Array<string> = []
     const compare = (data: Uint8Array): void => {
@@ -79,5 +79,5 @@ describe("scanUtf8", () => {
     assert.deepStrictEqual(disagreeing, [])
   })
 
-  it("isValidUtf8 lets U+0000 pass: it is for payloads", () => assert.isTrue(isValidUtf8(bytes("61 00"), 0, 2)))
+  it("isValidUtf8 accepts U+0000, because payloads may have it", () => assert.isTrue(isValidUtf8(bytes("61 00"), 0, 2)))
 })

@@ -44,7 +44,7 @@ const defectOf = (exit: Exit.Exit<unknown, unknown>): string =>
   Exit.isFailure(exit) && Cause.hasDies(exit.cause) ? String(Cause.squash(exit.cause)) : "no defect"
 
 describe("Actor", () => {
-  it.effect("receives once for all wakes, and not inside the sender's stack", () =>
+  it.effect("runs receive once for several wakes, and not inside the sender's stack", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -58,7 +58,7 @@ describe("Actor", () => {
       assert.lengthOf(actor.batches, 2)
     }))
 
-  it.effect("wakeNext goes before others and does not run it twice", () =>
+  it.effect("wakeNext runs the actor before others, and only once", () =>
     Effect.gen(function* () {
       const scheduler = new Scheduler(() => 1_000)
       const first = new Counter("first", scheduler)
@@ -76,7 +76,7 @@ describe("Actor", () => {
       assert.lengthOf(first.batches, 1)
     }))
 
-  it.effect("stop ends the life normally, at once", () =>
+  it.effect("stop ends the life normally and at once", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -92,7 +92,7 @@ describe("Actor", () => {
       assert.lengthOf(actor.batches, 1)
     }))
 
-  it.effect("what receive throws is a defect of the fiber, and of nobody else", () =>
+  it.effect("an error in receive is a defect of this fiber only", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       const other = new Counter("other", scheduler)
@@ -108,7 +108,7 @@ describe("Actor", () => {
       assert.deepStrictEqual(other.batches, [["fine"]])
     }))
 
-  it.effect("interrupting the fiber is a stop", () =>
+  it.effect("an interruption of the fiber stops the actor", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -120,7 +120,7 @@ describe("Actor", () => {
       assert.deepStrictEqual(actor.hooks, ["closed"])
     }))
 
-  it.effect("life run again is another life, which first receives what was left", () =>
+  it.effect("running life again starts another life, which first handles the remaining input", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -140,7 +140,7 @@ describe("Actor", () => {
       assert.deepStrictEqual(actor.hooks, ["closed", "restarted", "closed", "restarted"])
     }))
 
-  it.effect("a life that cannot be rebuilt ends as it begins, and the next may do", () =>
+  it.effect("a life ends if its state cannot be rebuilt, and the next one tries again", () =>
     Effect.gen(function* () {
       const { actor } = counter()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -154,7 +154,7 @@ describe("Actor", () => {
       assert.isUndefined(fiber.pollUnsafe())
     }))
 
-  it.effect("what ends before its life begins says so when it begins, once", () =>
+  it.effect("an actor that ended before its life began reports this once, when the life begins", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       actor.tell("crash")
@@ -184,7 +184,7 @@ describe("Actor", () => {
       assert.deepStrictEqual(fiber.pollUnsafe(), Exit.void)
     }))
 
-  it("no wake-up is lost and no mail is left, in 1,000 random conversations", async () => {
+  it("no wake-up and no message is lost, in 1,000 random conversations", async () => {
     class Gossip extends Actor {
       inbox = 0
       received = 0
@@ -263,7 +263,7 @@ const crash: Question = { _tag: "Crash" }
 const sum = (reply: (sum: number) => void): Question => ({ _tag: "Sum", reply })
 
 describe("MailboxActor", () => {
-  it.effect("cast leaves a message, call brings the answer back", () =>
+  it.effect("cast sends a message, and call also returns the answer", () =>
     Effect.gen(function* () {
       const { actor } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -273,7 +273,7 @@ describe("MailboxActor", () => {
       assert.strictEqual(yield* actor.call(sum, "1 second"), 5)
     }))
 
-  it.effect("the caller goes on outside the actor's stack", () =>
+  it.effect("the caller of call continues outside the actor's stack", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -287,7 +287,7 @@ describe("MailboxActor", () => {
       assert.strictEqual(yield* Fiber.join(caller), 3)
     }))
 
-  it.effect("a full mailbox refuses, and asks for its owner to run next", () =>
+  it.effect("a full mailbox rejects messages, and its owner runs next", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder(2)
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -305,7 +305,7 @@ describe("MailboxActor", () => {
       assert.strictEqual(actor.mailbox.rejected, 2)
     }))
 
-  it.effect("CallTimeout when no answer comes; the late answer does no harm", () =>
+  it.effect("call fails with CallTimeout if there is no answer, and ignores a late one", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -336,7 +336,7 @@ describe("MailboxActor", () => {
       assert.strictEqual(yield* Fiber.join(fiber), 42)
     }))
 
-  it.effect("ActorEnded for those who wait and those who come", () =>
+  it.effect("current and later callers get ActorEnded", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -354,7 +354,7 @@ describe("MailboxActor", () => {
       assert.deepStrictEqual(actor.handled, ["Keep", "Stop"])
     }))
 
-  it.effect("the message that crashed it is gone, the others are handled in the next life", () =>
+  it.effect("a message that causes a crash is lost, and the next life handles the others", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -380,7 +380,7 @@ describe("MailboxActor", () => {
       assert.deepStrictEqual(actor.handled, ["Add", "Crash", "Add", "Crash", "Add", "Sum", "Add"])
     }))
 
-  it.effect("a call that the crashed life had taken fails at once", () =>
+  it.effect("a call fails at once if its message was taken by the crashed life", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })
@@ -393,7 +393,7 @@ describe("MailboxActor", () => {
       assert.instanceOf(yield* Fiber.join(taken), ActorEnded)
     }))
 
-  it.effect("after a stop another life takes messages again", () =>
+  it.effect("accepts messages again in the next life after a stop", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       yield* Effect.forkChild(actor.life, { startImmediately: true })

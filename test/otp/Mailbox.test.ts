@@ -3,7 +3,7 @@ import { Mailbox } from "../../src/otp/Mailbox.ts"
 import { seeded } from "./turns.ts"
 
 describe("Mailbox", () => {
-  it("gives everything there is, oldest first, and is empty then", () => {
+  it("returns all messages, oldest first, and is then empty", () => {
     const mailbox = new Mailbox<number>(10)
     assert.isEmpty(mailbox.takeAll())
     for (const message of [1, 2, 3]) assert.isTrue(mailbox.offer(message))
@@ -13,7 +13,7 @@ describe("Mailbox", () => {
     assert.isEmpty(mailbox.takeAll())
   })
 
-  it("is bounded; what it refuses is counted", () => {
+  it("has a limit, and counts rejected messages", () => {
     const mailbox = new Mailbox<number>(2)
     assert.isTrue(mailbox.offer(1))
     assert.isFalse(mailbox.isFull)
@@ -27,7 +27,7 @@ describe("Mailbox", () => {
     assert.isFalse(new Mailbox<number>(0).offer(1))
   })
 
-  it("a batch stays what it is while others offer", () => {
+  it("new messages do not change a batch", () => {
     const mailbox = new Mailbox<number>(10)
     mailbox.offer(1)
     const batch = mailbox.takeAll()
@@ -36,7 +36,7 @@ describe("Mailbox", () => {
     assert.deepStrictEqual(mailbox.takeAll(), [2])
   })
 
-  it("keeps nothing alive that has been released", () => {
+  it("does not keep released messages in memory", () => {
     const mailbox = new Mailbox<object>(10)
     mailbox.offer({})
     const batch = mailbox.takeAll()
@@ -45,7 +45,7 @@ describe("Mailbox", () => {
     mailbox.release()
   })
 
-  it("the two arrays change places: no allocation per batch", () => {
+  it("reuses two arrays instead of creating one for each batch", () => {
     const mailbox = new Mailbox<number>(10)
     const seen = new Set<ReadonlyArray<number>>()
     for (let round = 0; round < 20; round++) {
@@ -57,7 +57,7 @@ describe("Mailbox", () => {
     assert.strictEqual(seen.size, 2)
   })
 
-  it("gives an array back that a burst has made long", () => {
+  it("discards an array that a burst has made long", () => {
     const mailbox = new Mailbox<number>(1000)
     const burst = () => {
       for (let message = 0; message < 1000; message++) mailbox.offer(message)
@@ -69,7 +69,7 @@ describe("Mailbox", () => {
     assert.strictEqual(seen.size, 4)
   })
 
-  it("puts the rest of a batch back before what has come since", () => {
+  it("puts the rest of a batch back before newer messages", () => {
     const mailbox = new Mailbox<number>(4)
     for (const message of [1, 2, 3, 4]) mailbox.offer(message)
     const batch = mailbox.takeAll()
@@ -83,7 +83,7 @@ describe("Mailbox", () => {
     assert.strictEqual(mailbox.size, 0)
   })
 
-  it("is a bounded list, in 1,000 random programs", () => {
+  it("behaves like a bounded list, in 1,000 random programs", () => {
     for (let seed = 0; seed < 1000; seed++) {
       const random = seeded(seed)
       const capacity = 1 + random(100)

@@ -12,7 +12,7 @@ const recorder = () => {
 const stopped = () => 1_000
 
 describe("Scheduler", () => {
-  it("runs tasks first in, first out, and never inside the caller's stack", async () => {
+  it("runs tasks in order, and never inside the caller's stack", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
     for (const text of ["a", "b", "c"]) scheduler.enqueue(logs(text))
@@ -23,7 +23,7 @@ describe("Scheduler", () => {
     assert.deepStrictEqual(log, ["a", "b", "c"])
   })
 
-  it("runs what tasks queue in the same turn, then the flushes, last queued first", async () => {
+  it("runs further tasks in the same turn, then the flushes in reverse order", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
     scheduler.enqueueFlush(logs("flush"))
@@ -43,7 +43,7 @@ describe("Scheduler", () => {
     assert.strictEqual(scheduler.tasks, 4)
   })
 
-  it("runs what a flush queues in the next turn", async () => {
+  it("runs tasks of a flush in the next turn", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
     scheduler.enqueueFlush(task(() => {
@@ -56,7 +56,7 @@ describe("Scheduler", () => {
     assert.deepStrictEqual(log, ["other flush", "flush in turn 1", "task in turn 2", "second flush in turn 2"])
   })
 
-  it("enqueueNext goes before what is queued, in the order of asking", async () => {
+  it("enqueueNext runs tasks before the queued ones, in the order of the calls", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
     scheduler.enqueue(task(() => {
@@ -71,7 +71,7 @@ describe("Scheduler", () => {
     assert.deepStrictEqual(log, ["next 0", "a", "next 1", "next 2", "b", "c"])
   })
 
-  it("tasks that queue each other for ever let the sockets be read, and flush each turn", async () => {
+  it("sockets are read and flushes run while tasks queue each other for ever", async () => {
     const scheduler = new Scheduler(stopped)
     let flushes = 0
     const flush = task(() => void flushes++)
@@ -97,7 +97,7 @@ describe("Scheduler", () => {
     server.close()
   })
 
-  it("a turn ends after its generations, though the clock stands still", async () => {
+  it("limits how often tasks of one turn can queue others, even if the clock does not move", async () => {
     const scheduler = new Scheduler({ clock: () => 5, turnGenerations: 10 })
     let runs = 0
     const again: Task = task(() => {
@@ -110,7 +110,7 @@ describe("Scheduler", () => {
     assert.strictEqual(runs, 10 * scheduler.turns)
   })
 
-  it("a turn ends after its time, and the rest runs first in the next", async () => {
+  it("ends a turn after its time limit, and continues in the next turn", async () => {
     let now = 0
     const scheduler = new Scheduler({ clock: () => now, turnMillis: 10 })
     const { log, logs } = recorder()
@@ -134,7 +134,21 @@ describe("Scheduler", () => {
     ])
   })
 
-  it("a turn ends after its time, though it is two tasks that wake each other", async () => {
+  it("ends a turn early if the next task could take as long as the last one", async () => {
+    let now = 0
+    const scheduler = new Scheduler({ clock: () => now, turnMillis: 10, taskMillis: 2 })
+    const turnsOf: Array<number> = []
+    for (let index = 0; index < 6; index++) {
+      scheduler.enqueue(task(() => {
+        now += index < 2 ? 8 : 4
+        turnsOf.push(scheduler.turns)
+      }))
+    }
+    await settle(scheduler)
+    assert.deepStrictEqual(turnsOf, [1, 2, 3, 3, 4, 4])
+  })
+
+  it("ends a turn after its time limit while two tasks wake each other", async () => {
     let now = 0
     const scheduler = new Scheduler({ clock: () => now, turnMillis: 10, turnGenerations: 1_000_000 })
     let runs = 0
@@ -150,7 +164,69 @@ describe("Scheduler", () => {
     assert.strictEqual(runs, 10 * scheduler.turns)
   })
 
-  it("a task that throws costs the others nothing", async () => {
+  it("spend tells a long task to stop, and its remaining work runs after the other tasks", async () => {
+    let now = 0
+    const scheduler = new Scheduler({ clock: () => now, taskMillis: 2, turnMillis: 1_000 })
+    const { log, logs } = recorder()
+    let left = 512
+    const long: Task = task(() => {
+      while (left > 0) {
+        left--
+        now += 1 / 64
+        if (scheduler.spend(8_192)) break
+      }
+      log.push(`${left} left`)
+      if (left > 0) scheduler.enqueue(long)
+    })
+    scheduler.enqueue(long)
+    scheduler.enqueue(logs("another"))
+    await settle(scheduler)
+    assert.deepStrictEqual(log, ["384 left", "another", "256 left", "128 left", "0 left"])
+    assert.isFalse(scheduler.spend(1_000_000), "outside of a task there is no limit")
+  })
+
+  it("clean-up tasks wait for all others, but some run even if the others never end", async () => {
+    let now = 0
+    const scheduler = new Scheduler({ clock: () => now, turnMillis: 5 })
+    const { log, logs } = recorder()
+    scheduler.enqueueLast(logs("tidy 1"))
+    scheduler.enqueueLast(task(() => {
+      log.push("tidy 2")
+      scheduler.enqueue(logs("set going by 2"))
+    }))
+    scheduler.enqueueLast(logs("tidy 3"))
+    scheduler.enqueue(logs("a"))
+    scheduler.enqueue(logs("b"))
+    await settle(scheduler)
+    assert.deepStrictEqual(log, ["a", "b", "tidy 1", "tidy 2", "set going by 2", "tidy 3"])
+
+    let tidied = 0
+    for (let n = 0; n < 10; n++) scheduler.enqueueLast(task(() => void (now++, tidied++)))
+    const busy: Task = task(() => {
+      now++
+      if (tidied < 10) scheduler.enqueue(busy)
+    })
+    scheduler.enqueue(busy)
+    await settle(scheduler)
+    assert.strictEqual(tidied, 10)
+  })
+
+  it("reports slow tasks", async () => {
+    let now = 0
+    const slow: Array<[Task, number]> = []
+    const scheduler = new Scheduler({
+      clock: () => now,
+      slowMillis: 20,
+      onSlow: (culprit, millis) => void slow.push([culprit, millis])
+    })
+    const long = task(() => void (now += 30))
+    scheduler.enqueue(task(() => void (now += 20)))
+    scheduler.enqueue(long)
+    await settle(scheduler)
+    assert.deepStrictEqual(slow, [[long, 30]])
+  })
+
+  it("a task that throws does not affect the others", async () => {
     const defects: Array<[unknown, Task]> = []
     const scheduler = new Scheduler({ onDefect: (defect, culprit) => void defects.push([defect, culprit]) })
     const { log, logs } = recorder()
@@ -176,7 +252,7 @@ describe("Scheduler", () => {
     ]])
   })
 
-  it("now is read when an idle scheduler gets work, when a turn begins, and on refresh", async () => {
+  it("updates now when an idle scheduler gets work, at the start of a turn, and on refresh", async () => {
     let clock = 1000
     const scheduler = new Scheduler(() => clock)
     assert.strictEqual(scheduler.now, 1000)
@@ -193,7 +269,7 @@ describe("Scheduler", () => {
     assert.strictEqual(scheduler.now, 4000)
   })
 
-  it("close forgets what is queued, and takes nothing any more", async () => {
+  it("close drops the queued tasks and accepts no more", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
     scheduler.enqueue(logs("a"))
@@ -217,7 +293,7 @@ describe("Scheduler", () => {
     assert.deepStrictEqual(log, ["closes"])
   })
 
-  it("every task queued runs once, in 1,000 random programs", async () => {
+  it("runs every queued task once, in 1,000 random programs", async () => {
     for (let seed = 0; seed < 1000; seed++) {
       const random = seeded(seed)
       const scheduler = new Scheduler({
@@ -237,8 +313,9 @@ describe("Scheduler", () => {
             queueSome()
             if (random(10) === 0) throw "now and then"
           })
-          const how = random(4)
+          const how = random(5)
           if (how === 0) scheduler.enqueueFlush(once)
+          else if (how === 4) scheduler.enqueueLast(once)
           else if (how === 1) scheduler.enqueueNext(once)
           else scheduler.enqueue(once)
         }

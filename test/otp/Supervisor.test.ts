@@ -11,7 +11,7 @@ import { settled } from "./turns.ts"
 const noRestart = { intensity: { times: 0, withinMillis: 1000 } }
 
 describe("restart kinds", () => {
-  it.effect("children start in plain code, at once", () =>
+  it.effect("children start synchronously from plain code", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -59,7 +59,7 @@ describe("restart kinds", () => {
       assert.isTrue(supervisor.startChild(journal.child("a", "transient")))
     }))
 
-  it.effect("temporary: never restarted, forgotten, reported when it crashed", () =>
+  it.effect("temporary: never restarted, but a crash is reported", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor(noRestart)
@@ -71,7 +71,7 @@ describe("restart kinds", () => {
       assert.deepStrictEqual(journal.actions, ["a ended"])
     }))
 
-  it.effect("who is interrupted by others has ended normally", () =>
+  it.effect("a child that others interrupt has ended normally", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -80,7 +80,7 @@ describe("restart kinds", () => {
       assert.isEmpty(journal.reports)
     }))
 
-  it.effect("a report that throws stops no restart", () =>
+  it.effect("an error in the report does not prevent the restart", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({
@@ -104,14 +104,14 @@ describe("strategies", () => {
       return { journal, supervisor }
     })
 
-  it.effect("one-for-one restarts the one", () =>
+  it.effect("one-for-one restarts only the crashed child", () =>
     Effect.gen(function* () {
       const { journal } = yield* three("one-for-one")
       yield* journal.crash("b")
       assert.deepStrictEqual(journal.news, ["-b", "+b"])
     }))
 
-  it.effect("rest-for-one restarts it and those after it: stopped last first, started in order", () =>
+  it.effect("rest-for-one also restarts the children after it: stops them in reverse order, starts them in order", () =>
     Effect.gen(function* () {
       const { journal } = yield* three("rest-for-one")
       yield* journal.crash("b")
@@ -123,7 +123,7 @@ describe("strategies", () => {
       assert.deepStrictEqual(journal.actions, ["b restarted", "a restarted"])
     }))
 
-  it.effect("one-for-all restarts all", () =>
+  it.effect("one-for-all restarts all children", () =>
     Effect.gen(function* () {
       const { journal, supervisor } = yield* three("one-for-all")
       yield* journal.crash("b")
@@ -135,7 +135,7 @@ describe("strategies", () => {
       ], ["c", 0]])
     }))
 
-  it.effect("a group: temporary ones are not started again, transient ones are, even when they had ended", () =>
+  it.effect("a group restart includes transient children that have ended, but not temporary ones", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
@@ -151,7 +151,7 @@ describe("strategies", () => {
       assert.isFalse(supervisor.has("once"))
     }))
 
-  it.effect("a group waits for slow children to end before it starts any", () =>
+  it.effect("a group restart waits for slow children to end before it starts any", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
@@ -165,7 +165,7 @@ describe("strategies", () => {
       assert.deepStrictEqual(journal.news, ["-slow", "+a", "+slow"])
     }))
 
-  it.effect("a crash while a group restarts is dealt with after it", () =>
+  it.effect("a crash during a group restart is handled after it", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
@@ -182,7 +182,7 @@ describe("strategies", () => {
       assert.isTrue(supervisor.tree().children.every((child) => child.status === "running"))
     }))
 
-  it.effect("of several crashes while a group restarts the first in order takes the others along", () =>
+  it.effect("after several crashes during a group restart, the first crashed child determines the next group", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
@@ -195,7 +195,7 @@ describe("strategies", () => {
       assert.deepStrictEqual(journal.news, ["-slow", "+a", "+b", "+c", "+slow"])
     }))
 
-  it.effect("an abandoned life that ends at last is not the end of the next", () =>
+  it.effect("the late end of an abandoned life does not affect the next life", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
@@ -211,7 +211,7 @@ describe("strategies", () => {
       assert.isTrue(supervisor.tree().children.every((child) => child.status === "running"))
     }))
 
-  it.effect("a child that crashes as it starts keeps those after it from starting until it has come up", () =>
+  it.effect("a child that crashes at its start delays the children after it until it runs", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       let broken = false
@@ -235,7 +235,7 @@ describe("strategies", () => {
 })
 
 describe("back-off", () => {
-  it.effect("the first restart is at once, the next wait longer and longer, up to the most", () =>
+  it.effect("the first restart is immediate, and the next ones wait longer and longer, up to the maximum", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -254,7 +254,7 @@ describe("back-off", () => {
       assert.deepStrictEqual(journal.reports.map((report) => report.delayMillis), waits)
     }))
 
-  it.effect("jitter moves the delay either way", () =>
+  it.effect("jitter changes the delay in both directions", () =>
     Effect.gen(function* () {
       for (const [random, delay] of [[0, 80], [0.5, 100], [0.999999, 120]] as const) {
         const journal = new Journal()
@@ -269,7 +269,7 @@ describe("back-off", () => {
       }
     }))
 
-  it.effect("a life that has lasted is forgiven", () =>
+  it.effect("a long life resets the back-off", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -282,8 +282,8 @@ describe("back-off", () => {
     }))
 })
 
-describe("intensity", () => {
-  it.effect("one restart too many stops all children, last first, and fails upward", () =>
+describe("restart limit", () => {
+  it.effect("one restart above the limit stops all children in reverse order and fails the supervisor", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ intensity: { times: 1, withinMillis: 1000 } })
@@ -303,7 +303,7 @@ describe("intensity", () => {
       assert.isFalse(supervisor.startChild(journal.child("d")))
     }))
 
-  it.effect("restarts longer ago do not count", () =>
+  it.effect("older restarts do not count", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ intensity: { times: 2, withinMillis: 1000 } })
@@ -328,7 +328,7 @@ describe("intensity", () => {
       assert.deepStrictEqual(journal.actions, ["a restarted", "b restarted", "c restarted", "d gave-up"])
     }))
 
-  it.effect("what gave up before anybody ran it is told when somebody does", () =>
+  it.effect("a supervisor that failed before it was run reports this when it is run", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor(noRestart)
@@ -337,7 +337,7 @@ describe("intensity", () => {
       assert.instanceOf(yield* Effect.flip(supervisor.run), IntensityExceeded)
     }))
 
-  it.effect("a child that cannot start gives up in the end, without growing the stack", () =>
+  it.effect("a child that cannot start ends its supervisor without growing the stack", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({
@@ -350,7 +350,7 @@ describe("intensity", () => {
       assert.strictEqual(journal.reports.length, 501)
     }))
 
-  it.effect("run again, it counts anew", () =>
+  it.effect("the restart limit begins again with the next run", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ intensity: { times: 1, withinMillis: 1000 } })
@@ -365,7 +365,7 @@ describe("intensity", () => {
       }
     }))
 
-  it.effect("a parent restarts a supervisor that gave up; that starts its children again", () =>
+  it.effect("a parent restarts a failed supervisor, which starts its children again", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const root = yield* journal.supervisor({ name: "root" })
@@ -390,7 +390,7 @@ describe("intensity", () => {
       assert.lengthOf(root.tree().children[0]?.children ?? [], 2)
     }))
 
-  it.effect("a supervisor made in a life of its own is made anew by each life", () =>
+  it.effect("each life creates its own supervisor again", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const root = yield* journal.supervisor({ name: "root" })
@@ -409,7 +409,7 @@ describe("intensity", () => {
       assert.deepStrictEqual(journal.news, ["+a", "-a", "+a"])
     }))
 
-  it.effect("giving up goes up, floor by floor", () =>
+  it.effect("a failure goes up through all levels of the tree", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const root = yield* journal.supervisor({ name: "root", ...noRestart })
@@ -426,7 +426,7 @@ describe("intensity", () => {
 })
 
 describe("stopping", () => {
-  it.effect("terminateChild stops it for good, whatever its kind", () =>
+  it.effect("terminateChild stops a child of any kind for good", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -440,7 +440,7 @@ describe("stopping", () => {
       assert.isTrue(supervisor.startChild(journal.child("a")))
     }))
 
-  it.effect("terminateChild waits for the end, and cancels a restart that waits", () =>
+  it.effect("terminateChild waits for the end, and cancels a waiting restart", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -462,7 +462,7 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["+slow", "+a", "-slow", "-a", "+a", "-a"])
     }))
 
-  it.effect("terminateChild while its group restarts: it stays away", () =>
+  it.effect("a child that is terminated during its group's restart stays stopped", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
@@ -477,7 +477,7 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["+a", "+c"])
     }))
 
-  it.effect("the end of the scope stops all, last first, each ended before the next is asked", () =>
+  it.effect("the end of the scope stops the children one after the other, in reverse order", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scope = yield* Scope.make()
@@ -497,7 +497,7 @@ describe("stopping", () => {
       assert.isTrue(Exit.isFailure(yield* Effect.exit(supervisor.run)))
     }))
 
-  it.effect("together: all are asked at once, and waited for", () =>
+  it.effect("together: all children are asked to stop at once", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scope = yield* Scope.make()
@@ -513,7 +513,7 @@ describe("stopping", () => {
       yield* Fiber.join(closing)
     }))
 
-  it.effect("one that does not end within its time is left to itself, and said so", () =>
+  it.effect("a child that does not end within its time is abandoned and reported", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scope = yield* Scope.make()
@@ -533,7 +533,7 @@ describe("stopping", () => {
       assert.match(journal.reports[0]?.cause ?? "", /did not end within 300 ms/)
     }))
 
-  it.effect("5 seconds are the default for a worker", () =>
+  it.effect("the default time limit for a worker is 5 seconds", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -546,7 +546,7 @@ describe("stopping", () => {
       assert.isFalse(supervisor.has("stuck"))
     }))
 
-  it.effect("a crash on the way out is reported and restarts nothing", () =>
+  it.effect("a crash while stopping is reported and restarts nothing", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scope = yield* Scope.make()
@@ -577,7 +577,7 @@ describe("stopping", () => {
       assert.isTrue(supervisor.startChild(journal.child("c")))
     }))
 
-  it.effect("a restart that waits does not happen while the others are being stopped", () =>
+  it.effect("a waiting restart does not happen while the other children are stopped", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
@@ -597,7 +597,7 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["-slow", "+a", "+slow"])
     }))
 
-  it.effect("a group's restart that waits ends with the life in which it was asked for", () =>
+  it.effect("a waiting group restart is cancelled when its supervisor's life ends", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
@@ -615,7 +615,7 @@ describe("stopping", () => {
       assert.deepStrictEqual(journal.news, ["-a", "+a"])
     }))
 
-  it.effect("a scope that ends while a group restarts, and while a restart waits, stops both", () =>
+  it.effect("the end of the scope cancels a running and a waiting group restart", () =>
     Effect.gen(function* () {
       for (const strategy of ["one-for-one", "one-for-all"] as const) {
         const journal = new Journal()
@@ -638,7 +638,7 @@ describe("stopping", () => {
 })
 
 describe("tree", () => {
-  it.effect("shows name, kind, restart, status and restarts, down to the leaves", () =>
+  it.effect("shows name, kind, restart type, status and restarts of all descendants", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const root = yield* journal.supervisor({ name: "emqttd" })
@@ -689,7 +689,7 @@ class Greeter extends MailboxActor<string> {
 }
 
 describe("actors as children", () => {
-  it.effect("a crash restarts the actor, which handles what is left in its mailbox; others notice nothing", () =>
+  it.effect("an actor handles its remaining messages after a crash, and the others notice nothing", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scheduler = new Scheduler()
@@ -709,7 +709,7 @@ describe("actors as children", () => {
       assert.deepStrictEqual([one.ends, two.ends], [1, 0])
     }))
 
-  it.effect("an actor that stops is forgotten; one that is terminated is stopped", () =>
+  it.effect("an actor that stops is forgotten, and a terminated one is stopped", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scheduler = new Scheduler()
@@ -726,7 +726,7 @@ describe("actors as children", () => {
       assert.isEmpty(journal.reports)
     }))
 
-  it.effect("the router of a rest-for-one tree is restarted with its followers, its mail kept", () =>
+  it.effect("rest-for-one restarts the router with the children after it, and keeps its messages", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const scheduler = new Scheduler()
@@ -744,28 +744,35 @@ describe("actors as children", () => {
       assert.deepStrictEqual(router.said, ["subscribe"])
     }))
 
-  it.effect("20,000 of them start and stop within a second", () =>
+  it.effect("the cost of each actor does not grow with their number", () =>
     Effect.gen(function* () {
       class Idle extends Actor {
         protected override receive(): void {}
       }
       const scheduler = new Scheduler()
-      const scope = yield* Scope.make()
-      const supervisor = yield* Scope.provide(
-        Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" }),
-        scope
-      )
-      const actors = Array.from({ length: 20_000 }, () => new Idle("idle", scheduler))
-      const began = performance.now()
-      actors.forEach((start, id) => supervisor.startChild({ id, kind: "worker", restart: "temporary", start }))
-      assert.strictEqual(supervisor.children, 20_000)
-      yield* Scope.close(scope, Exit.void)
-      assert.isBelow(performance.now() - began, 1000)
-      assert.isTrue(actors.every((actor) => actor.ended))
-      assert.strictEqual(supervisor.children, 0)
+      const startAndStop = Effect.fnUntraced(function* (count: number) {
+        const scope = yield* Scope.make()
+        const supervisor = yield* Scope.provide(
+          Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" }),
+          scope
+        )
+        const actors = Array.from({ length: count }, () => new Idle("idle", scheduler))
+        const began = performance.now()
+        actors.forEach((start, id) => supervisor.startChild({ id, kind: "worker", restart: "temporary", start }))
+        assert.strictEqual(supervisor.children, count)
+        yield* Scope.close(scope, Exit.void)
+        const millis = performance.now() - began
+        assert.isTrue(actors.every((actor) => actor.ended))
+        assert.strictEqual(supervisor.children, 0)
+        return millis / count
+      })
+      yield* startAndStop(2_000)
+      const few = yield* startAndStop(2_000)
+      // Ten times as many would each cost ten times as much if a start or a stop looked at all children.
+      assert.isBelow((yield* startAndStop(20_000)) / few, 8)
     }))
 
-  it.effect("a defect in a life is told by its cause, its scope closed", () =>
+  it.effect("reports the cause of a defect and closes the scope", () =>
     Effect.gen(function* () {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()

@@ -9,7 +9,7 @@ const fired = (wheel: TimerWheel<string>, now: number): Array<string> => {
 }
 
 describe("TimerWheel", () => {
-  it("fires a deadline once: never early, at the first tick that has reached it", () => {
+  it("fires a deadline once, at the first tick after it and never early", () => {
     const wheel = new TimerWheel<string>(100, 8, 1_000)
     const timer = wheel.schedule(1_250, "a")
     assert.isTrue(timer.active)
@@ -21,7 +21,7 @@ describe("TimerWheel", () => {
     assert.strictEqual(wheel.size, 0)
   })
 
-  it("waits for deadlines beyond one revolution", () => {
+  it("keeps deadlines beyond one revolution", () => {
     const wheel = new TimerWheel<string>(100, 8, 0)
     wheel.schedule(8_000, "ten turns away")
     wheel.schedule(Infinity, "never")
@@ -31,7 +31,7 @@ describe("TimerWheel", () => {
     assert.strictEqual(wheel.size, 1)
   })
 
-  it("after a long pause fires all that was due, and nothing else", () => {
+  it("fires all due timers after a long pause, and no others", () => {
     const wheel = new TimerWheel<string>(100, 8, 0)
     for (let at = 100; at <= 5_000; at += 100) wheel.schedule(at, String(at))
     assert.lengthOf(fired(wheel, 3_050), 30)
@@ -46,14 +46,14 @@ describe("TimerWheel", () => {
     assert.deepStrictEqual(fired(wheel, 1_100), ["late"])
   })
 
-  it("a clock set back fires nothing and loses nothing", () => {
+  it("fires nothing if the clock goes back, and loses nothing", () => {
     const wheel = new TimerWheel<string>(100, 8, 10_000)
     wheel.schedule(10_200, "a")
     assert.isEmpty(fired(wheel, 5_000))
     assert.deepStrictEqual(fired(wheel, 10_200), ["a"])
   })
 
-  it("cancel and put off, also of those that are due in the same tick", () => {
+  it("cancel and move also work for timers that are due in the same tick", () => {
     const wheel = new TimerWheel<string>(100, 8, 0)
     const timers = new Map<string, Timer<string>>()
     for (const name of ["a", "b", "c", "d"]) timers.set(name, wheel.schedule(100, name))
@@ -80,7 +80,7 @@ describe("TimerWheel", () => {
     assert.lengthOf(fired(wheel, 500), 1)
   })
 
-  it("a callback that throws loses only itself", () => {
+  it("a callback that throws does not affect other timers", () => {
     const wheel = new TimerWheel<string>(100, 8, 0)
     for (const name of ["a", "b", "c"]) wheel.schedule(100, name)
     const items: Array<string> = []
@@ -105,7 +105,7 @@ describe("TimerWheel", () => {
     assert.deepStrictEqual(fired(wheel, 300), ["keep alive"])
   })
 
-  it("is a list of deadlines, in 2,000 random programs", () => {
+  it("behaves like a list of deadlines, in 2,000 random programs", () => {
     for (let seed = 0; seed < 2000; seed++) {
       const random = seeded(seed)
       const tick = 1 + random(50)

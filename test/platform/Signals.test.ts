@@ -3,7 +3,7 @@ import { spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 
-it("each signal reaches the listener, in place of the runtime's exit", async () => {
+it("passes each signal to the listener instead of ending the process", async () => {
   const script = fileURLToPath(new URL("signalProcess.ts", import.meta.url))
   const child = spawn(process.execPath, runtimeName.startsWith("deno") ? ["run", "-A", script] : [script], {
     stdio: ["ignore", "pipe", "inherit"]

@@ -1,9 +1,10 @@
 // The contract of platform/Tcp.ts, kept by the implementation of this runtime, and on Bun by both.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
+import { spawnSync } from "node:child_process"
 import { createHash } from "node:crypto"
 import { mkdtempSync, rmSync } from "node:fs"
-import { connect, type Socket } from "node:net"
+import { connect } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connect as connectTls } from "node:tls"
@@ -32,6 +33,11 @@ const loopback = { address: "127.0.0.1", port: 0, backlog: 4096 }
 const folder = mkdtempSync(join(tmpdir(), "emqttd-tcp-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 let serial = 0
+
+const hasSs = spawnSync("ss", ["-V"]).status === 0
+/** What the kernel says of the sockets with this local port, one a line. */
+const socketsOf = (port: number, option: string): string =>
+  spawnSync("ss", ["-Htn", option, `sport = :${port}`], { encoding: "utf8" }).stdout
 
 interface Subject {
   readonly name: string
@@ -174,7 +180,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
     })
 
   describe(name, () => {
-    it.effect("knows where a client came from that has reset its connection, though nobody had asked before", () =>
+    it.effect("knows the address of a client after a reset", () =>
       connected(async (server, client, peer) => {
         const port = client.socket.localPort
         client.socket.resetAndDestroy()
@@ -183,7 +189,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(peer.socket.remotePort, isUnix ? 0 : port)
       }))
 
-    it.effect("takes a free port, and knows who is connected", () =>
+    it.effect("uses a free port, and knows the client's address", () =>
       connected(async (_server, client, peer, listener) => {
         assert.strictEqual(peer.socket.remoteAddress, "127.0.0.1")
         if (isUnix) {
@@ -196,7 +202,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(peer.socket.remotePort, client.socket.localPort)
       }))
 
-    it.effect("carries bytes both ways; a chunk stays what it was", () =>
+    it.effect("carries bytes in both directions, and never changes a received chunk", () =>
       connected(async (server, client, peer) => {
         client.socket.write("ping")
         await server.until(() => peer.bytes === 4)
@@ -214,7 +220,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(first?.toString(), "ping")
       }))
 
-    it.effect("takes more than the kernel does, keeps the order, and says when it has gone", () =>
+    it.effect("accepts more bytes than the kernel, keeps their order, and reports when they are sent", () =>
       connected(async (server, client, peer) => {
         client.socket.pause()
         const sent = patterned(24 << 20)
@@ -235,7 +241,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(peer.socket.bufferedBytes, 0)
       }))
 
-    it.effect("end lets what is buffered go first, and takes nothing after", () =>
+    it.effect("end first sends the waiting bytes, and accepts no more", () =>
       connected(async (server, client, peer) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
@@ -255,7 +261,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(peer.drains, 0)
       }))
 
-    it.effect("end is a half-close: what the client had yet to say is no reset, and close comes when it has closed too", () =>
+    it.effect("end only half-closes: the client can still send, and close follows when it has closed too", () =>
       connected(async (server, client, peer) => {
         peer.socket.write(Buffer.from("bye"), 0, 3)
         peer.socket.end()
@@ -281,7 +287,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(client.bytes.toString(), "bye")
       }))
 
-    it.effect("destroy closes at once and loses what is buffered", () =>
+    it.effect("destroy closes at once and drops waiting bytes", () =>
       connected(async (server, client, peer) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
@@ -300,14 +306,14 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.deepStrictEqual(peer.closes, [undefined])
       }))
 
-    it.effect("may be destroyed while it opens", () =>
+    it.effect("destroy works inside open", () =>
       connected(async (server, client, peer) => {
         await server.until(() => peer.closes.length > 0)
         await client.until(() => client.ended || client.closed)
         assert.lengthOf(peer.closes, 1)
       }, (server) => server.onOpen = (socket) => socket.destroy()))
 
-    it.effect("may be written to while it opens", () =>
+    it.effect("write works inside open", () =>
       connected(async (_server, client) => {
         await client.until(() => client.ended)
         assert.strictEqual(client.bytes.toString(), "full")
@@ -317,7 +323,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
           socket.end()
         }))
 
-    it.effect("pause makes the client wait, resume loses nothing", () =>
+    it.effect("pause makes the client wait, and resume loses nothing", () =>
       connected(async (server, client, peer, listener) => {
         peer.socket.pause()
         const sent = patterned(24 << 20)
@@ -342,7 +348,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.strictEqual(digest(peer.all), digest(sent))
       }))
 
-    it.effect("a client that closes in order is no error", () =>
+    it.effect("a normal close by the client is no error", () =>
       connected(async (server, client, peer) => {
         client.socket.end("last")
         await server.until(() => peer.closes.length > 0)
@@ -350,7 +356,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.deepStrictEqual(peer.closes, [undefined])
       }))
 
-    it.effect("a reset by the client closes with its message, and the listener goes on", () =>
+    it.effect("a reset by the client gives close with its error message, and the listener continues", () =>
       connected(async (server, client, peer, listener) => {
         client.socket.pause()
         const sent = patterned(12 << 20)
@@ -365,7 +371,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         next.socket.destroy()
       }))
 
-    it.effect("a handler that throws loses its own connection only", () =>
+    it.effect("an error in a handler closes only its own connection", () =>
       connected(async (server, client, peer, listener) => {
         const other = await open(listener)
         const otherPeer = await server.peer(1)
@@ -381,7 +387,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
           if (chunk.toString() === "bad") throw new Error("no such packet")
         }))
 
-    it.effect("stop accepts no more and keeps who is there", () =>
+    it.effect("stop accepts no more connections and keeps the existing ones", () =>
       connected(async (server, client, peer, listener) => {
         await Effect.runPromise(listener.stop)
         await Effect.runPromise(listener.stop)
@@ -394,7 +400,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         await client.until(() => client.receivedBytes === 10)
       }))
 
-    it.effect("the end of the scope stops it", () =>
+    it.effect("the end of the scope closes the listener", () =>
       Effect.gen(function* () {
         const scope = yield* Scope.make()
         const listener = yield* Scope.provide(implementation.listen(options(), new Server()), scope)
@@ -444,7 +450,7 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         const error = yield* Effect.flip(implementation.listen({ ...loopback, address: "no.invalid" }, new Server()))
         assert.strictEqual(
           error.message,
-          "cannot listen on no.invalid:0: this is no IP address, and no host of this name is known"
+          "cannot listen on no.invalid:0: this is not an IP address, and no host of this name is known"
         )
       }))
 
@@ -455,27 +461,33 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.match(port.message, /^cannot listen on 127\.0\.0\.1:70000: /)
       }))
 
-    // node:net on Bun ignores its backlog; there it is used in this test alone.
-    it.effect.skipIf(isUnix || implementation !== tcp)(
-      "a backlog above 512 holds a burst of connects",
+    it.effect.skipIf(isUnix || !hasSs)("its backlog is the one that was asked for", () =>
+      Effect.gen(function* () {
+        const { port } = yield* implementation.listen({ ...options(), backlog: 700 }, new Server())
+        assert.match(socketsOf(port, "-l"), /^LISTEN +0 +700 /)
+      }))
+
+    it.effect.skipIf(isUnix || !hasSs)(
+      "the kernel probes a silent connection only where keep alive is on",
       () =>
         Effect.gen(function* () {
-          const server = new Server()
-          const listener = yield* implementation.listen(options(), server)
-          const burst = 900
-          const began = performance.now()
-          const sockets: Array<Socket> = []
-          // All connects are asked for within one turn of the loop, in which nobody accepts.
-          for (let index = 0; index < burst; index++) {
-            const socket = connect({ port: listener.port, host: "127.0.0.1" })
-            socket.on("error", () => {})
-            sockets.push(socket)
+          for (const keepAliveMillis of [600_000, 0]) {
+            const server = new Server()
+            const listener = yield* implementation.listen({ ...options(), keepAliveMillis }, server)
+            const client = yield* Effect.promise(() => open(listener))
+            yield* Effect.promise(() => server.until(() => server.peers.length === 1))
+            const timer = /timer:\(keepalive,9min/
+            if (keepAliveMillis === 0) assert.notMatch(socketsOf(listener.port, "-o"), timer)
+            else {
+              // While bytes of a handshake wait for their acknowledgement, another timer runs.
+              yield* Effect.promise(async () => {
+                while (!timer.test(socketsOf(listener.port, "-o"))) {
+                  await new Promise((resolve) => setTimeout(resolve, 10))
+                }
+              })
+            }
+            client.socket.destroy()
           }
-          yield* Effect.promise(() => server.until(() => server.peers.length === burst))
-          // Each connect that overflows the backlog is tried again by the kernel after one second.
-          assert.isBelow(performance.now() - began, 950)
-          for (const socket of sockets) socket.destroy()
-          yield* Effect.promise(() => server.until(() => server.peers.every((peer) => peer.closes.length > 0)))
         })
     )
   })
@@ -485,7 +497,7 @@ describe("listenFailed", () => {
   const failure = (code: string) =>
     listenFailed({ address: "::", port: 80, backlog: 1 }, Object.assign(new Error("x"), { code }))
 
-  it("tells the reasons apart", () => {
+  it("distinguishes the reasons", () => {
     assert.strictEqual(failure("EACCES").reason, "PermissionDenied")
     assert.strictEqual(failure("EACCES").message, "cannot listen on [::]:80: permission denied")
     assert.strictEqual(failure("EADDRINUSE").reason, "AddressInUse")
@@ -495,6 +507,6 @@ describe("listenFailed", () => {
   })
 })
 
-it("the runtime's own is chosen", () => {
+it("selects the implementation of this runtime", () => {
   assert.strictEqual(tcp, onBun ? tcpBun : tcpNode)
 })

@@ -1,8 +1,9 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { permissionsOf } from "../access/rules/asking.ts"
 import { blocks } from "../access/rules/decisionTable.ts"
 import { randomOf } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const alphabet = [
   ..."{}[]().,\"'%<>=#+/\\\n\r\0 ~abc$u019ä😀\ud800",

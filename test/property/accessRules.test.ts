@@ -1,4 +1,4 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { Authorization } from "../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../src/access/rules/Permissions.ts"
 import {
@@ -10,10 +10,11 @@ import {
   type TopicSpec,
   type Who
 } from "../../src/access/rules/Rule.ts"
-import { covers, matchesName, overlaps } from "../../src/access/rules/topicRelations.ts"
+import { covers, intersection, matchesName, overlaps } from "../../src/mqtt/topicRelations.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { subjectOf } from "../access/rules/asking.ts"
 import { holds, randomOf } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 type Random = (n: number) => number
 const pick = <A>(random: Random, list: ReadonlyArray<A>): A => {
@@ -42,7 +43,7 @@ const filterBy = (random: Random, levels: ReadonlyArray<string> = ["a", "b", "",
 }
 
 describe("how filters stand to each other, against every name there is", () => {
-  it("matches, covers and overlaps (3,000 pairs)", () => {
+  it("matches, covers, overlaps and intersection (3,000 pairs)", () => {
     for (let seed = 1; seed <= 3_000; seed++) {
       const random = randomOf(seed)
       const [one, other] = [filterBy(random), filterBy(random)]
@@ -54,6 +55,9 @@ describe("how filters stand to each other, against every name there is", () => {
       const theirs = new Set(names.filter((name) => matches(other, name)))
       holds(overlaps(one, other) === mine.some((name) => theirs.has(name)), () => `${one} overlaps ${other}`)
       holds(overlaps(one, other) === overlaps(other, one), () => `${one} overlaps ${other}, both ways`)
+      const both = intersection(one, other)
+      const common = both === undefined ? [] : names.filter((name) => matches(both, name))
+      holds(common.join() === mine.filter((name) => theirs.has(name)).join(), () => `${both} is ${one} and ${other}`)
       holds(covers(other, one) === mine.every((name) => theirs.has(name)), () => `${other} covers ${one}`)
     }
   })

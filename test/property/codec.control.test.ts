@@ -1,9 +1,10 @@
 // The other packets: what was written is what is read, and mqtt-packet reads what we write.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { type Packet, parser } from "mqtt-packet"
 import { type Connack, encodeConnack, encodeSuback, encodeUnsuback } from "../../src/mqtt/encodeControl.ts"
 import { decodePacket, versions } from "../mqtt/codec.ts"
 import { bytesOfControl, Random, someControl, someText } from "../mqtt/generators.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const runs = 3_000
 

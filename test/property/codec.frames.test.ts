@@ -1,9 +1,10 @@
 // Chunks are an accident of the network: however bytes are cut, the same packets come out, and memory stays within its bound.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { versions } from "../mqtt/codec.ts"
 import { Random, somePacket } from "../mqtt/generators.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const runs = 2_000
 

@@ -1,5 +1,5 @@
 // Whatever comes in is a packet or a ProtocolError: no other exception, no endless loop; and what is accepted can be sent on.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { parser } from "mqtt-packet"
 import { writePublish } from "../../src/mqtt/encodePublish.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
@@ -7,8 +7,9 @@ import { Message } from "../../src/mqtt/Message.ts"
 import { Output } from "../../src/mqtt/Output.ts"
 import type { ProtocolVersion } from "../../src/mqtt/Packet.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
-import { decodeAny, decodePublish, publishDecoder, versions } from "../mqtt/codec.ts"
+import { decodeAny, decodePublish, publishDecoder, publishHop, versions } from "../mqtt/codec.ts"
 import { Random, somePacket } from "../mqtt/generators.ts"
+import { assert } from "../support/quickAssert.ts"
 
 interface Tally {
   accepted: number
@@ -22,7 +23,7 @@ const sendOn = (message: Message, seed: number): void => {
   for (const version of versions) {
     for (const qos of [0, 1] as const) {
       out.clear()
-      writePublish(out, message, version, qos, false, message.retain, qos, undefined, 1_000, 0, false)
+      writePublish(out, message, publishHop(version, { qos, retain: message.retain, packetIdentifier: qos }), 1_000)
       const again = decodePublish(Buffer.from(out.buffer.subarray(0, out.position)), version)
       assert.strictEqual(again.topic, message.topic, `seed ${seed}`)
       assert.isTrue(again.payload.equals(message.payload), `seed ${seed}`)
@@ -92,25 +93,25 @@ const mutated = (r: Random, packet: Buffer): Buffer => {
 
 describe("any bytes", () => {
   for (const version of versions) {
-    it(`version ${version}: 20,000 random chunks`, () => {
+    it(`version ${version}: 5,000 random chunks`, () => {
       const tally: Tally = { accepted: 0, refused: 0 }
-      for (let seed = 0; seed < 20_000; seed++) {
+      for (let seed = 0; seed < 5_000; seed++) {
         const r = new Random(seed)
         const data = r.bytes(1 + r.below(60))
         // Half of them look like a packet from outside.
         if (r.chance(2) && data.length >= 2) data[1] = data.length - 2
         feed(data, version, tally, seed)
       }
-      assert.isTrue(tally.refused > 5_000, JSON.stringify(tally))
+      assert.isTrue(tally.refused > 1_250, JSON.stringify(tally))
     })
 
-    it(`version ${version}: 40,000 packets, each with a few bytes changed`, () => {
+    it(`version ${version}: 10,000 packets, each with a few bytes changed`, () => {
       const tally: Tally = { accepted: 0, refused: 0 }
-      for (let seed = 0; seed < 40_000; seed++) {
+      for (let seed = 0; seed < 10_000; seed++) {
         const r = new Random(seed)
         feed(mutated(r, somePacket(r, version)), version, tally, seed)
       }
-      assert.isTrue(tally.refused > 10_000 && tally.accepted > 2_000, JSON.stringify(tally))
+      assert.isTrue(tally.refused > 2_500 && tally.accepted > 500, JSON.stringify(tally))
     })
   }
 

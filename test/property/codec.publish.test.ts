@@ -1,12 +1,12 @@
 // Our own PUBLISH and acknowledgements against mqtt-packet, both ways, in all versions: what one writes the other reads.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { generate, type IPublishPacket, type Packet, parser } from "mqtt-packet"
 import { writeAcknowledgement } from "../../src/mqtt/acknowledgement.ts"
 import { publishSize, writePublish } from "../../src/mqtt/encodePublish.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { Output } from "../../src/mqtt/Output.ts"
 import type { AcknowledgementType, ProtocolVersion, PublishProperties, UserProperties } from "../../src/mqtt/Packet.ts"
-import { decodeAck, decodePublish, publishDecoder, readerOf, versions } from "../mqtt/codec.ts"
+import { decodeAck, decodePublish, publishDecoder, publishHop, readerOf, versions } from "../mqtt/codec.ts"
 import {
   bytesOfPublish,
   type Publish,
@@ -16,6 +16,7 @@ import {
   somePublishProperties,
   someTopic
 } from "../mqtt/generators.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const runs = 1_000
 
@@ -106,9 +107,18 @@ for (const version of versions) {
           const alias = r.chance(3) ? 1 + r.below(65_535) : 0
           const omitTopic = alias !== 0 && r.chance(2)
           const { buffer, position } = out
-          writePublish(out, message, target, qos, dup, retain, identifier, identifiers, 1_000, alias, omitTopic)
+          const hop = publishHop(target, {
+            qos,
+            dup,
+            retain,
+            packetIdentifier: identifier,
+            subscriptionIdentifiers: identifiers,
+            topicAlias: alias,
+            omitTopic
+          })
+          writePublish(out, message, hop, 1_000)
           const start = out.buffer === buffer ? position : 0
-          const size = publishSize(message, target, qos, identifiers, alias, omitTopic)
+          const size = publishSize(message, hop)
           assert.strictEqual(out.position - start, size, `seed ${seed}`)
           const properties = target === 5 ? theirProperties(publish.properties) : {}
           if (target === 5 && alias !== 0) properties.topicAlias = alias
@@ -156,7 +166,7 @@ for (const version of versions) {
               continue
             }
             out.clear()
-            writePublish(out, message, target, 0, false, false, 0, undefined, 1_000, 0, false)
+            writePublish(out, message, publishHop(target), 1_000)
             const { buffer, start, end } = message.frame(target)
             assert.strictEqual(
               buffer.toString("hex", start, end),
@@ -216,7 +226,7 @@ describe("version 5 to version 5", () => {
       const omitTopic = publish.topicAlias !== 0 && r.chance(2)
       const message = decoder.decode(readerOf(bytesOfPublish(r, 5, publish, omitTopic)), 5, "me", 1_000)
       out.clear()
-      writePublish(out, message, 5, publish.qos, false, false, 7, undefined, 1_000, 0, false)
+      writePublish(out, message, publishHop(5, { qos: publish.qos, packetIdentifier: 7 }), 1_000)
       const again = decodePublish(Buffer.from(out.buffer.subarray(0, out.position)), 5)
       assert.strictEqual(again.topic, publish.topic, `seed ${seed}`)
       assert.deepStrictEqual(again.properties, publish.properties, `seed ${seed}`)

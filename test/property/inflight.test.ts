@@ -1,6 +1,7 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
-import { ExchangeState, type InflightEntry, InflightWindow } from "../../src/session/InflightWindow.ts"
+import { ExchangeState, type InflightEntry, InflightWindow } from "../../src/session/outgoing/InflightWindow.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const message = Message.make({
   topic: "t",

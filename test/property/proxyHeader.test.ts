@@ -1,7 +1,10 @@
 // The PROXY header against a plain writer of it, cut at every place, and against bytes that are none.
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
+import type { PrefaceRead } from "../../src/platform/Tcp.ts"
 import { randomOf } from "../router/recorder.ts"
+import { growsNoFaster, Steps } from "../support/countedBytes.ts"
+import { assert } from "../support/quickAssert.ts"
 
 type Random = (n: number) => number
 
@@ -47,16 +50,16 @@ const version2 = (command: number, family: number, follows: Buffer): Buffer =>
 const same = (a: string, b: string): void => assert.strictEqual(bytesOf(a).toString("hex"), bytesOf(b).toString("hex"))
 
 /** Cut anywhere it asks for more; whole, it says how long it is, whatever follows. */
-const isHeader = (header: Buffer, follows: Uint8Array, client: { address: string; port: number } | undefined) => {
+const isHeader = (header: Buffer, follows: Uint8Array, client: PrefaceRead["client"]) => {
   for (let cut = 0; cut < header.length; cut++) {
-    assert.isUndefined(readProxyHeader(header.subarray(0, cut)), `cut at ${cut}`)
+    assert.isUndefined(readProxyHeader(header.subarray(0, cut), Math.max(0, cut - 1)), `cut at ${cut}`)
   }
-  const read = readProxyHeader(Buffer.concat([header, follows]))
+  const read = readProxyHeader(Buffer.concat([header, follows]), header.length - 1)
   if (typeof read !== "object") throw new Error(`read as ${read}`)
   assert.strictEqual(read.length, header.length)
-  if (client === undefined) return assert.isUndefined(read.client)
-  assert.strictEqual(read.client?.port, client.port)
-  same(read.client?.address ?? "", client.address)
+  if (typeof client !== "object" || typeof read.client !== "object") return assert.strictEqual(read.client, client)
+  assert.strictEqual(read.client.port, client.port)
+  same(read.client.address, client.address)
 }
 
 describe("the PROXY header", () => {
@@ -83,16 +86,32 @@ describe("the PROXY header", () => {
     })
   })
 
-  it("nobody is named by UNKNOWN, LOCAL and families without addresses", () => {
-    isHeader(Buffer.from("PROXY UNKNOWN\r\n"), Buffer.alloc(0), undefined)
-    isHeader(Buffer.from("PROXY UNKNOWN ffff::1 x 0 y\r\n"), Buffer.from("more"), undefined)
+  it("UNKNOWN and families without addresses stand for a client that the proxy cannot name", () => {
+    isHeader(Buffer.from("PROXY UNKNOWN\r\n"), Buffer.alloc(0), "unknown")
+    isHeader(Buffer.from("PROXY UNKNOWN ffff::1 x 0 y\r\n"), Buffer.from("more"), "unknown")
+    isHeader(version2(1, 0, Buffer.alloc(0)), Buffer.from("more"), "unknown")
+  })
+
+  it("LOCAL is the proxy itself, and a Unix socket is a client on its machine", () => {
     isHeader(version2(0, 0, Buffer.alloc(0)), Buffer.from("more"), undefined)
     isHeader(version2(0, 0x11, Buffer.alloc(12)), Buffer.alloc(0), undefined)
     isHeader(version2(1, 0x31, Buffer.alloc(216)), Buffer.alloc(0), undefined)
   })
 
+  it.each<readonly [string, number, (size: number) => Buffer]>([
+    ["version 1", 46, (size) => Buffer.from(`PROXY UNKNOWN ${"x".repeat(size - 16)}\r\n`)],
+    ["version 2", 2_000, (size) => version2(1, 0x11, Buffer.alloc(size - 16))]
+  ])("%s a byte at a time costs twice the steps for twice the size", (_, size, header) => {
+    growsNoFaster(size, (size) => {
+      const steps = new Steps()
+      const bytes = header(size)
+      for (let seen = 0; seen < size; seen++) readProxyHeader(steps.of(bytes.subarray(0, seen + 1)), seen)
+      return steps.taken
+    })
+  })
+
   it.each([
-    ["an MQTT CONNECT", Buffer.from("100c00044d515454"), "it does not begin with a PROXY header"],
+    ["an MQTT CONNECT", Buffer.from("100c00044d515454"), "the connection does not begin with a PROXY header"],
     ["a line that does not end", Buffer.from(`PROXY ${"x".repeat(101)}`), "version 1: longer than 107 bytes"],
     ["a line that is too long", Buffer.from(`PROXY UNKNOWN ${"x".repeat(92)}\r\n`), "version 1: longer than 107 bytes"],
     [
@@ -113,7 +132,7 @@ describe("the PROXY header", () => {
     ],
     ["one port", Buffer.from("PROXY TCP4 1.2.3.4 1.2.3.4 1\r\n"), "version 1: addresses or ports are wrong"],
     ["a third port", Buffer.from("PROXY TCP4 1.2.3.4 1.2.3.4 1 1 1\r\n"), "version 1: addresses or ports are wrong"],
-    ["version 3", Buffer.concat([signature, Buffer.from("31110000", "hex")]), "version 2: another version"],
+    ["version 3", Buffer.concat([signature, Buffer.from("31110000", "hex")]), "version 2: unknown version number"],
     ["an unknown command", version2(2, 0x11, Buffer.alloc(12)), "version 2: unknown command"],
     ["too little for IPv4", version2(1, 0x11, Buffer.alloc(11)), "version 2: too short for IPv4"],
     ["too little for IPv6", version2(1, 0x21, Buffer.alloc(35)), "version 2: too short for IPv6"],

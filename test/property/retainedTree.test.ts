@@ -1,9 +1,10 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import type { Message } from "../../src/mqtt/Message.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
 import type { RetainedCursor } from "../../src/retain/RetainedCursor.ts"
 import { RetainedTree } from "../../src/retain/RetainedTree.ts"
 import { holds, messageOn, randomOf } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const levels = ["", "a", "b", "c", "$d", "ä"]
 const filters = ["#", "+", "+/+", "a/#", "+/b", "a/+/c", "$d/#", "a", "a/b", "+/#", "/#", "b/+/#", "$d/+"]

@@ -1,7 +1,8 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
 import { SharedGroup } from "../../src/router/SharedGroup.ts"
 import { holds, messageOn, randomOf, Recorder, subscription } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const strategies: ReadonlyArray<SharedStrategy> = [
   "random",

@@ -1,7 +1,8 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { TopicTrie } from "../../src/router/TopicTrie.ts"
 import { holds, randomOf } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const levels = ["", "a", "b", "ab", "$SYS", "$", "ä", "0"]
 

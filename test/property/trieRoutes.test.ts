@@ -1,9 +1,10 @@
-import { assert, describe, it } from "@effect/vitest"
+import { describe, it } from "@effect/vitest"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { TopicName } from "../../src/mqtt/TopicTable.ts"
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import type { Subscription } from "../../src/router/Subscription.ts"
 import { holds, randomOf, Recorder, subscription } from "../router/recorder.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const topics = ["a", "a/b", "a/b/c", "b", "/", "/a", "a/", "$SYS/a", "b/b/b"]
 const filters = ["a", "a/b", "a/+", "a/#", "+", "+/b", "#", "+/+/+", "$SYS/#", "b/+/b", "/+", "a/", "$SYS/a", "b"]

@@ -1,4 +1,5 @@
-// The compiled broker where a stranger first runs it: an empty folder, an empty environment, nothing of this project at hand.
+// The compiled broker where a stranger first runs it: an empty folder, an empty environment, nothing of this project at
+// hand.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -59,7 +60,7 @@ describe("the compiled broker in an empty folder with an empty environment", () 
     fs.writeFileSync(path.join(folder, "bunfig.toml"), 'preload = ["./first.ts"]\n')
     fs.writeFileSync(path.join(folder, "first.ts"), 'console.log("preloaded")\n')
     const { status, stderr, stdout } = spawnSync(binary, ["check"], { cwd: folder, env: {}, encoding: "utf8" })
-    assert.deepStrictEqual({ status, stderr, stdout }, { status: 0, stderr: "", stdout: "ok: no file, the defaults\n" })
+    assert.deepStrictEqual({ status, stderr, stdout }, { status: 0, stderr: "", stdout: "ok: no file, defaults\n" })
   })
 
   it("the container's health check: exit 0 while it runs, 69 when it does not, told where by the environment alone", async () => {

@@ -36,10 +36,22 @@ const publish = (version: string, body = `echo emqttd ${version}`) => {
   fs.writeFileSync(path.join(from, "SHA256SUMS"), checksumsOf(from))
 }
 
+/** A `gh` that writes down how it was called, and ends with `status`. */
+const fakeGh = (status: number): void => {
+  const file = path.join(folder, "bin/gh")
+  const called = path.join(folder, "called")
+  fs.mkdirSync(path.dirname(file), { recursive: true })
+  fs.writeFileSync(
+    file,
+    `#!/bin/sh\n[ "$2" = --help ] && exit 0\necho "$@" >${called}\necho "no attestation fits"\nexit ${status}\n`
+  )
+  fs.chmodSync(file, 0o755)
+}
+
 const install = (...args: ReadonlyArray<string>) => {
   const { status, stderr, stdout } = spawnSync("sh", [script, "--prefix", prefix, ...args], {
     encoding: "utf8",
-    env: { PATH: process.env["PATH"] ?? "", HOME: folder }
+    env: { PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`, HOME: folder }
   })
   return { status, stderr, stdout }
 }
@@ -73,7 +85,7 @@ describe("scripts/install.sh", () => {
     assert.strictEqual(status, 1)
     assert.match(
       stderr,
-      /^install\.sh: emqttd-2\.0\.0-linux-\S+\.tar\.gz: the checksum is wrong .*nothing was installed\n$/
+      /^install\.sh: emqttd-2\.0\.0-linux-\S+\.tar\.gz: the checksum is wrong .*Nothing was installed\. Try again\n$/
     )
     assert.strictEqual(installed(), "emqttd 1.0.0\n")
   })
@@ -81,7 +93,7 @@ describe("scripts/install.sh", () => {
   it("a version that is not there, a place that is not there, a program that does not run, bad usage: one line, exit 1", () => {
     const cases: ReadonlyArray<readonly [ReadonlyArray<string>, RegExp]> = [
       [["--from", from, "--version", "9.9.9"], /^install\.sh: \S+ has no emqttd 9\.9\.9 for linux-\S+\n$/],
-      [["--from", path.join(folder, "nowhere")], /^install\.sh: \S+nowhere\/SHA256SUMS: cannot be read\n$/],
+      [["--from", path.join(folder, "nowhere")], /^install\.sh: cannot read \S+nowhere\/SHA256SUMS\n$/],
       [["--frm", from], /^install\.sh: unknown argument: --frm/],
       [["--from"], /^install\.sh: --from needs a value\n$/]
     ]
@@ -93,8 +105,53 @@ describe("scripts/install.sh", () => {
     publish("3.0.0", "echo no such library >&2; exit 127")
     const broken = install("--from", from)
     assert.strictEqual(broken.status, 1)
-    assert.match(broken.stderr, /it does not run here, nothing was installed: no such library\n$/)
+    assert.match(broken.stderr, /emqttd does not run on this system\. Nothing was installed: no such library\n$/)
     assert.deepStrictEqual(files(), [])
+  })
+
+  it("gh verifies the provenance with the attestation of the release, before anything of it runs", () => {
+    fakeGh(0)
+    fs.writeFileSync(path.join(from, "attestation.jsonl"), "{}\n")
+    const { status, stdout } = install("--from", from)
+    assert.strictEqual(status, 0)
+    assert.match(stdout, /^verified: made by the release workflow of emqttd\/emqttd$/m)
+    assert.match(
+      fs.readFileSync(path.join(folder, "called"), "utf8"),
+      /^attestation verify \S+emqttd-1\.0\.0-linux-\S+\.tar\.gz --bundle \S+attestation\.jsonl --repo emqttd\/emqttd --signer-workflow emqttd\/emqttd\/\.github\/workflows\/release\.yml$/m
+    )
+  })
+
+  it("installs nothing that gh cannot verify, unless it is told to", () => {
+    fakeGh(1)
+    fs.writeFileSync(path.join(from, "attestation.jsonl"), "{}\n")
+    const refused = install("--from", from)
+    assert.strictEqual(refused.status, 1)
+    assert.match(refused.stderr, /^no attestation fits\ninstall\.sh: \S+: gh could not verify .* Nothing was installed/)
+    assert.deepStrictEqual(files(), [])
+    const told = install("--from", from, "--skip-provenance")
+    assert.strictEqual(told.status, 0)
+    assert.match(told.stdout, /^note: the provenance was not verified \(--skip-provenance\)$/m)
+  })
+
+  it("says that the provenance was not verified where there is no gh, and where there is no attestation", () => {
+    fakeGh(0)
+    assert.match(
+      install("--from", from).stdout,
+      /^note: the provenance was not verified: \S+ has no attestation\.jsonl$/m
+    )
+    // A gh from before attestations.
+    fs.writeFileSync(path.join(folder, "bin/gh"), "#!/bin/sh\nexit 1\n")
+    assert.match(
+      install("--from", from).stdout,
+      /^note: the provenance was not verified: install gh 2\.49 or newer/m
+    )
+  })
+
+  it("does not take an old release under a new name", () => {
+    publish("5.0.0", "echo emqttd 4.0.0")
+    const { status, stderr } = install("--from", from)
+    assert.strictEqual(status, 1)
+    assert.match(stderr, /5\.0\.0-\S+ contains emqttd 4\.0\.0\. Nothing was installed/)
   })
 
   it("is clean to shellcheck", (context) => {

@@ -34,8 +34,10 @@ describe("emqttd(8)", () => {
 describe("emqttd.toml(5)", () => {
   it("has every table and every setting of the schema, with its default", () => {
     for (const [table, keys] of knownKeys) {
-      assert.include(settings, `.SS "[${table.replace("listeners.*", "listeners.tcp")}`)
-      for (const key of keys) assert.match(settings, new RegExp(`^\\\\fB${key}\\\\fR = .`, "m"), `${table}.${key}`)
+      assert.match(settings, new RegExp(`^\\.SS "\\[{1,2}${table.replaceAll(".", "\\.").replace("*", "\\w+")}\\]`, "m"))
+      // The topics of a bridge are tables of their own.
+      const settled = keys.filter((key) => !knownKeys.has(`${table}.${key}`))
+      for (const key of settled) assert.match(settings, new RegExp(`^\\\\fB${key}\\\\fR = .`, "m"), `${table}.${key}`)
     }
     assert.include(settings, "\n.TP\n\\fBport\\fR = 1883\n")
   })

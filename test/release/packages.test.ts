@@ -6,6 +6,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import {
   operatorsPlaces,
+  type PackagedFile,
   packagedSettings,
   packageTree,
   rulesPlace,
@@ -25,19 +26,24 @@ const run = (command: string, ...args: ReadonlyArray<string>) => {
 }
 
 let folder = ""
-beforeAll(() => {
+/** What the packages contain. Making it takes seconds, so all tests share it. */
+let files: ReadonlyArray<PackagedFile> = []
+beforeAll(async () => {
   folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-packages-"))
-})
+  if (brokerBinary !== undefined) files = packageTree(brokerBinary, await papers())
+}, 120_000)
 afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
-const tree = async () => packageTree(brokerBinary ?? "", await papers())
+/** A package for tests that do not start the broker: its executable has 130 MB. */
+const withoutBroker = (): ReadonlyArray<PackagedFile> =>
+  files.map((file) => file.place === "/usr/bin/emqttd" ? { ...file, content: "#!/bin/sh\n" } : file)
 
 describe("the .deb", () => {
   let deb = ""
   let root = ""
-  beforeAll(async () => {
+  beforeAll(() => {
     if (brokerBinary === undefined || !has("dpkg-deb")) return
-    deb = writeDeb(await tree(), "1.2.3-rc.1", "x64", folder, 1)
+    deb = writeDeb(files, "1.2.3-rc.1", "x64", folder, 1)
     root = path.join(folder, "root")
     fs.mkdirSync(path.join(root, "var/lib/dpkg"), { recursive: true })
     for (const file of ["status", "available"]) fs.writeFileSync(path.join(root, "var/lib/dpkg", file), "")
@@ -49,12 +55,19 @@ describe("the .deb", () => {
 
   // Maintainer scripts see DPKG_ROOT and leave this machine's users and services alone.
   const dpkg = (...args: ReadonlyArray<string>) =>
-    run("dpkg", `--root=${root}`, "--force-script-chrootless,not-root,depends,bad-path", "--log=/dev/null", ...args)
+    run(
+      "dpkg",
+      `--root=${root}`,
+      "--force-script-chrootless,not-root,depends,bad-path,unsafe-io",
+      "--log=/dev/null",
+      ...args
+    )
   const settingsFile = () => path.join(root, settingsPlace)
 
   it("names itself, and keeps the operator's file as one", () => {
     assert.match(path.basename(deb), /^emqttd_1\.2\.3~rc\.1_amd64\.deb$/)
-    assert.strictEqual(run("dpkg-deb", "-f", deb, "Package", "Version"), "Package: emqttd\nVersion: 1.2.3~rc.1\n")
+    assert.strictEqual(run("dpkg-deb", "-f", deb, "Package", "Version"), "Package: emqttd\nVersion: 1:1.2.3~rc.1\n")
+    run("dpkg", "--compare-versions", "1:1.2.3~rc.1", "gt", "2.3.11")
     assert.strictEqual(run("dpkg-deb", "-I", deb, "conffiles"), "/etc/emqttd/acl.config\n/etc/emqttd/emqttd.toml\n")
     for (const line of run("dpkg-deb", "-c", deb).trimEnd().split("\n")) {
       assert.match(line, /^(?:drwxr-xr-x|-rwxr-xr-x|-rw-r--r--) root\/root /)
@@ -71,7 +84,8 @@ describe("the .deb", () => {
       cwd: folder,
       stdio: ["ignore", "ignore", "pipe"],
       env: {
-        EMQTTD_NODE__DATA_DIR: path.join(folder, "data"),
+        EMQTTD_NODE__DATA_DIR: path.join(root, "var/lib/emqttd"),
+        EMQTTD_CLUSTER__LISTEN: `unix:${folder}/cluster.sock`,
         EMQTTD_LISTENERS__TCP__PORT: "0",
         EMQTTD_LISTENERS__TCP__ADDRESS: "127.0.0.1",
         EMQTTD_LISTENERS__WS__PORT: "0",
@@ -96,21 +110,54 @@ describe("the .deb", () => {
     dpkg("-r", "emqttd")
     assert.isFalse(fs.existsSync(path.join(root, "usr/bin/emqttd")))
     assert.match(fs.readFileSync(settingsFile(), "utf8"), /# mine\n$/)
-    fs.mkdirSync(path.join(root, "var/lib/emqttd"), { recursive: true })
+    assert.includeMembers(fs.readdirSync(path.join(root, "var/lib/emqttd")), ["store.sqlite", "cluster-epoch"])
     dpkg("-P", "emqttd")
     assert.isFalse(fs.existsSync(settingsFile()))
     assert.isFalse(fs.existsSync(path.join(root, "var/lib/emqttd")))
   })
+
+  it("replaces the earlier broker of the same name, names its files, and leaves its data when it is purged", () => {
+    const staging = path.join(folder, "earlier")
+    const put = (file: string, text: string) => {
+      fs.mkdirSync(path.dirname(path.join(staging, file)), { recursive: true })
+      fs.writeFileSync(path.join(staging, file), text)
+    }
+    put(
+      "DEBIAN/control",
+      "Package: emqttd\nVersion: 2.3.11\nArchitecture: all\nMaintainer: Somebody <a@b.invalid>\nDescription: earlier\n"
+    )
+    put("DEBIAN/conffiles", "/etc/emqttd/emq.conf\n")
+    put("etc/emqttd/emq.conf", "node.name = emq@127.0.0.1\n")
+    run("dpkg-deb", "--root-owner-group", "--build", staging, path.join(folder, "earlier.deb"))
+    dpkg("-i", path.join(folder, "earlier.deb"))
+    const theirs = path.join(root, "var/lib/emqttd/mnesia/schema.DAT")
+    fs.mkdirSync(path.dirname(theirs), { recursive: true })
+    fs.writeFileSync(theirs, "")
+    fs.mkdirSync(path.join(folder, "later"))
+    const later = writeDeb(withoutBroker(), "1.2.3-rc.1", "x64", path.join(folder, "later"), 1)
+    const told = dpkg("-i", later)
+    assert.include(
+      told,
+      "does not read these files of the earlier broker: /etc/emqttd/emq.conf /var/lib/emqttd/mnesia\n"
+    )
+    assert.notInclude(dpkg("-i", later), "not read any more")
+    fs.writeFileSync(path.join(root, "var/lib/emqttd/store.sqlite"), "")
+    dpkg("-P", "emqttd")
+    assert.isTrue(fs.existsSync(theirs))
+    assert.isFalse(fs.existsSync(path.join(root, "var/lib/emqttd/store.sqlite")))
+  })
 })
 
 describe("the .rpm", () => {
-  it("has the same files, the operator's one as such, and an executable that runs", async (context) => {
+  it("has the same files, the operator's one as such, and an executable that runs", (context) => {
     context.skip(brokerBinary === undefined, "EMQTTD_BINARY is not set: make test-binary")
     context.skip(!has("rpmbuild"), "rpmbuild not found")
-    const files = await tree()
     const rpm = writeRpm(files, "1.2.3-rc.1", "x64", folder, 1)
     assert.match(path.basename(rpm), /^emqttd-1\.2\.3~rc\.1-1\.x86_64\.rpm$/)
-    assert.strictEqual(run("rpm", "-qp", "--qf", "%{NAME} %{VERSION} %{ARCH}", rpm), "emqttd 1.2.3~rc.1 x86_64")
+    assert.strictEqual(
+      run("rpm", "-qp", "--qf", "%{NAME} %{EPOCH}:%{VERSION} %{ARCH}", rpm),
+      "emqttd 1:1.2.3~rc.1 x86_64"
+    )
     assert.strictEqual(run("rpm", "-qpc", rpm), operatorsPlaces.map((place) => `${place}\n`).join(""))
     assert.deepStrictEqual(
       run("rpm", "-qpl", rpm).trimEnd().split("\n").toSorted(),

@@ -28,6 +28,12 @@ describe("the Homebrew formula", () => {
     assert.strictEqual(formula.match(/^\s*end$/gm)?.length, openers)
   })
 
+  it("is installed from a tap, as Homebrew wants it", () => {
+    const [, commands = ""] = /## Homebrew\n[^]*?```sh\n([^]*?)```/.exec(read("docs/install.md")) ?? []
+    assert.match(commands, /^brew install emqttd\/local\/emqttd$/m)
+    assert.notMatch(commands, /brew install .*\.rb/)
+  })
+
   it("is not made of a part of a release", () => {
     assert.strictEqual(formulaOf("1.2.3", checksums.split("\n").slice(1).join("\n")), undefined)
   })
@@ -38,7 +44,7 @@ describe("the container", () => {
 
   it("runs as nobody in particular, and its health is what ctl says", () => {
     assert.match(dockerfile, /^USER emqttd$/m)
-    assert.match(dockerfile, /^EXPOSE 1883 8883 8083 8084$/m)
+    assert.match(dockerfile, /^EXPOSE 1883 8883 8083 8084 18083$/m)
     assert.match(dockerfile, /^HEALTHCHECK .* CMD \["\/usr\/bin\/emqttd", "ctl", "status"\]$/m)
     assert.match(dockerfile, /^ENTRYPOINT \["\/usr\/bin\/emqttd"\]$/m)
   })
@@ -68,18 +74,56 @@ describe("FreeBSD's rc script", () => {
   })
 })
 
+interface Workflow {
+  readonly permissions: { readonly [scope: string]: string }
+  readonly jobs: {
+    readonly [job: string]: {
+      readonly permissions?: { readonly [scope: string]: string }
+      readonly steps: ReadonlyArray<{ readonly run?: string; readonly uses?: string }>
+    }
+  }
+}
+
 describe("the workflows", () => {
-  it.each(["check", "release"])("%s.yml is YAML, and runs what the repository has", (name) => {
-    const text = read(`.github/workflows/${name}.yml`)
-    const workflow = Yaml.parse(text) as { jobs: { [job: string]: { steps: ReadonlyArray<{ run?: string }> } } }
+  const names = fs.readdirSync(path.join(projectRoot, ".github/workflows"))
+  const textOf = (name: string) => read(`.github/workflows/${name}`)
+  const parsed = (name: string) => Yaml.parse(textOf(name)) as Workflow
+
+  it.each(names)("%s is YAML, and runs what the repository has", (name) => {
     const makefile = read("Makefile")
-    const commands = Object.values(workflow.jobs).flatMap(({ steps }) => steps.flatMap(({ run }) => run ?? []))
+    const commands = Object.values(parsed(name).jobs).flatMap(({ steps }) => steps.flatMap(({ run }) => run ?? []))
     assert.include(commands, ".ci/run")
     for (const [, target] of commands.join("\n").matchAll(/^make (\S+)/gm)) {
       assert.match(makefile, new RegExp(`^${target}:`, "m"))
     }
-    for (const [, file = ""] of text.matchAll(/(packaging\/\w+)/g)) {
+    for (const [, file = ""] of textOf(name).matchAll(/(packaging\/\w+)/g)) {
       assert.isTrue(fs.existsSync(path.join(projectRoot, file)), file)
     }
+  })
+
+  it.each(names)("%s names every action by a commit, with the version beside it", (name) => {
+    const uses = textOf(name).match(/uses: .*/g) ?? []
+    assert.isAbove(uses.length, 0)
+    for (const line of uses) assert.match(line, /^uses: [\w-]+\/[\w-]+@[0-9a-f]{40} # v\d+\.\d+\.\d+$/)
+  })
+
+  it.each(names)("in %s only the job that publishes may write, and it runs no code of the project", (name) => {
+    const { jobs, permissions } = parsed(name)
+    assert.deepStrictEqual(permissions, { contents: "read" })
+    for (const [job, { permissions: own = {}, steps }] of Object.entries(jobs)) {
+      if (!Object.values(own).includes("write")) continue
+      assert.strictEqual(job, "publish")
+      for (const { run = "" } of steps) assert.notMatch(run, /\b(?:make|npm|npx|node|bun)\b|\.ci\/run/)
+    }
+  })
+
+  it("run on images of macOS that are there", () => {
+    assert.notMatch(names.map(textOf).join(""), /macos-(?:1[0-4]|latest)\b/)
+  })
+
+  it("attest what a release consists of", () => {
+    const release = textOf("release.yml")
+    assert.match(release, /attest-build-provenance@.*\n.*with:\n +subject-checksums: dist\/release\/SHA256SUMS/)
+    assert.include(release, "dist/release/attestation.jsonl")
   })
 })

@@ -28,7 +28,7 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual([tree.size, tree.payloadBytes], [1, 6])
   })
 
-  it("[MQTT-4.7.1-2] [MQTT-4.7.1-3] [MQTT-4.7.2-1] a cursor gives what the filter matches", () => {
+  it("[MQTT-4.7.1-2] [MQTT-4.7.1-3] [MQTT-4.7.2-1] a cursor returns the messages that match the filter", () => {
     const tree = treeOf("a", "a/b", "a/b/c", "/", "/a", "b", "$SYS", "$SYS/a", "a/$b")
     assert.deepStrictEqual(drain(tree.cursor("#")), ["/", "/a", "a", "a/$b", "a/b", "a/b/c", "b"])
     assert.deepStrictEqual(drain(tree.cursor("+")), ["a", "b"])
@@ -42,14 +42,14 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual(drain(tree.cursor("+/a")), ["/a"])
   })
 
-  it("a '$' below the first level is an ordinary one, also where the first level is the only one", () => {
+  it("a '$' below the first level has no special meaning", () => {
     assert.deepStrictEqual(drain(treeOf("a/$x/$y").cursor("#")), ["a/$x/$y"])
     assert.deepStrictEqual(drain(treeOf("a/$x/$y").cursor("+/+/+")), ["a/$x/$y"])
     assert.deepStrictEqual(drain(treeOf("$x/y").cursor("#")), [])
     assert.deepStrictEqual(drain(treeOf("$x/y").cursor("+/y")), [])
   })
 
-  it("[MQTT-3.3.1-10] deleting leaves nothing behind", () => {
+  it("[MQTT-3.3.1-10] deletes empty nodes with the message", () => {
     const tree = treeOf("a/b/c", "a/b", "a/x", "y")
     assert.strictEqual(tree.nodes, 5)
     assert.isUndefined(tree.delete("a"))
@@ -64,7 +64,7 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual([tree.size, tree.payloadBytes, tree.nodes], [0, 0, 0])
   })
 
-  it("a cursor does not give what came after it was opened", () => {
+  it("a cursor does not return later messages", () => {
     const tree = treeOf("a/1", "a/2", "a/3")
     const cursor = tree.cursor("a/+")
     const first = cursor.next()?.topic ?? ""
@@ -75,7 +75,7 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual(drain(tree.cursor("a/+")), ["a/1", "a/2", "a/3", "a/4"])
   })
 
-  it("a cursor goes on when the branch it stands in is deleted, and made anew", () => {
+  it("a cursor continues if its branch is deleted and created again", () => {
     const tree = treeOf("a/1/x", "a/2/x", "b/1")
     const cursor = tree.cursor("#")
     assert.strictEqual(cursor.next()?.topic, "a/1/x")
@@ -85,7 +85,7 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual(drain(cursor), ["b/1"])
   })
 
-  it("a bounded step returns to its caller without a message, and goes on", () => {
+  it("a step with a limit can return without a message, and the next one continues", () => {
     const tree = treeOf(...Array.from({ length: 1_000 }, (_, n) => `${n}/x`), "7/y")
     const cursor = tree.cursor("+/y")
     let pauses = 0
@@ -99,7 +99,7 @@ describe("RetainedTree", () => {
     assert.isAtLeast(pauses, 90)
   })
 
-  it("[MQTT5-3.3.2-5] an expired message is not given any more, and a sweep takes it away", () => {
+  it("[MQTT5-3.3.2-5] an expired message is not returned, and a sweep deletes it", () => {
     let now = 0
     const tree = new RetainedTree(() => now)
     tree.set(messageOn("a/1", { expirySeconds: 10 }))
@@ -121,7 +121,7 @@ describe("RetainedTree", () => {
     assert.deepStrictEqual([tree.size, tree.expiring], [1, 0])
   })
 
-  it("what can be read of a damaged tree is saved, with sums counted anew", () => {
+  it("salvage saves the readable messages of a damaged tree, with new sums", () => {
     const tree = treeOf("a/b", "a", "$SYS/x", "c/d/e")
     tree.size = 77
     tree.payloadBytes = -3

@@ -69,7 +69,7 @@ const topicsOf = (retainer: Retainer, filter = "#"): ReadonlyArray<string> => {
 }
 
 describe("Retainer", () => {
-  it.effect("[MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.3.1-10] [MQTT-3.3.1-11] stores, replaces whatever the QoS, and deletes on an empty payload", () =>
+  it.effect("[MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.3.1-10] [MQTT-3.3.1-11] stores and replaces messages of any QoS, and deletes them on an empty payload", () =>
     Effect.gen(function* () {
       const { retainer, scheduler } = yield* supervised()
       assert.isTrue(retainer.store(messageOn("a", { payload: "1", qos: 2 })))
@@ -87,15 +87,15 @@ describe("Retainer", () => {
       assert.deepStrictEqual({ deleted, replaced, stored }, { deleted: 1, replaced: 1, stored: 2 })
     }))
 
-  it.effect("max_messages: a new topic is refused, a known one replaced, room made by deleting is used", () =>
+  it.effect("max_messages: refuses a new topic, but replaces a known one, and deleting makes room", () =>
     Effect.gen(function* () {
       const { limits, retainer, scheduler } = yield* supervised({ maxMessages: 2 })
       for (const topic of ["a", "b", "c"]) retainer.store(messageOn(topic))
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a", "b"])
-      assert.isTrue(retainer.isFull(messageOn("c")))
-      assert.isFalse(retainer.isFull(messageOn("a")))
-      assert.isFalse(retainer.isFull(messageOn("c", { payload: "" })))
+      assert.isDefined(retainer.limitFor(messageOn("c")))
+      assert.isUndefined(retainer.limitFor(messageOn("a")))
+      assert.isUndefined(retainer.limitFor(messageOn("c", { payload: "" })))
       const again = messageOn("a", { payload: "again" })
       retainer.store(again)
       retainer.store(messageOn("b", { payload: "" }))
@@ -107,21 +107,22 @@ describe("Retainer", () => {
       assert.deepStrictEqual(limits, ["max_messages 1 c"])
     }))
 
-  it.effect("max_payload: larger is refused, exactly as large is not", () =>
+  it.effect("max_payload: refuses only larger payloads", () =>
     Effect.gen(function* () {
       const { limits, retainer, scheduler } = yield* supervised({ maxPayloadBytes: 4 })
       retainer.store(messageOn("a", { payload: "1234" }))
       retainer.store(messageOn("b", { payload: "12345" }))
       yield* turns(scheduler)
       assert.deepStrictEqual(topicsOf(retainer), ["a"])
-      assert.isTrue(retainer.isFull(messageOn("a", { payload: "12345" })))
+      assert.isDefined(retainer.limitFor(messageOn("a", { payload: "12345" })))
       assert.strictEqual(retainer.counters.rejectedMaxPayload, 1)
       assert.deepStrictEqual(limits, ["max_payload 1 b"])
     }))
 
-  it.effect("max_total: counts the payloads, and a replacement by its difference", () =>
+  it.effect("max_total: counts whole packets, and only the difference for a replacement", () =>
     Effect.gen(function* () {
-      const { retainer, scheduler } = yield* supervised({ maxTotalBytes: 10 })
+      const { end, start } = messageOn("a", { payload: "12345" })
+      const { retainer, scheduler } = yield* supervised({ maxTotalBytes: 2 * (end - start) })
       retainer.store(messageOn("a", { payload: "12345" }))
       retainer.store(messageOn("b", { payload: "12345" }))
       retainer.store(messageOn("c", { payload: "1" }))
@@ -132,16 +133,16 @@ describe("Retainer", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["a", "b"])
       assert.strictEqual(retainer.payloadBytes, 10)
       assert.strictEqual(retainer.counters.rejectedMaxTotal, 2)
-      assert.isTrue(retainer.isFull(messageOn("c")))
+      assert.isDefined(retainer.limitFor(messageOn("c")))
     }))
 
-  it.effect("a full mailbox is counted and said; the log line comes once a while for each limit, with the count", () =>
+  it.effect("counts messages rejected by a full mailbox, and logs them rarely for each limit, with their number", () =>
     Effect.gen(function* () {
       const { limits, pass, retainer, scheduler } = yield* supervised({ mailboxCapacity: 2, maxMessages: 1 }, {
         warnMillis: 1_000
       })
       assert.deepStrictEqual([1, 2, 3, 4].map((n) => retainer.store(messageOn(`${n}`))), [true, true, false, false])
-      assert.isTrue(retainer.isFull(messageOn("1")))
+      assert.isDefined(retainer.limitFor(messageOn("1")))
       yield* turns(scheduler)
       assert.strictEqual(retainer.counters.rejectedMailbox, 2)
       retainer.store(messageOn("5"))
@@ -153,7 +154,7 @@ describe("Retainer", () => {
       assert.deepStrictEqual(limits.slice(2), ["max_messages 2 6"])
     }))
 
-  it.effect("[MQTT5-3.3.2-5] what has expired is not given out any more and its memory is swept; the default expiry is for those without one", () =>
+  it.effect("[MQTT5-3.3.2-5] expired messages are not returned and their memory is freed; the default expiry applies to messages without one", () =>
     Effect.gen(function* () {
       const { pass, retainer, scheduler, wheel } = yield* supervised({ expiryMillis: 20_000 })
       retainer.store(messageOn("own", { expirySeconds: 10, now: 1_000 }))
@@ -181,7 +182,7 @@ describe("Retainer", () => {
       assert.strictEqual(retainer.count, 0)
     }))
 
-  it.effect("what is kept does not keep the chunk it came in, and one timer is enough for all", () =>
+  it.effect("a retained message does not keep its chunk in memory, and one timer is enough for all", () =>
     Effect.gen(function* () {
       const { retainer, scheduler, wheel } = yield* supervised({ maxMessages: 3 })
       const detached: Array<string> = []
@@ -195,7 +196,7 @@ describe("Retainer", () => {
       assert.strictEqual(wheel.size, 1)
     }))
 
-  it.effect("many are swept in small steps", () =>
+  it.effect("sweeps many messages in small steps", () =>
     Effect.gen(function* () {
       const { pass, retainer, scheduler } = yield* supervised()
       for (let n = 0; n < 5_000; n++) retainer.store(messageOn(`t/${n}`, { expirySeconds: 1, now: 1_000 }))
@@ -208,8 +209,8 @@ describe("Retainer", () => {
     }))
 })
 
-describe("what a retainer leaves in the journal", () => {
-  it.effect("a rejected message does not overwrite what is recorded of the next one", () =>
+describe("the journal entries of a retainer", () => {
+  it.effect("a rejected message does not overwrite the entry of the next one", () =>
     Effect.gen(function* () {
       const journal = new Journal({ scheduler: new Scheduler(), counters: new Counters(), enabled: true })
       const recorded: Array<string | null> = []
@@ -228,7 +229,7 @@ describe("what a retainer leaves in the journal", () => {
 })
 
 describe("a retainer that crashes", () => {
-  it.effect("keeps what is retained, handles what waits, and makes a damaged tree anew", () =>
+  it.effect("keeps its messages, handles the waiting ones, and rebuilds a damaged tree", () =>
     Effect.gen(function* () {
       const clock = { now: 0 }
       const { crashes, retainer, scheduler } = yield* supervised({}, { tree: new Poisoned(() => clock.now) })
@@ -250,7 +251,7 @@ describe("a retainer that crashes", () => {
       assert.strictEqual(cursor.next(), kept, "an open cursor goes on")
     }))
 
-  it.effect("keeps its very tree when that is not to blame", () =>
+  it.effect("keeps its tree if the tree was not being changed", () =>
     Effect.gen(function* () {
       const { crashes, pass, retainer, scheduler } = yield* supervised()
       retainer.store(messageOn("a", { expirySeconds: 2, now: 1_000 }))

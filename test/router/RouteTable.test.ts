@@ -329,3 +329,48 @@ describe("a filter with 100,000 sessions", () => {
     assert.deepStrictEqual([table.size, table.filterCount, table.nodeCount], [0, 0, 0])
   })
 })
+
+describe("the answer for a topic that many subscriptions match", () => {
+  /** The fastest of some runs: the others shared the processor. */
+  const millisOf = (run: () => void): number =>
+    Math.min(...Array.from({ length: 10 }, () => {
+      const start = performance.now()
+      run()
+      return performance.now() - start
+    }))
+
+  /** A filter of its own for each number, all of which match "a/a/…/a" of 14 levels. */
+  const filterOf = (n: number): string =>
+    Array.from({ length: 14 }, (_, level) => (n >> level) % 2 === 1 ? "a" : "+").join("/")
+  const all = topic(Array.from({ length: 14 }, () => "a").join("/")).text
+
+  const growth = (subscribe: (table: RouteTable, count: number) => void, few: number, times: number): number => {
+    const [small, large] = [few, few * times].map((count) => {
+      const table = new RouteTable({ topicCache: 1 })
+      subscribe(table, count)
+      return millisOf(() => {
+        table.match(topic(all))
+        table.match(topic("another"))
+      })
+    })
+    return (large ?? Infinity) / (small ?? 0)
+  }
+
+  it("shared groups: 32 times as many do not cost 400 times as much", () => {
+    const subscribe = (table: RouteTable, count: number) => {
+      const a = new Recorder("a")
+      for (let n = 0; n < count; n++) table.subscribe(a, [subscription(`$share/g/${filterOf(n)}`)])
+      assert.strictEqual(table.match(topic(all)).groups.length, count)
+    }
+    assert.isBelow(growth(subscribe, 500, 32), 400)
+  })
+
+  it("[MQTT5-3.3.4-3] overlapping filters with identifiers: 32 times as many do not cost 400 times as much", () => {
+    const subscribe = (table: RouteTable, count: number) => {
+      const a = new Recorder("a")
+      for (let n = 0; n < count; n++) table.subscribe(a, [subscription(filterOf(n), { subscriptionIdentifier: n + 1 })])
+      assert.strictEqual(table.match(topic(all)).routes[0]?.subscriptionIdentifiers?.length, count)
+    }
+    assert.isBelow(growth(subscribe, 500, 32), 400)
+  })
+})

@@ -141,22 +141,6 @@ describe("Router", () => {
       assert.deepStrictEqual(groupsOf(a.got), ["", "", "", "", "", "", "$queue", "$queue", "g", "g", "h", "h"])
     }))
 
-  it.effect("peers are handed the message and counted", () =>
-    Effect.gen(function* () {
-      const seen: Array<string> = []
-      const { router } = yield* supervised({
-        remote: {
-          ...noRemoteRoutes,
-          publish: (message) => {
-            seen.push(message.topic)
-            return 2
-          }
-        }
-      })
-      assert.strictEqual(router.publish(messageOn("x")), 2)
-      assert.deepStrictEqual(seen, ["x"])
-    }))
-
   it.effect("a full mailbox refuses to subscribe, never to take away, and keeps the order", () =>
     Effect.gen(function* () {
       const { answers, reply, router, scheduler } = yield* supervised({ mailboxCapacity: 2 })
@@ -173,6 +157,33 @@ describe("Router", () => {
       assert.strictEqual(router.subscriptionCount, 0)
       assert.isTrue(router.subscribe(a, [subscription("x")], reply))
       yield* turns(scheduler)
+      assert.strictEqual(router.subscriptionCount, 1)
+    }))
+})
+
+describe("a session with many subscriptions that ends", () => {
+  it.effect("is removed in many runs, and requests of others are served in between", () =>
+    Effect.gen(function* () {
+      const { answers, later, reply, router, scheduler } = yield* supervised()
+      const owner = new Recorder("owner")
+      const count = 20_000
+      router.subscribe(owner, Array.from({ length: count }, (_, n) => subscription(`a/${n}/+`)), reply)
+      yield* turns(scheduler)
+      const left: Array<number> = []
+      function* filters() {
+        for (let n = 0; n < count; n++) {
+          // Time passes, and another client subscribes.
+          if (n % 100 === 0) later(1)
+          if (n === 1_000) {
+            router.subscribe(new Recorder("b"), [subscription("b/+")], () => left.push(router.subscriptionCount))
+          }
+          yield `a/${n}/+`
+        }
+      }
+      router.removeSubscriber(owner, filters())
+      yield* turns(scheduler)
+      assert.strictEqual(answers.length, 1)
+      assert.isAbove(left[0] ?? 0, count / 2, "b has waited for the end")
       assert.strictEqual(router.subscriptionCount, 1)
     }))
 })

@@ -75,7 +75,8 @@ describe("TopicTrie", () => {
 
   it("deleting takes the nodes along that nobody else needs, and no others", () => {
     const trie = trieOf("a/+/c/d", "a/+", "a/b/#")
-    assert.strictEqual(trie.nodes, 5)
+    // "a" and "+", which others go on from, then "c/d" and "b"
+    assert.strictEqual(trie.nodes, 4)
     assert.isFalse(trie.delete("a/+/c"))
     assert.isFalse(trie.delete("a/+/#"))
     assert.isFalse(trie.delete("x/+"))
@@ -110,5 +111,36 @@ describe("TopicTrie", () => {
     assert.strictEqual(matching(trie, deep).length, 3)
     assert.strictEqual(matching(trie, `${deep}/x`).length, 2)
     assert.deepStrictEqual(matching(trie, "0/1"), ["0/#"])
+  })
+
+  it("a look-up visits fewer nodes than there are filters, however many levels those have", () => {
+    const count = 2_000
+    // The first levels make "+" and "a" part at every step; all filters match but for their last level.
+    const deep = Array.from({ length: count }, (_, n) => {
+      const first = Array.from({ length: 11 }, (_, level) => (n >> level) % 2 === 1 ? "+" : "a")
+      const middle = Array.from({ length: 110 }, (_, level) => level % 9 === n % 9 ? "+" : "a")
+      return [...first, ...middle, `z${n % 2}`].join("/")
+    })
+    const trie = trieOf("+/x", ...deep)
+    assert.isBelow(trie.nodes, 2 * trie.size)
+    const topic = Array.from({ length: 121 }, () => "a").join("/")
+    assert.deepStrictEqual(matching(trie, `${topic}/b`), [])
+    assert.isBelow(trie.visits, 2 * trie.size)
+    assert.strictEqual(matching(trie, `${topic}/z1`).length, count / 2)
+    for (const filter of deep.slice(1)) assert.isTrue(trie.delete(filter))
+    assert.strictEqual(trie.nodes, 2)
+  })
+
+  it("filters that part in the middle of a long run of levels are told apart", () => {
+    const trie = trieOf("a/b/c/d/+", "a/b/c/e/+", "a/b/+", "a/bb/c/d/+", "a/b/c/d/+/f", "a/b/#", "+/b/c/d/+", "+/b/c")
+    assert.deepStrictEqual(matching(trie, "a/b/c/d/x"), ["+/b/c/d/+", "a/b/#", "a/b/c/d/+"])
+    assert.deepStrictEqual(matching(trie, "a/b/c/d"), ["a/b/#"])
+    assert.deepStrictEqual(matching(trie, "a/b/c"), ["+/b/c", "a/b/#", "a/b/+"])
+    assert.deepStrictEqual(matching(trie, "a/b"), ["a/b/#"])
+    assert.deepStrictEqual(matching(trie, "a/bb/c/d/"), ["a/bb/c/d/+"])
+    assert.isUndefined(trie.get("a/b/c/+"))
+    assert.isFalse(trie.delete("a/b/c/#"))
+    assert.isTrue(trie.delete("a/b/#"))
+    assert.deepStrictEqual(matching(trie, "a/b/c/e/x"), ["a/b/c/e/+"])
   })
 })

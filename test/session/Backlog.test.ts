@@ -4,7 +4,8 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { Route } from "../../src/router/Route.ts"
-import { Backlog } from "../../src/session/Backlog.ts"
+import { Backlog } from "../../src/session/outgoing/Backlog.ts"
+import { QueuedMemory } from "../../src/session/outgoing/QueuedMemory.ts"
 import { DurableState } from "../../src/session/DurableState.ts"
 import type { StoredDelivery } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
@@ -17,7 +18,9 @@ const setup = (stored: number) => {
   const reads = new StoreReads()
   reads.request = (wanted) => void asked.push(wanted)
   const durable = new DurableState(journal, 1, stored)
-  const backlog = new Backlog(journal, reads, durable, stored, { wake: () => {} })
+  const backlog = new Backlog({ journal, reads, memory: new QueuedMemory(Infinity) }, durable, stored, {
+    wake: () => {}
+  })
   const subscriber = { clientId: "c", connected: true, deliver: () => {} }
   const route = Route.stored(subscriber, delivery(1, 1, 1))
   const come = () => {

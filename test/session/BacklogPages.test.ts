@@ -4,7 +4,8 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { Route } from "../../src/router/Route.ts"
-import { Backlog } from "../../src/session/Backlog.ts"
+import { Backlog } from "../../src/session/outgoing/Backlog.ts"
+import { QueuedMemory } from "../../src/session/outgoing/QueuedMemory.ts"
 import { DurableState } from "../../src/session/DurableState.ts"
 import type { StoredDelivery } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
@@ -41,7 +42,12 @@ const setup = (unread: number) => {
   const reads = new StoreReads()
   reads.request = (wanted) => void asked.push(wanted)
   const owner = { woken: 0, wake: () => void owner.woken++ }
-  const backlog = new Backlog(journal, reads, new DurableState(journal, 1, unread), unread, owner)
+  const backlog = new Backlog(
+    { journal, reads, memory: new QueuedMemory(Infinity) },
+    new DurableState(journal, 1, unread),
+    unread,
+    owner
+  )
   let sequence = unread
   const subscriber = { clientId: "s", connected: true, deliver: () => {} }
   const route = Route.stored(subscriber, row(0))
@@ -50,7 +56,7 @@ const setup = (unread: number) => {
   const commit = () => {
     journal.park(() => {})
     journal.run()
-    journal.groupCommitted()
+    journal.batchCommitted()
   }
   return { backlog, asked, owner, add, commit }
 }

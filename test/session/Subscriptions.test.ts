@@ -1,6 +1,7 @@
-import { assert, describe, it } from "@effect/vitest"
-import { Subscriptions } from "../../src/session/Subscriptions.ts"
+import { describe, it } from "@effect/vitest"
+import { Subscriptions } from "../../src/session/subscriptions/Subscriptions.ts"
 import type { Subscription } from "../../src/router/Subscriber.ts"
+import { assert } from "../support/quickAssert.ts"
 
 const subscription = (topicFilter: string, qos: 0 | 1 | 2): Subscription => ({
   topicFilter,

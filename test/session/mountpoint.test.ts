@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { mountedFilter, mountedMessage, mountpointFor, unmountedMessage } from "../../src/session/mountpoint.ts"
+import { mountedFilter, mountpointFor, MountTranslation } from "../../src/session/mountpoint.ts"
 
 describe("mountpointFor", () => {
   it("puts the names in", () => {
@@ -63,8 +63,8 @@ describe("messages", () => {
   })
 
   it("keep all but their topic, there and back", () => {
-    const whole = mountedMessage("m/", message, topics)
-    const back = unmountedMessage("m/", whole, topics)
+    const whole = new MountTranslation("m/", topics).toBroker(message)
+    const back = new MountTranslation("m/", topics).toClient(whole)
     assert.strictEqual(whole.topic, "m/a/b")
     assert.strictEqual(back.topic, "a/b")
     for (const one of [whole, back]) {
@@ -78,7 +78,7 @@ describe("messages", () => {
   })
 
   it("of another mount point stay as they are", () => {
-    assert.strictEqual(unmountedMessage("x/", message, topics), message)
-    assert.strictEqual(unmountedMessage("a/b", message, topics), message)
+    assert.strictEqual(new MountTranslation("x/", topics).toClient(message), message)
+    assert.strictEqual(new MountTranslation("a/b", topics).toClient(message), message)
   })
 })

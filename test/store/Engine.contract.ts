@@ -72,14 +72,14 @@ export const engineContract = (
     })
 
   /** Commits, then looks at the same store opened anew where it survives that; else as it is. */
-  const reopening = (title: string, groups: ReadonlyArray<Changes>, look: (engine: Engine) => Run<void>) =>
+  const reopening = (title: string, batches: ReadonlyArray<Changes>, look: (engine: Engine) => Run<void>) =>
     it.live(title, (context) => {
       context.skip(skipped !== undefined, skipped)
       return Effect.gen(function* () {
         const made = yield* harness
         const write = Effect.gen(function* () {
           const engine = yield* made.open
-          for (const group of groups) yield* engine.commit(group, 1_700_000_000_500)
+          for (const batch of batches) yield* engine.commit(batch, 1_700_000_000_500)
           yield* look(engine)
         })
         yield* Effect.scoped(write)
@@ -174,7 +174,7 @@ export const engineContract = (
     )
 
     reopening(
-      "the parts of a group are applied in their order",
+      "the parts of a batch are applied in their order",
       [
         changes({
           sessions: [session(1)],
@@ -233,7 +233,7 @@ export const engineContract = (
     )
 
     reopening(
-      "of what a group says of one thing the last counts",
+      "of what a batch says of one thing the last counts",
       [
         changes({
           sessions: [session(1, { connected: true }), session(1, { connected: false })],
@@ -269,7 +269,7 @@ export const engineContract = (
         })
     )
 
-    test("a session that ended takes everything of its own with it, and leaves what others are owed", (engine) =>
+    test("an ended session is deleted with all its rows, but not the deliveries of others", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(
           changes({
@@ -301,7 +301,7 @@ export const engineContract = (
         })
       }))
 
-    test("a message for many sessions goes with the last delivery that needs it", (engine) =>
+    test("a message is deleted with the last delivery that refers to it", (engine) =>
       Effect.gen(function* () {
         const numbers = Array.from({ length: 50 }, (_, index) => index + 1)
         yield* engine.commit(changes({ sessions: numbers.map((number) => session(number)) }), 1)
@@ -322,7 +322,7 @@ export const engineContract = (
         assert.deepStrictEqual(yield* counts(engine), empty)
       }))
 
-    test("a later group may owe an earlier message to one more session", (engine) =>
+    test("a later batch can add a delivery of an earlier message", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(
           changes({
@@ -339,7 +339,7 @@ export const engineContract = (
         assert.deepStrictEqual(yield* counts(engine), { ...empty, sessions: 2 })
       }))
 
-    test("what is not there can be ended, unsubscribed, done and released", (engine) =>
+    test("deleting missing rows is no error", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(
           changes({
@@ -355,7 +355,7 @@ export const engineContract = (
         assert.deepStrictEqual(yield* counts(engine), empty)
       }))
 
-    test("pages of deliveries follow one another in order, done ones left out, and only of this session", (engine) =>
+    test("pages of deliveries are in order, and have only unfinished ones of this session", (engine) =>
       Effect.gen(function* () {
         const sequences = Array.from({ length: 1_000 }, (_, index) => index + 1)
         yield* engine.commit(
@@ -384,7 +384,7 @@ export const engineContract = (
         assert.deepStrictEqual([yield* engine.nextDelivery(2, 2), yield* engine.nextDelivery(2, 1_000)], [4, 0])
       }))
 
-    test("pages of sessions follow one another, each with what it is owed", (engine) =>
+    test("pages of sessions have the number of their deliveries", (engine) =>
       Effect.gen(function* () {
         const numbers = Array.from({ length: 250 }, (_, index) => index * 2 + 1)
         yield* engine.commit(
@@ -426,7 +426,7 @@ export const engineContract = (
         })
     )
 
-    test("what was read or given belongs to the reader: bytes are copies or never written again", (engine) =>
+    test("returned and passed bytes are copies or never written again", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(
           changes({
@@ -442,7 +442,7 @@ export const engineContract = (
         assert.deepStrictEqual(read.map(({ stored }) => stored.packet), [bytes("packet 1"), bytes("packet 2")])
       }))
 
-    test("a group of nothing is a group, tidying ends, and a big group goes whole", (engine) =>
+    test("accepts empty and large batches, and maintenance ends", (engine) =>
       Effect.gen(function* () {
         yield* engine.commit(changes({}), 1)
         const sequences = Array.from({ length: 5_000 }, (_, index) => index + 1)
@@ -461,11 +461,11 @@ export const engineContract = (
         while (yield* engine.tidy) assert.isBelow(++steps, 1_000)
       }))
 
-    it.live("the highest numbers and the time of the last group outlast what had them", (context) => {
+    it.live("keeps the highest numbers and the time of the last batch after their rows are deleted", (context) => {
       context.skip(skipped !== undefined, skipped)
       return Effect.gen(function* () {
         const made = yield* harness
-        const groups = [
+        const batches = [
           changes({ sessions: [session(41)], messages: [message(2 ** 40)], deliveries: [delivery(41, 1, 2 ** 40)] }),
           changes({ sessionsEnded: [41] }),
           changes({ sessions: [session(4)], messages: [message(5)], deliveries: [delivery(4, 1, 5)] })
@@ -473,7 +473,7 @@ export const engineContract = (
         yield* Effect.scoped(Effect.gen(function* () {
           const engine = yield* made.open
           let now = 1_700_000_000_000
-          for (const group of groups) yield* engine.commit(group, now++)
+          for (const batch of batches) yield* engine.commit(batch, now++)
         }))
         const { highest } = yield* made.open
         assert.deepStrictEqual(

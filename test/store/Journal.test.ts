@@ -28,7 +28,7 @@ const rowOf = (session: number): SessionRow => ({
   will: null
 })
 
-/** A journal whose writer is this test: it takes a group when it says so. */
+/** A journal whose writer is this test: it takes a batch when it says so. */
 const setup = (enabled = true) => {
   const clock = { now: 1_000_000 }
   const scheduler = new Scheduler({ clock: () => clock.now })
@@ -39,12 +39,12 @@ const setup = (enabled = true) => {
     enabled,
     onAlarm: (failure) => alarms.push(failure?.message)
   })
-  const groups: Array<Changes> = []
-  const park = () => journal.park((changes) => groups.push(changes))
+  const batches: Array<Changes> = []
+  const park = () => journal.park((changes) => batches.push(changes))
   let sequence = 0
   const deliver = (message: Message, session = 1) =>
     journal.deliver(session, ++sequence, message, 1, false, "a/+", undefined)
-  return { journal, scheduler, groups, park, deliver, alarms, clock, settle: () => settle(scheduler) }
+  return { journal, scheduler, batches, park, deliver, alarms, clock, settle: () => settle(scheduler) }
 }
 
 const waiter = () => {
@@ -53,8 +53,8 @@ const waiter = () => {
 }
 
 describe("Journal", () => {
-  it("once there was a group one goes every 10 s, so that a quiet broker is not taken for a dead one", async () => {
-    const { clock, groups, journal, park, scheduler, settle } = setup()
+  it("commits an empty batch every 10 s, so that a quiet broker does not look dead", async () => {
+    const { clock, batches, journal, park, scheduler, settle } = setup()
     const later = async (millis: number) => {
       clock.now += millis
       scheduler.refresh()
@@ -63,63 +63,63 @@ describe("Journal", () => {
     }
     park()
     await later(20_000)
-    assert.strictEqual(groups.length, 0)
+    assert.strictEqual(batches.length, 0)
     journal.session(rowOf(1))
     await settle()
-    journal.groupCommitted()
+    journal.batchCommitted()
     park()
     await later(9_999)
-    assert.strictEqual(groups.length, 1)
+    assert.strictEqual(batches.length, 1)
     await later(1)
-    assert.deepStrictEqual(groups[1], noChanges)
+    assert.deepStrictEqual(batches[1], noChanges)
     assert.strictEqual(journal.committed, 1)
-    journal.groupCommitted()
+    journal.batchCommitted()
     assert.strictEqual(journal.committed, 2)
   })
 
-  it("one turn is one group, and a message is written once for all who are owed it", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("the changes of one turn are one batch, with each message once for all its sessions", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     park()
     const message = messageOn("a/b")
     deliver(message, 1)
     deliver(message, 2)
     deliver(messageOn("a/c"), 1)
-    assert.strictEqual(groups.length, 0)
+    assert.strictEqual(batches.length, 0)
     await settle()
-    assert.strictEqual(groups.length, 1)
-    assert.deepStrictEqual(groups[0]?.messages.map((row) => row.message), [1, 2])
-    assert.deepStrictEqual(groups[0]?.deliveries.map((row) => [row.session, row.sequence, row.message]), [
+    assert.strictEqual(batches.length, 1)
+    assert.deepStrictEqual(batches[0]?.messages.map((row) => row.message), [1, 2])
+    assert.deepStrictEqual(batches[0]?.deliveries.map((row) => [row.session, row.sequence, row.message]), [
       [1, 1, 1],
       [2, 2, 1],
       [1, 3, 2]
     ])
     assert.strictEqual(journal.committed, 0)
-    journal.groupCommitted()
+    journal.batchCommitted()
     assert.strictEqual(journal.committed, 1)
   })
 
-  it("what comes while the writer is busy is the next group", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("changes that arrive while the writer is busy form the next batch", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     park()
     deliver(messageOn("a/1"))
     await settle()
-    assert.strictEqual(journal.group, 2)
+    assert.strictEqual(journal.batch, 2)
     const message = messageOn("a/2")
     deliver(message)
     await settle()
     deliver(message)
     await settle()
-    assert.strictEqual(groups.length, 1)
-    journal.groupCommitted()
+    assert.strictEqual(batches.length, 1)
+    journal.batchCommitted()
     park()
     await settle()
-    assert.strictEqual(groups.length, 2)
-    assert.strictEqual(groups[1]?.deliveries.length, 2)
-    assert.strictEqual(groups[1]?.messages.length, 1)
+    assert.strictEqual(batches.length, 2)
+    assert.strictEqual(batches[1]?.deliveries.length, 2)
+    assert.strictEqual(batches[1]?.messages.length, 1)
   })
 
-  it("a delivery that is done before its group went is never written, nor its message", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("a delivery that finishes before its batch is written is never written, and neither is its message", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     const message = messageOn("a/b")
     const first = deliver(message, 1)
     deliver(message, 2)
@@ -128,58 +128,58 @@ describe("Journal", () => {
     journal.done(alone)
     park()
     await settle()
-    assert.deepStrictEqual(groups[0]?.deliveries.map((row) => row.session), [2])
-    assert.deepStrictEqual(groups[0]?.messages.map((row) => row.message), [1])
-    assert.deepStrictEqual(groups[0]?.deliveriesDone, [])
+    assert.deepStrictEqual(batches[0]?.deliveries.map((row) => row.session), [2])
+    assert.deepStrictEqual(batches[0]?.messages.map((row) => row.message), [1])
+    assert.deepStrictEqual(batches[0]?.deliveriesDone, [])
   })
 
-  it("a group of which nothing is left is committed without the writer", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("an empty batch is committed without the writer", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     const waiting = waiter()
     journal.wait(waiting)
     journal.done(deliver(messageOn("a/b")))
     park()
     await settle()
-    assert.strictEqual(groups.length, 0)
+    assert.strictEqual(batches.length, 0)
     assert.strictEqual(journal.committed, 1)
     assert.strictEqual(waiting.woken, 1)
   })
 
-  it("a message that many struck deliveries shared is written for one that comes after", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("a message without deliveries is written if a new delivery needs it", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     const message = messageOn("a/b")
     for (let i = 0; i < 1_100; i++) journal.done(deliver(message))
     deliver(message)
     park()
     await settle()
-    assert.strictEqual(groups[0]?.deliveries.length, 1)
-    assert.deepStrictEqual(groups[0]?.messages.map((row) => row.message), [groups[0]?.deliveries[0]?.message])
+    assert.strictEqual(batches[0]?.deliveries.length, 1)
+    assert.deepStrictEqual(batches[0]?.messages.map((row) => row.message), [batches[0]?.deliveries[0]?.message])
   })
 
-  it("a delivery that has gone is done, or changes its state, in a later group", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("the end or the new state of a written delivery is in a later batch", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     park()
     const one = deliver(messageOn("a/b"))
     const other = deliver(messageOn("a/b"))
     journal.exchange(one, DeliveryState.AwaitingPuback, 7)
     await settle()
-    assert.deepStrictEqual(groups[0]?.deliveries.map((row) => [row.state, row.packetIdentifier]), [[1, 7], [0, 0]])
-    journal.groupCommitted()
+    assert.deepStrictEqual(batches[0]?.deliveries.map((row) => [row.state, row.packetIdentifier]), [[1, 7], [0, 0]])
+    journal.batchCommitted()
     park()
     journal.exchange(other, DeliveryState.AwaitingPuback, 8)
     journal.done(one)
     journal.done(one)
     // Nobody waits for these: they go with the tick.
     await settle()
-    assert.strictEqual(groups.length, 1)
+    assert.strictEqual(batches.length, 1)
     journal.tick()
     await settle()
-    assert.deepStrictEqual(groups[1]?.deliveryStates, [{ session: 1, sequence: 2, state: 1, packetIdentifier: 8 }])
-    assert.deepStrictEqual(groups[1]?.deliveriesDone, [{ session: 1, sequence: 1 }])
+    assert.deepStrictEqual(batches[1]?.deliveryStates, [{ session: 1, sequence: 2, state: 1, packetIdentifier: 8 }])
+    assert.deepStrictEqual(batches[1]?.deliveriesDone, [{ session: 1, sequence: 1 }])
   })
 
-  it("an ended session takes along what the same group says of it", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("an ended session removes its other changes from the same batch", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     journal.session(rowOf(1))
     journal.session(rowOf(2))
     journal.awaitingPubrel(1, 5, 99)
@@ -187,15 +187,15 @@ describe("Journal", () => {
     journal.sessionEnded(1)
     park()
     await settle()
-    assert.deepStrictEqual(groups[0]?.sessionsEnded, [1])
-    assert.deepStrictEqual(groups[0]?.sessions.map((row) => row.session), [2])
-    assert.deepStrictEqual(groups[0]?.deliveries, [])
-    assert.deepStrictEqual(groups[0]?.messages, [])
-    assert.deepStrictEqual(groups[0]?.awaitingPubrel, [])
+    assert.deepStrictEqual(batches[0]?.sessionsEnded, [1])
+    assert.deepStrictEqual(batches[0]?.sessions.map((row) => row.session), [2])
+    assert.deepStrictEqual(batches[0]?.deliveries, [])
+    assert.deepStrictEqual(batches[0]?.messages, [])
+    assert.deepStrictEqual(batches[0]?.awaitingPubrel, [])
   })
 
-  it("the last word on a subscription and on a retained topic is what goes", async () => {
-    const { groups, journal, park, settle } = setup()
+  it("only the last change of a subscription and of a retained topic is written", async () => {
+    const { batches, journal, park, settle } = setup()
     const row = {
       session: 1,
       topicFilter: "a/+",
@@ -218,13 +218,13 @@ describe("Journal", () => {
     journal.putRecord("user", "b", Uint8Array.of(2))
     park()
     await settle()
-    assert.deepStrictEqual(groups[0]?.subscriptions, [row])
-    assert.deepStrictEqual(groups[0]?.unsubscriptions, [{ session: 1, topicFilter: "b" }])
-    assert.deepStrictEqual(groups[0]?.records, [
+    assert.deepStrictEqual(batches[0]?.subscriptions, [row])
+    assert.deepStrictEqual(batches[0]?.unsubscriptions, [{ session: 1, topicFilter: "b" }])
+    assert.deepStrictEqual(batches[0]?.records, [
       { kind: "user", key: "a", value: null },
       { kind: "user", key: "b", value: Uint8Array.of(2) }
     ])
-    const [retained, gone] = groups[0]?.retained ?? []
+    const [retained, gone] = batches[0]?.retained ?? []
     assert.deepStrictEqual(gone, { topic: "gone", message: null })
     if (retained === undefined || retained.message === null) throw new Error("nothing retained")
     const message = messageOf(retained.message, new TopicTable())
@@ -232,30 +232,30 @@ describe("Journal", () => {
     assert.strictEqual(message.payload.toString(), "new")
   })
 
-  it("a group that fails is given again, its waiters are woken, and the alarm is raised and ended once", async () => {
-    const { alarms, deliver, groups, journal, park, settle } = setup()
+  it("a failed batch is tried again, its waiters are woken, and the alarm begins and ends once", async () => {
+    const { alarms, deliver, batches, journal, park, settle } = setup()
     const full: StoreFailure = { _tag: "StoreFailure", kind: "full", message: "no space" }
     park()
     deliver(messageOn("a/b"))
     await settle()
     const waiting = waiter()
     journal.wait(waiting)
-    journal.groupFailed(full)
-    journal.groupFailed(full)
+    journal.batchFailed(full)
+    journal.batchFailed(full)
     assert.strictEqual(waiting.woken, 1)
     assert.strictEqual(journal.failing, full)
     assert.strictEqual(journal.committed, 0)
-    // The writer has crashed: its next life gets the same group.
+    // The writer has crashed: its next life gets the same batch.
     park()
-    assert.strictEqual(groups.length, 2)
-    assert.strictEqual(groups[1], groups[0])
-    journal.groupCommitted()
+    assert.strictEqual(batches.length, 2)
+    assert.strictEqual(batches[1], batches[0])
+    journal.batchCommitted()
     assert.strictEqual(journal.failing, null)
     assert.deepStrictEqual(alarms, ["no space", undefined])
   })
 
-  it("what is withdrawn while its group fails is not in the next attempt, and is taken away where the last one had succeeded", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("a message that is withdrawn while its batch fails is not written, and is deleted if an earlier attempt had succeeded", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     const full: StoreFailure = { _tag: "StoreFailure", kind: "full", message: "no space" }
     const messages = [messageOn("a/1"), messageOn("a/2"), messageOn("a/3")]
     park()
@@ -263,7 +263,7 @@ describe("Journal", () => {
     const recorded = messages.map((message) => message.recorded)
     await settle()
     const forming = deliver(messageOn("a/4"))
-    journal.groupFailed(full)
+    journal.batchFailed(full)
     if (recorded[1] === undefined || recorded[2] === undefined) throw new Error("not recorded")
     journal.withdraw(recorded[1])
     journal.withdraw(forming.recorded)
@@ -272,28 +272,28 @@ describe("Journal", () => {
     assert.deepStrictEqual(journal.underWay.deliveriesDone.map(({ sequence }) => sequence), [2])
     // Refused while the attempt is under way that succeeds.
     journal.withdraw(recorded[2])
-    journal.groupCommitted()
+    journal.batchCommitted()
     park()
     journal.tick()
     await settle()
-    assert.deepStrictEqual(groups[1]?.deliveries, [])
-    assert.deepStrictEqual(groups[1]?.messages, [])
-    assert.deepStrictEqual(groups[1]?.deliveriesDone, [{ session: 1, sequence: 3 }])
+    assert.deepStrictEqual(batches[1]?.deliveries, [])
+    assert.deepStrictEqual(batches[1]?.messages, [])
+    assert.deepStrictEqual(batches[1]?.deliveriesDone, [{ session: 1, sequence: 3 }])
   })
 
-  it("of many sessions that end at once some go with each group, oldest first, and those that somebody waits for at once", async () => {
-    const { clock, groups, journal, park, scheduler, settle } = setup()
+  it("spreads many ended sessions over several batches, oldest first, but ends those at once that somebody waits for", async () => {
+    const { clock, batches, journal, park, scheduler, settle } = setup()
     for (let session = 1; session <= 600; session++) journal.sessionExpired(session)
     assert.strictEqual(journal.sessionEnded(1_000), 1)
-    for (let group = 0; group < 3; group++) {
+    for (let batch = 0; batch < 3; batch++) {
       park()
       clock.now += 100
       scheduler.refresh()
       journal.tick()
       await settle()
-      journal.groupCommitted()
+      journal.batchCommitted()
     }
-    const ended = groups.map(({ sessionsEnded }) => sessionsEnded)
+    const ended = batches.map(({ sessionsEnded }) => sessionsEnded)
     assert.deepStrictEqual(ended.map(({ length }) => length), [257, 256, 88])
     assert.deepStrictEqual(
       ended.flat().filter((session) => session < 1_000),
@@ -304,8 +304,8 @@ describe("Journal", () => {
     assert.strictEqual(idle, 1)
   })
 
-  it("whenIdle calls back once all that was changed is committed", async () => {
-    const { deliver, groups, journal, park, settle } = setup()
+  it("whenIdle calls back when all changes are committed", async () => {
+    const { deliver, batches, journal, park, settle } = setup()
     let idle = 0
     journal.whenIdle(() => idle++)
     assert.strictEqual(idle, 1)
@@ -314,12 +314,12 @@ describe("Journal", () => {
     await settle()
     journal.done(delivery)
     journal.whenIdle(() => idle++)
-    journal.groupCommitted()
+    journal.batchCommitted()
     park()
     await settle()
-    assert.strictEqual(groups.length, 2)
+    assert.strictEqual(batches.length, 2)
     assert.strictEqual(idle, 1)
-    journal.groupCommitted()
+    journal.batchCommitted()
     assert.strictEqual(idle, 2)
   })
 

@@ -32,33 +32,33 @@ describe("postgres", () => {
     (url, server) =>
       Effect.gen(function* () {
         const engine = yield* openPostgres({ url, durability: "fsync" })
-        const group = (number: number) =>
+        const batch = (number: number) =>
           changes({
             sessions: [session(1)],
             messages: [message(number)],
             deliveries: [delivery(1, number, number)]
           })
-        yield* engine.commit(group(1), 1)
+        yield* engine.commit(batch(1), 1)
         assert.lengthOf(yield* engine.readDeliveries(1, 0, 10), 1)
         server.pause()
         for (let attempt = 0; attempt < 2; attempt++) {
-          assert.strictEqual((yield* Effect.flip(engine.commit(group(2), 2))).kind, "unreachable")
+          assert.strictEqual((yield* Effect.flip(engine.commit(batch(2), 2))).kind, "unreachable")
           assert.strictEqual((yield* Effect.flip(engine.readDeliveries(1, 0, 10))).kind, "unreachable")
         }
         server.resume()
-        yield* engine.commit(group(2), 3)
-        yield* engine.commit(group(2), 4) // the same once more: an answer may have been lost
+        yield* engine.commit(batch(2), 3)
+        yield* engine.commit(batch(2), 4) // the same once more: an answer may have been lost
         assert.deepStrictEqual((yield* engine.readDeliveries(1, 0, 10)).map(({ sequence }) => sequence), [1, 2])
       }).pipe(Effect.scoped)
   )
 
-  test("one broker a schema: another is refused, and let in when the first is gone", (url) =>
+  test("only one broker can use a schema, and the next one can when the first has ended", (url) =>
     Effect.gen(function* () {
       yield* Effect.scoped(Effect.gen(function* () {
         yield* openPostgres({ url, durability: "fsync" })
         const failure = yield* Effect.flip(openPostgres({ url, durability: "fsync" }))
         assert.strictEqual(failure.kind, "locked")
-        assert.match(failure.message, /another emqttd uses it/)
+        assert.match(failure.message, /another emqttd uses this store/)
         assert.notMatch(failure.message, /emqttd@/)
       }))
       yield* openPostgres({ url, durability: "fsync" })
@@ -72,7 +72,39 @@ describe("postgres", () => {
       assert.strictEqual(failure.kind, "newer_version")
     }).pipe(Effect.scoped))
 
-  test("topics and filters of any length are kept", (url) =>
+  test(
+    "failures are judged by SQLSTATE, whatever language the server speaks",
+    (url, server) =>
+      Effect.gen(function* () {
+        const engine = yield* openPostgres({ url, durability: "fsync" })
+        const schema = `store_${stores}`
+        const kinds = [
+          ["53100", "full"],
+          ["25006", "read_only"],
+          ["42501", "read_only"],
+          ["57P03", "unreachable"],
+          ["53300", "unreachable"],
+          ["58030", "failing"],
+          ["40P01", "failing"],
+          ["22021", "other"],
+          ["54000", "other"]
+        ] as const
+        for (const [code, kind] of kinds) {
+          server.query(
+            `CREATE OR REPLACE FUNCTION ${schema}.refuse() RETURNS trigger LANGUAGE plpgsql AS ` +
+              `$$ BEGIN RAISE 'Auf dem Gerät geht gerade nichts' USING ERRCODE = '${code}'; END $$`
+          )
+          server.query(
+            `CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON ${schema}.session EXECUTE FUNCTION ${schema}.refuse()`
+          )
+          const failure = yield* Effect.flip(engine.commit(changes({ sessions: [session(1)] }), 1))
+          assert.deepStrictEqual([code, failure.kind], [code, kind])
+          assert.match(failure.message, /Auf dem Gerät geht gerade nichts/)
+        }
+      }).pipe(Effect.scoped)
+  )
+
+  test("stores topics and filters of any length", (url) =>
     Effect.gen(function* () {
       const engine = yield* openPostgres({ url, durability: "process" })
       const { message: _, ...retained } = message(1, { packet: bytes("x") })
@@ -85,7 +117,7 @@ describe("postgres", () => {
       assert.isEmpty(yield* engine.readRetained("", 10))
     }).pipe(Effect.scoped))
 
-  it.live("an address that is none, and a server that is not there", () =>
+  it.live("reports an invalid address and an unreachable server", () =>
     Effect.gen(function* () {
       const open = (url: string) => Effect.flip(openPostgres({ url, durability: "fsync" }))
       for (const bad of ["", "localhost", "http://localhost/x", "postgres://localhost/x?schema=a;b"]) {

@@ -65,7 +65,7 @@ const settled = Effect.replicateEffect(TestClock.adjust(1), 20, { discard: true 
 const pass = (seconds: number) => Effect.replicateEffect(TestClock.adjust(1_000), seconds, { discard: true })
 
 describe("the store's reader", () => {
-  it.effect("a page that fails holds nobody up, and is read once it can be", () =>
+  it.effect("a failing page does not delay others, and is read later", () =>
     Effect.gen(function* () {
       let away = true
       const reader = yield* setup(all, (session) =>
@@ -84,7 +84,7 @@ describe("the store's reader", () => {
       assert.deepStrictEqual(reader.setAside, [])
     }))
 
-  it.effect("a defect loses no page: it is asked for again", () =>
+  it.effect("a page is requested again after a defect", () =>
     Effect.gen(function* () {
       let defects = 2
       const reader = yield* setup(all, (session, _, sequence) =>
@@ -98,7 +98,7 @@ describe("the store's reader", () => {
       assert.deepStrictEqual(reader.failures.length, 2)
     }))
 
-  it.effect("rows that cannot be read are set aside and named, and the page is whole without them", () =>
+  it.effect("unreadable rows are skipped and named, and the page has all others", () =>
     Effect.gen(function* () {
       const far = [1, 2, 3, 4, 1_000_000, 1_000_001, 1_000_002, 1_000_003, 1_000_004, 1_000_005, 1_000_006]
       const bad = new Set([1, 4, 1_000_000, 1_000_003])
@@ -118,7 +118,7 @@ describe("the store's reader", () => {
       assert.deepStrictEqual(reader.pages.get(1), [1_000_004, 1_000_005, 1_000_006])
     }))
 
-  it.effect("a store that can read nothing sets nothing aside, and is asked again twice a minute", () =>
+  it.effect("skips nothing while the store can read nothing, and tries again twice a minute", () =>
     Effect.gen(function* () {
       let broken = true
       const reader = yield* setup(all, () => broken ? storeFailure("other", "permission denied") : undefined)

@@ -1,4 +1,4 @@
-// A group on which the engine fails for ever, because of one part of it: the part is left out and named, the rest is committed.
+// A batch on which the engine fails for ever, because of one part of it: the part is left out and named, the rest is committed.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
@@ -6,7 +6,7 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { type Changes, storeFailure } from "../../src/store/Engine.ts"
-import { describePart, type Part } from "../../src/store/groupParts.ts"
+import { describePart, type Part } from "../../src/store/batchParts.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { writing } from "../../src/store/StoreWriter.ts"
@@ -19,7 +19,7 @@ const messageOn = (topic: string, qos: 0 | 1 = 1) =>
 
 const sequencesIn = ({ deliveries }: Changes) => deliveries.map(({ sequence }) => sequence)
 
-/** A writer of an engine that judges each group before it takes it. */
+/** A writer of an engine that judges each batch before it takes it. */
 const setup = (judge: (changes: Changes) => Effect.Effect<void, ReturnType<typeof storeFailure>>) =>
   Effect.gen(function* () {
     const memory = yield* openMemory
@@ -49,7 +49,7 @@ const setup = (judge: (changes: Changes) => Effect.Effect<void, ReturnType<typeo
   })
 
 describe("the store's writer", () => {
-  it.effect("a part that makes the engine throw is found, left out and named; what is beside it is committed", () =>
+  it.effect("skips and names a change that makes the engine throw, and commits the others", () =>
     Effect.gen(function* () {
       const { alarms, deliver, fiber, journal, memory, pass, setAside, stored } = yield* setup((changes) => {
         if (sequencesIn(changes).includes(3)) throw new Error("poison")
@@ -79,7 +79,7 @@ describe("the store's writer", () => {
       assert.strictEqual(journal.committed, 2)
     }))
 
-  it.effect("a store that takes nothing loses no part of the group, whatever it says", () =>
+  it.effect("loses no change while the store accepts nothing, whatever the error", () =>
     Effect.gen(function* () {
       let broken = true
       const { deliver, journal, pass, setAside, stored } = yield* setup(() =>
@@ -96,7 +96,25 @@ describe("the store's writer", () => {
       assert.deepStrictEqual(setAside, [])
     }))
 
-  it.effect("a part that fails once more, and is taken then, is not left out", () =>
+  it.effect("repeats the same batch while the disk accepts only small ones", () =>
+    Effect.gen(function* () {
+      let failing = true
+      const { deliver, journal, pass, setAside, stored } = yield* setup((changes) =>
+        failing && changes.deliveries.length > 0
+          ? Effect.fail(storeFailure("failing", "input/output error"))
+          : Effect.void
+      )
+      journal.session(session(1))
+      for (let count = 0; count < 6; count++) deliver(messageOn("a/b"))
+      yield* pass(60)
+      assert.strictEqual(journal.failing?.kind, "failing")
+      failing = false
+      yield* pass(2)
+      assert.deepStrictEqual(yield* stored, [1, 2, 3, 4, 5, 6])
+      assert.deepStrictEqual(setAside, [])
+    }))
+
+  it.effect("does not skip a change that is accepted at the second attempt", () =>
     Effect.gen(function* () {
       let failures = 7
       const { deliver, journal, pass, setAside, stored } = yield* setup((changes) =>
@@ -112,7 +130,7 @@ describe("the store's writer", () => {
       assert.deepStrictEqual(setAside, [])
     }))
 
-  it.effect("a full disk in the middle of it is waited for", () =>
+  it.effect("waits if the disk becomes full while it commits in parts", () =>
     Effect.gen(function* () {
       let full = false
       let times = 0
@@ -135,7 +153,7 @@ describe("the store's writer", () => {
       assert.strictEqual(setAside.length, 1)
     }))
 
-  it.effect("a message that makes no row is left out with its deliveries, before the group goes", () =>
+  it.effect("skips a message that cannot be turned into a row, with its deliveries", () =>
     Effect.gen(function* () {
       const { deliver, journal, pass, stored, unstorable } = yield* setup(() => Effect.void)
       const broken = messageOn("a/broken")

@@ -54,7 +54,7 @@ const pagesWith = ({ file }: SqliteFolder, text: string): ReadonlyArray<number> 
 }
 
 describe("a damaged row", () => {
-  it.live("of a delivery is set aside and named; the others are read", () =>
+  it.live("of a delivery is moved away and reported, and the others are read", () =>
     Effect.gen(function* () {
       const folder = yield* filled(3, 10)
       assert.isAbove(folder.spoil("packet-2-4-"), 0)
@@ -66,7 +66,7 @@ describe("a damaged row", () => {
       assert.strictEqual((yield* engine.stats).deliveries, 29)
     }).pipe(Effect.scoped))
 
-  it.live("of a session, a subscription and a retained message, too", () =>
+  it.live("of a session, a subscription or a retained message is moved away too", () =>
     Effect.gen(function* () {
       const folder = yield* filled(3, 1)
       assert.strictEqual(folder.spoil("client-2"), 1)
@@ -89,7 +89,7 @@ describe("a damaged row", () => {
       assert.strictEqual((yield* engine.stats).deliveries, 2)
     }).pipe(Effect.scoped))
 
-  it.live("of a message for many takes only the deliveries of that message", () =>
+  it.live("of a shared message removes only the deliveries of that message", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       yield* Effect.scoped(Effect.gen(function* () {
@@ -112,7 +112,7 @@ describe("a damaged row", () => {
 })
 
 describe("a damaged file", () => {
-  it.live("is saved row by row into a new one and kept beside it", () =>
+  it.live("is copied row by row into a new one and kept beside it", () =>
     Effect.gen(function* () {
       const folder = yield* filled(100, 20)
       const pages = pagesWith(folder, "packet-50-10-")
@@ -137,7 +137,7 @@ describe("a damaged file", () => {
       assert.lengthOf(yield* engine.readSessions(100, 1_000), 1)
     }).pipe(Effect.scoped))
 
-  it.live("with a spoilt header is read all the same", () =>
+  it.live("with a damaged header can still be read", () =>
     Effect.gen(function* () {
       const folder = yield* filled(10, 10)
       folder.overwrite(0, new Uint8Array(24).fill(0))
@@ -147,7 +147,7 @@ describe("a damaged file", () => {
       assert.lengthOf(folder.log, 1)
     }).pipe(Effect.scoped))
 
-  it.live("of which nothing can be read is refused and left as it is", () =>
+  it.live("without any readable row is refused and not changed", () =>
     Effect.gen(function* () {
       const folder = yield* filled(10, 10)
       const size = fs.statSync(folder.file).size
@@ -155,12 +155,12 @@ describe("a damaged file", () => {
       for (let attempt = 0; attempt < 2; attempt++) {
         const failure = yield* Effect.flip(folder.open())
         assert.strictEqual(failure.kind, "damaged")
-        assert.match(failure.message, /nothing could be saved from it.*emqttd store restore/)
+        assert.match(failure.message, /no data could be saved.*emqttd store restore/)
       }
       assert.deepStrictEqual(new Uint8Array(fs.readFileSync(folder.file)), new Uint8Array(size).fill(0xee))
     }).pipe(Effect.scoped))
 
-  it.live("whose log ends in the middle of a group has the groups before it", () =>
+  it.live("whose log ends in the middle of a batch has the batches before it", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       const copy = yield* sqliteFolder
@@ -176,8 +176,8 @@ describe("a damaged file", () => {
     }).pipe(Effect.scoped))
 })
 
-describe("a file that is not for this broker", () => {
-  it.live("of a newer version is refused and not touched", () =>
+describe("a file that this broker cannot use", () => {
+  it.live("of a newer version is refused and not changed", () =>
     Effect.gen(function* () {
       const folder = yield* filled(1, 1)
       const database = new DatabaseSync(folder.file)
@@ -186,11 +186,11 @@ describe("a file that is not for this broker", () => {
       const before = fs.readFileSync(folder.file)
       const failure = yield* Effect.flip(folder.open())
       assert.strictEqual(failure.kind, "newer_version")
-      assert.match(failure.message, /store version 99, this one knows 2/)
+      assert.match(failure.message, /store version 99, this version supports 2/)
       assert.isTrue(before.equals(fs.readFileSync(folder.file)))
     }).pipe(Effect.scoped))
 
-  it.live("of another program is refused and not touched", () =>
+  it.live("of another program is refused and not changed", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       const database = new DatabaseSync(folder.file)
@@ -200,21 +200,21 @@ describe("a file that is not for this broker", () => {
       assert.match(failure.message, /not a store of emqttd/)
     }).pipe(Effect.scoped))
 
-  it.live("in use by another is refused, and free again when that one ends", () =>
+  it.live("in use by another broker is refused until that one ends", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       yield* Effect.scoped(Effect.gen(function* () {
         yield* folder.open()
         const failure = yield* Effect.flip(folder.open())
         assert.strictEqual(failure.kind, "locked")
-        assert.match(failure.message, /another emqttd uses it/)
+        assert.match(failure.message, /another emqttd uses this store/)
       }))
       yield* folder.open()
     }).pipe(Effect.scoped))
 })
 
-describe("the files", () => {
-  it.live("are for the broker's user only", () =>
+describe("the files of the store", () => {
+  it.live("can only be read by the broker's user", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       const engine = yield* folder.open()

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { eachRecord } from "../../src/store/eachRecord.ts"
 
 describe("eachRecord", () => {
-  it.effect("goes on after a short page, and ends at an empty one", () =>
+  it.effect("continues after a short page, and ends at an empty one", () =>
     Effect.gen(function* () {
       const pages = [["a", "b"], ["c"], ["d", "e", "f"], []]
       const asked: Array<string> = []

@@ -64,7 +64,7 @@ const user = { kind: "user", key: "alice", value: bytes("x") }
 
 describe("a store of version 1", () => {
   for (const [name, store] of [["sqlite", sqlite], ["postgres", postgres]] as const) {
-    it.live(`${name}: keeps what it has and takes records`, (context) => {
+    it.live(`${name}: keeps its data and accepts records`, (context) => {
       context.skip(name === "postgres" && missingPostgres !== undefined, missingPostgres)
       return Effect.gen(function* () {
         const { age, open, read, version } = yield* store
@@ -94,7 +94,7 @@ describe("a store of version 1", () => {
     })
   }
 
-  it.live("sqlite: that is damaged is saved without the table that it does not have", () =>
+  it.live("sqlite: a damaged one is saved without the missing table", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       yield* Effect.scoped(Effect.flatMap(folder.open(), (engine) => engine.commit(content, 5)))

@@ -25,7 +25,7 @@ export const recordsContract = (
   /** Commits, then looks at the same store, and at it opened anew where it survives that. */
   const reopening = (
     title: string,
-    groups: ReadonlyArray<Partial<Changes>>,
+    batches: ReadonlyArray<Partial<Changes>>,
     look: (engine: Engine) => Effect.Effect<void, unknown>
   ) =>
     it.live(title, (context) => {
@@ -34,7 +34,7 @@ export const recordsContract = (
         const made = yield* harness
         yield* Effect.scoped(Effect.gen(function* () {
           const engine = yield* made.open
-          for (const group of groups) yield* engine.commit(changes(group), 1)
+          for (const batch of batches) yield* engine.commit(changes(batch), 1)
           yield* look(engine)
         }))
         if (made.survives) yield* Effect.scoped(Effect.flatMap(made.open, look))
@@ -48,7 +48,10 @@ export const recordsContract = (
       record("odd", "a".repeat(65_535)),
       record("odd", `${"a".repeat(65_534)}b`),
       record("odd", "binary", everyByte),
-      record("odd", "empty", new Uint8Array(0))
+      record("odd", "empty", new Uint8Array(0)),
+      // As the stamps of replicated records have them.
+      record("odd", "user\0ann"),
+      record("odd", "user\0bob")
     ]
     reopening(
       "keys and values of any kind and size come back",
@@ -60,7 +63,7 @@ export const recordsContract = (
     )
 
     reopening(
-      "a record is replaced, deleted, and there again; of a group the last word counts",
+      "a record is replaced, deleted, and there again; of a batch the last word counts",
       [
         { records: ["a", "b", "c", "d"].map((key) => record("k", key)) },
         {
@@ -112,7 +115,7 @@ export const recordsContract = (
 
     const many = Array.from({ length: 10_000 }, (_, index) => record("many", `key-${String(index).padStart(6, "0")}`))
     reopening(
-      "ten thousand in a group, and all but one of them gone again",
+      "ten thousand in a batch, and all but one of them gone again",
       [{ records: many }, {
         records: many.slice(1).map(({ key, kind }) => ({ kind, key, value: null }))
       }],

@@ -15,7 +15,7 @@ const endThread = (engine: Engine): Effect.Effect<void> =>
   })
 
 describe("the thread of the store", () => {
-  it.live("a store that cannot be opened by the next thread is opened later", () =>
+  it.live("opens the store later if the next thread cannot open it at first", () =>
     Effect.scoped(Effect.gen(function* () {
       const folder = yield* sqliteFolder
       const engine = yield* folder.open()

@@ -99,24 +99,24 @@ describe("export and import", () => {
           const again = yield* Effect.flip(
             Effect.scoped(Effect.flatMap(target.open, (engine) => importStore(engine, lines, 1)))
           )
-          assert.match(again.message, /it is not empty$/)
+          assert.match(again.message, /the store is not empty$/)
         }).pipe(Effect.scoped)
       })
     }
   }
 
-  it.effect("what is no export is refused with the number of its line", () =>
+  it.effect("refuses a text that is not an export, with the line number", () =>
     Effect.gen(function* () {
       const engine = yield* openMemory
       const refused = (lines: ReadonlyArray<string>) =>
         Effect.map(Effect.flip(importStore(engine, lines, 1)), (error) => error.message)
       const head = '{"emqttd_store":{"version":1,"session":0,"message":0,"committed_at":0}}'
-      assert.strictEqual(yield* refused([]), "it is empty")
+      assert.strictEqual(yield* refused([]), "the export is empty")
       assert.strictEqual(yield* refused(["{}"]), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(yield* refused(['{"retained":1}']), 'line 1: not a line of "emqttd store export"')
       assert.strictEqual(
         yield* refused([head.replace('"version":1', '"version":3')]),
-        "line 1: not an export that this version knows"
+        "line 1: not an export, or one of a newer version"
       )
       assert.strictEqual(yield* refused([head, "", "broken"]), 'line 3: not a line of "emqttd store export"')
     }))

@@ -48,7 +48,7 @@ const tidyAll = (engine: Engine, look: () => void) =>
   })
 
 describe("sqlite", () => {
-  it.live("gives the space of ended sessions back in steps of a mebibyte", () =>
+  it.live("frees the space of ended sessions in steps of 1 MiB", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       const engine = yield* folder.open("process")
@@ -72,7 +72,7 @@ describe("sqlite", () => {
       assert.strictEqual((yield* engine.readDeliveries(1, 0, 1_000)).length, each)
     }).pipe(Effect.scoped))
 
-  it.live("removes messages that nothing names, a thousand looked at in one step", () =>
+  it.live("removes messages without deliveries, and checks a thousand in one step", () =>
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       yield* Effect.scoped(Effect.flatMap(folder.open("process"), fill))
@@ -100,7 +100,7 @@ describe("postgres", () => {
   })
   afterAll(() => server?.stop())
 
-  it.live("removes messages that nothing names, a thousand looked at in one step, and their space can be given back", (context) => {
+  it.live("removes messages without deliveries, and checks a thousand in one step", (context) => {
     context.skip(missingPostgres !== undefined, missingPostgres)
     if (server === undefined) return Effect.void
     const { query } = { query: (sql: string) => server?.query(sql) ?? "" }

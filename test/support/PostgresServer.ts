@@ -99,7 +99,8 @@ export class PostgresServer {
     const { status, stderr, stdout } = spawnSync(command, [...before, ...args], {
       cwd: this.directory,
       encoding: "utf8",
-      stdio: detached ? "ignore" : "pipe"
+      stdio: detached ? "ignore" : "pipe",
+      env: process.env
     })
     if (status !== 0) throw new Error(`${program} ${args.join(" ")}: status ${status}\n${stdout ?? ""}${stderr ?? ""}`)
     return stdout ?? ""

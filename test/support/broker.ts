@@ -97,6 +97,7 @@ export class TestBroker {
 const settingsWith = (overrides: Overrides, dataDir: string): Settings => {
   const settings: Settings = {
     ...defaultSettings,
+    http: { ...defaultSettings.http, enabled: false },
     log: { ...defaultSettings.log, level: "error" },
     node: { ...defaultSettings.node, dataDir },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]

@@ -30,6 +30,7 @@ export class DurableBroker {
     this.#scope = scope
     const settings = this.#change({
       ...defaultSettings,
+      http: { ...defaultSettings.http, enabled: false },
       log: { ...defaultSettings.log, level: "error" },
       node: { ...defaultSettings.node, dataDir: this.#folder },
       admin: { ...defaultSettings.admin, socket: "" },

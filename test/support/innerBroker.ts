@@ -30,6 +30,7 @@ export const startInnerBroker = async (
   const scope = Scope.makeUnsafe()
   const settings = change({
     ...defaultSettings,
+    http: { ...defaultSettings.http, enabled: false },
     log: { ...defaultSettings.log, level: "trace" }, // to where the test listens
     node: { ...defaultSettings.node, dataDir },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]
@@ -65,7 +66,7 @@ export const startInnerBroker = async (
     session: (clientId) => found(broker.sessions.get(clientId), `session ${clientId}`),
     connection: (clientId) =>
       found(
-        broker.listeners.flatMap((listener) => [...listener.connections]).find((one) => one.clientId === clientId),
+        broker.listeners.open.flatMap((listener) => [...listener.connections]).find((one) => one.clientId === clientId),
         `connection ${clientId}`
       ),
     end,
@@ -75,3 +76,11 @@ export const startInnerBroker = async (
     }
   }
 }
+
+/**
+ * For tests in which nothing has to outlive a connection. Without a store, a broker starts in a third of the time.
+ */
+export const startInnerBrokerWithoutStore = (
+  change: (settings: Settings) => Settings = (same) => same
+): Promise<InnerBroker> =>
+  startInnerBroker((settings) => change({ ...settings, store: { ...settings.store, durability: "memory" } }))

@@ -27,8 +27,9 @@ export const wsSender = load("sender.js") as SenderModule
 /** Takes frames apart: a stream with the events message, ping, conclude and error. */
 export const WsReceiver = load("receiver.js") as ReceiverModule
 
+const frameOf = (mask: boolean) => (opcode: number, payload: Uint8Array | string, fin = true): Buffer =>
+  Buffer.concat(wsSender.frame(Buffer.from(payload), { fin, opcode, mask, readOnly: true, rsv1: false }))
+
 /** One frame as a client sends it, with a mask of its own. */
-export const clientFrame = (opcode: number, payload: Uint8Array | string, fin = true): Buffer =>
-  Buffer.concat(
-    wsSender.frame(Buffer.from(payload), { fin, opcode, mask: true, readOnly: true, rsv1: false })
-  )
+export const clientFrame = frameOf(true)
+export const serverFrame = frameOf(false)

@@ -3,13 +3,15 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { defaultSettings, type SysSettings } from "../../src/config/Settings.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
+import { EventLog } from "../../src/metrics/EventLog.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { Supervisor } from "../../src/otp/Supervisor.ts"
-import { TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { type Timed, TimerWheel } from "../../src/otp/TimerWheel.ts"
+import { makePublish } from "../../src/publish/publish.ts"
 import { Retainer } from "../../src/retain/Retainer.ts"
 import { noRemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { Router } from "../../src/router/Router.ts"
-import type { Timed } from "../../src/session/Services.ts"
+import { Journal } from "../../src/store/Journal.ts"
 import { ClientPresence } from "../../src/sys/clientPresence.ts"
 import type { Gauges } from "../../src/sys/Report.ts"
 import { Sys, type SysOptions } from "../../src/sys/Sys.ts"
@@ -32,12 +34,15 @@ const started = (settings: Partial<SysSettings> = {}, options: Partial<SysOption
         ...noRemoteRoutes,
         publish: (message) => {
           remote.sent.push(message.topic)
-          return 0
+          return noRemoteRoutes.publish(message, false)
         }
       }
     })
     const retainer = new Retainer({ scheduler, settings: defaultSettings.retain })
     const counters = new Counters()
+    const journal = new Journal({ scheduler, counters, enabled: false })
+    const log = new EventLog(() => {}, () => now, 0)
+    const publish = makePublish({ router, retainer, journal, counters, log })
     const gauges: { -readonly [Name in keyof Gauges]: number } = {
       clients: 0,
       sessions: 0,
@@ -51,6 +56,7 @@ const started = (settings: Partial<SysSettings> = {}, options: Partial<SysOption
       scheduler,
       wheel,
       router,
+      publish,
       retainer,
       counters,
       settings: { ...defaultSettings.sys, ...settings },
@@ -106,7 +112,7 @@ const started = (settings: Partial<SysSettings> = {}, options: Partial<SysOption
       return found.toSorted()
     }
     return {
-      ...{ sys, router, retainer, counters, gauges, crashes, scheduler, remote },
+      ...{ sys, router, publish, retainer, counters, gauges, crashes, scheduler, remote },
       ...{ pass, subscribe, take, retained, turns, looks: () => looks, now: () => now }
     }
   })
@@ -238,8 +244,8 @@ describe("ClientPresence", () => {
 
   it.effect("is not wanted while nobody has subscribed under $SYS; an event that no filter is about is not put together", () =>
     Effect.gen(function* () {
-      const { router, scheduler, subscribe, take, turns } = yield* started({ heartbeatMillis: 3_600_000 })
-      const presence = new ClientPresence({ router, scheduler, prefix: `$SYS/brokers/${node}/`, qos: 1 })
+      const { subscribe, take, turns, ...parts } = yield* started({ heartbeatMillis: 3_600_000 })
+      const presence = new ClientPresence({ ...parts, prefix: `$SYS/brokers/${node}/`, qos: 1 })
       yield* subscribe("#", "a/$SYS/b", "$SYSTEM/#")
       assert.isFalse(presence.isWanted)
       yield* subscribe("$SYS/brokers/+/clients/+/disconnected")

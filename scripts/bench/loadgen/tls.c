@@ -12,7 +12,7 @@ void tls_init(void)
 {
     context = SSL_CTX_new(TLS_client_method());
     if (!context)
-        die("OpenSSL: no context");
+        die("OpenSSL cannot create a context");
     SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                                   SSL_MODE_RELEASE_BUFFERS);
@@ -22,7 +22,7 @@ void *tls_open(int fd)
 {
     SSL *session = SSL_new(context);
     if (!session || SSL_set_fd(session, fd) != 1)
-        die("OpenSSL: no session");
+        die("OpenSSL cannot create a session");
     SSL_set_connect_state(session);
     return session;
 }
@@ -61,7 +61,7 @@ ssize_t tls_recv(void *session, void *buf, size_t len)
 
 void tls_init(void)
 {
-    die("--tls: built without OpenSSL (apt-get install libssl-dev, then build it again)");
+    die("--tls: this program was built without OpenSSL. Install libssl-dev and build it again");
 }
 
 void *tls_open(int fd)

@@ -1,119 +1,157 @@
-// The chain: asks the links in their order who a client is, and says who it is or why it stays out. One object a set of links; a reload
-// makes a new one and puts it in place of the old. Invariants: what can be answered at once is answered within the call; whom no link
-// allows is not let in; a link that fails, throws or takes too long has allowed nobody.
+// The authentication chain: asks its authenticators in their order who a client is, until one allows or denies. A
+// reload makes a new chain that replaces this one.
+// Invariants: if no authenticator needs time, the answer is returned at once. A client that no authenticator allows is
+// refused. An authenticator that fails, throws or takes too long has allowed nobody.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { type Answer, type AuthLink, type Credentials, type Deny, ignore, linkFailure } from "./AuthLink.ts"
-import type { LetIn, LinkFailure, Verdict } from "./AuthLink.ts"
+import {
+  type Answer,
+  type Authenticator,
+  authenticatorFailure,
+  type Credentials,
+  type Deny,
+  ignore
+} from "./Authenticator.ts"
+import type { AdmittedClient, AuthenticatorFailure, Verdict } from "./Authenticator.ts"
 import { credentialsKey } from "./credentialsKey.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
+import { RefusalMemory } from "./RefusalMemory.ts"
 import { VerifiedCache } from "./VerifiedCache.ts"
 
-export type { Verdict } from "./AuthLink.ts"
+export type { Verdict } from "./Authenticator.ts"
 
-/** The answer takes time: it comes by `done`, once, unless it is cancelled. */
+/** The answer takes time. It comes through `done`, once, unless it is cancelled. */
 export interface Awaited {
   readonly _tag: "Awaited"
   readonly cancel: () => void
 }
 
-export interface AuthenticationOptions
-  extends Pick<AuthenticationSettings, "onFailure" | "timeoutMillis" | "maxWaiting" | "cacheSize" | "cacheTtlMillis"> {
-  /** Why nobody came in whom no link knows: names the settings to look at. */
-  readonly nobodyKnows: (credentials: Credentials) => string
+export interface AuthenticationOptions extends
+  Pick<
+    AuthenticationSettings,
+    | "onFailure"
+    | "timeoutMillis"
+    | "maxWaiting"
+    | "cacheSize"
+    | "cacheTtlMillis"
+    | "refusalTtlMillis"
+    | "failuresRemembered"
+  > {
+  /** Says why a client that no authenticator knows is refused. Names the settings to look at. */
+  readonly unknownClientReason: (credentials: Credentials) => string
   readonly counters: Counters
   readonly log: EventLog
-  /** Of the node: outlives this chain. */
+  /** Belongs to the node and outlives this chain. */
   readonly guard: FailureGuard
-  /** ms since 1970. */
+  /** Shared by all chains of a node, so `maxWaiting` limits them together. Without it the chain counts alone. */
+  readonly load?: { waiting: number }
+  /** Milliseconds since 1970. */
   readonly now: () => number
-  /** Runs it beside the caller; gives what stops it. */
+  /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void
 }
 
-/** The answer of a link is still to come. */
+/** The authenticator with this index needs time for its answer. */
 interface Asked {
   readonly _tag: "Asked"
   readonly index: number
-  readonly answer: Effect.Effect<Answer, LinkFailure>
+  readonly answer: Effect.Effect<Answer, AuthenticatorFailure>
 }
 
-/** A client has one connection: more that wait with its client id are somebody's guesses. */
+/**
+ * A client has one connection. If more connections wait with the same client id, somebody is probably guessing
+ * passwords.
+ */
 const waitingPerClientId = 2
 
 export class Authentication {
-  private readonly links: ReadonlyArray<AuthLink>
+  private readonly authenticators: ReadonlyArray<Authenticator>
   private readonly options: AuthenticationOptions
   private waiting = 0
+  private readonly load: { waiting: number }
   private readonly waitingFor = new Map<string, number>()
   private whenIdle: (() => void) | undefined
-  /** Undefined: nothing here is worth to be remembered. */
+  /** Undefined if no answer of this chain is worth remembering. */
   private readonly cache: VerifiedCache | undefined
+  private readonly refusals: RefusalMemory
   private readonly cacheable: ReadonlySet<string>
+  /** Counts the calls of `forget`. An answer to a question asked before such a call is not remembered. */
+  private forgotten = 0
 
-  constructor(links: ReadonlyArray<AuthLink>, options: AuthenticationOptions) {
-    this.links = links
+  constructor(authenticators: ReadonlyArray<Authenticator>, options: AuthenticationOptions) {
+    this.authenticators = authenticators
     this.options = options
-    this.cacheable = new Set(links.filter(({ cacheable }) => cacheable).map(({ name }) => name))
+    this.load = options.load ?? { waiting: 0 }
+    this.cacheable = new Set(authenticators.filter(({ cacheable }) => cacheable).map(({ name }) => name))
     const cache = new VerifiedCache(options.cacheSize, options.cacheTtlMillis)
+    this.refusals = new RefusalMemory(options.failuresRemembered, options.refusalTtlMillis)
     this.cache = this.cacheable.size === 0 || cache.isOff ? undefined : cache
   }
 
-  /** Clients whose answer is awaited. */
+  /** The number of clients that wait for an answer. */
   get awaited(): number {
     return this.waiting
   }
 
-  /** Another one is in force: `idle` is called when nobody waits for this one any more. */
+  /** Called when another chain has replaced this one. Calls `idle` when no client waits for this chain any more. */
   retire(idle: () => void): void {
     this.whenIdle = idle
     if (this.waiting === 0) idle()
   }
 
-  /** Users have changed behind a link: nobody comes in for having been in. */
+  /** Users have changed, so the answers that the chain remembers do not count any more. */
   forget(): void {
+    this.forgotten++
     this.cache?.clear()
+    this.refusals.clear()
   }
 
-  /** Whether somebody whom the link `by` has let in, of this chain or of one before it, may stay. */
-  stillAllows(by: string, who: LetIn): boolean {
+  /**
+   * Says whether a connected client may stay. `by` is the authenticator that allowed it, in this chain or in a former
+   * one.
+   */
+  stillAllows(by: string, who: AdmittedClient): boolean {
     const type = typeOf(by)
-    const link = this.links.find(({ name }) => typeOf(name) === type)
-    return link !== undefined && link.stillAllows?.(who) !== false
+    const authenticator = this.authenticators.find(({ name }) => typeOf(name) === type)
+    return authenticator !== undefined && authenticator.stillAllows?.(who) !== false
   }
 
-  /** `done` is called only where `Awaited` was returned. */
+  /** `done` is called only if `Awaited` was returned. */
   ask(credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
-    const known = this.remembered(credentials)
+    const known = this.recall(credentials)
     if (known !== undefined) return known
     const paused = credentials.password === undefined ? undefined : this.pauseOf(credentials)
     if (paused !== undefined) return paused
     const first = this.askFrom(0, credentials)
-    if (first._tag !== "Asked") return this.concluded(credentials, first)
+    if (first._tag !== "Asked") return this.conclude(credentials, first)
     const { counters, fork, maxWaiting } = this.options
     const { clientId } = credentials
     const others = this.waitingFor.get(clientId) ?? 0
     if (others >= waitingPerClientId) {
       counters.authentications_busy_total++
-      return this.concluded(credentials, denied(ReasonCode.ServerBusy, "others with this client id wait already"))
+      return this.conclude(credentials, deny(ReasonCode.ServerBusy, "others with this client id wait already"))
     }
-    if (this.waiting >= maxWaiting) {
+    if (this.load.waiting >= maxWaiting) {
       counters.authentications_busy_total++
-      return this.concluded(
+      return this.conclude(
         credentials,
-        denied(ReasonCode.ServerBusy, "authentication.max_waiting clients wait already")
+        deny(ReasonCode.ServerBusy, "authentication.max_waiting clients wait already")
       )
     }
     this.waiting++
+    this.load.waiting++
     this.waitingFor.set(clientId, others + 1)
+    const { forgotten } = this
     let over = false
     const settle = (): boolean => {
       if (over) return false
       over = true
       this.waiting--
+      this.load.waiting--
       const left = (this.waitingFor.get(clientId) ?? 1) - 1
       if (left === 0) this.waitingFor.delete(clientId)
       else this.waitingFor.set(clientId, left)
@@ -121,7 +159,11 @@ export class Authentication {
       return true
     }
     const stop = fork(Effect.map(this.askRest(first, credentials), (verdict) => {
-      if (settle()) done(this.concluded(credentials, verdict))
+      if (!settle()) return
+      const isNew = forgotten === this.forgotten
+      const isRefused = verdict._tag === "Deny" && credentials.password !== undefined && isGuess.has(verdict.reasonCode)
+      if (isRefused && isNew) this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
+      done(this.conclude(credentials, verdict, isNew))
     }))
     return {
       _tag: "Awaited",
@@ -131,28 +173,28 @@ export class Authentication {
     }
   }
 
-  /** The links from `index` on, as far as they answer at once. */
+  /** Asks the authenticators from `index` on, up to the first that needs time. */
   private askFrom(index: number, credentials: Credentials): Verdict | Asked {
-    for (let i = index; i < this.links.length; i++) {
-      const link = this.links[i]
-      if (link === undefined) continue
-      const answer = this.check(link, credentials)
+    for (let i = index; i < this.authenticators.length; i++) {
+      const authenticator = this.authenticators[i]
+      if (authenticator === undefined) continue
+      const answer = this.check(authenticator, credentials)
       if (Effect.isEffect(answer)) return { _tag: "Asked", index: i, answer }
-      if (answer._tag !== "Ignore") return { ...answer, by: link.name }
+      if (answer._tag !== "Ignore") return { ...answer, by: authenticator.name }
     }
-    const { nobodyKnows } = this.options
+    const { unknownClientReason } = this.options
     // [MQTT5-3.1.4-2] [MQTT-3.1.4-2]
     return credentials.userName === undefined
-      ? denied(ReasonCode.NotAuthorized, nobodyKnows(credentials))
-      : denied(ReasonCode.BadUserNameOrPassword, nobodyKnows(credentials))
+      ? deny(ReasonCode.NotAuthorized, unknownClientReason(credentials))
+      : deny(ReasonCode.BadUserNameOrPassword, unknownClientReason(credentials))
   }
 
   private askRest(first: Asked, credentials: Credentials): Effect.Effect<Verdict> {
     return Effect.gen({ self: this }, function* () {
       let asked = first
       for (;;) {
-        const by = this.links[asked.index]?.name ?? ""
-        const answer = yield* this.inTime(by, asked.answer)
+        const by = this.authenticators[asked.index]?.name ?? ""
+        const answer = yield* this.withTimeout(by, asked.answer)
         if (answer._tag !== "Ignore") return { ...answer, by }
         const next = this.askFrom(asked.index + 1, credentials)
         if (next._tag !== "Asked") return next
@@ -161,97 +203,122 @@ export class Authentication {
     })
   }
 
-  private inTime(by: string, answer: Effect.Effect<Answer, LinkFailure>): Effect.Effect<Answer> {
+  private withTimeout(by: string, answer: Effect.Effect<Answer, AuthenticatorFailure>): Effect.Effect<Answer> {
     const { timeoutMillis } = this.options
     return answer.pipe(
       Effect.timeoutOrElse({
         duration: timeoutMillis,
-        orElse: () => Effect.fail(linkFailure("no answer within authentication.timeout"))
+        orElse: () => Effect.fail(authenticatorFailure("no answer within authentication.timeout"))
       }),
-      Effect.catchDefect((defect) => Effect.fail(linkFailure(`a fault of ours: ${String(defect)}`))),
+      Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(`internal error: ${String(defect)}`))),
       Effect.catch((failure) => Effect.sync(() => this.failed(by, failure.message)))
     )
   }
 
-  private check(link: AuthLink, credentials: Credentials): Answer | Effect.Effect<Answer, LinkFailure> {
+  private check(
+    authenticator: Authenticator,
+    credentials: Credentials
+  ): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+    const times = this.options.counters.times.authenticator(typeOf(authenticator.name))
+    const started = performance.now()
     try {
-      return link.check(credentials)
+      const answer = authenticator.check(credentials)
+      if (Effect.isEffect(answer)) return timed(answer, times)
+      times.record(performance.now() - started)
+      return answer
     } catch (defect) {
-      return this.failed(link.name, `a fault of ours: ${String(defect)}`)
+      return this.failed(authenticator.name, `internal error: ${String(defect)}`)
     }
   }
 
   private failed(by: string, message: string): Answer {
     const { counters, log, onFailure } = this.options
     counters.authentication_failures_total++
-    log.warning("authentication link failed", { link: by, reason: message, on_failure: onFailure })
+    log.warning("authenticator failed", { link: by, reason: message, on_failure: onFailure })
     if (onFailure === "ignore") return ignore
-    return denied(ReasonCode.ServerUnavailable, `${by} cannot answer (authentication.on_failure = "deny")`)
+    return deny(ReasonCode.ServerUnavailable, `${by} cannot answer (authentication.on_failure = "deny")`)
   }
 
-  /** Whether it is not listened to now, for what was tried before; counted. */
+  /** Returns a refusal if the address or client id is paused because of wrong passwords, and counts it. */
   pauseOf(credentials: Credentials): Verdict & Deny | undefined {
     const { counters, guard, now } = this.options
     const paused = guard.pauseOf(credentials, now())
     if (paused === undefined) return undefined
     counters.authentications_paused_total++
     counters.authentications_denied_total++
-    return denied(ReasonCode.ServerBusy, `too many wrong passwords: authentication.failures_per_${paused}`)
+    return deny(ReasonCode.ServerBusy, `too many wrong passwords: authentication.failures_per_${paused}`)
   }
 
-  /** It has failed; `guess` is the same for the same attempt, and tells nothing of it. */
-  guessed(credentials: Credentials, guess: string): void {
+  /** Counts a failed attempt. `guess` is the same for equal attempts and reveals nothing about the password. */
+  countGuess(credentials: Credentials, guess: string): void {
     const { guard, log, now } = this.options
     for (const { by, key } of guard.failed(credentials, guess, now())) {
-      log.warning("not listened to for a while: too many wrong passwords", {
+      log.warning("too many wrong passwords, refused for a while", {
         [by]: key,
         limit: `authentication.failures_per_${by}`
       })
     }
   }
 
-  private remembered(credentials: Credentials): Verdict | undefined {
-    const { cache, options: { counters, now } } = this
-    if (cache === undefined || cache.size === 0 || credentials.password === undefined) return undefined
-    const found = cache.get(credentialsKey(credentials), now())
+  private recall(credentials: Credentials): Verdict | undefined {
+    const { cache, options: { counters, now }, refusals } = this
+    if (credentials.password === undefined || (refusals.size === 0 && (cache?.size ?? 0) === 0)) return undefined
+    const key = credentialsKey(credentials)
+    const refused = refusals.get(key, now())
+    if (refused !== undefined) {
+      counters.authentication_refusals_repeated_total++
+      counters.authentications_denied_total++
+      return refused
+    }
+    const found = cache?.get(key, now())
     if (found === undefined) return undefined
     counters.authentication_cache_hits_total++
     counters.authentications_allowed_total++
     return found
   }
 
-  /** Counted, and remembered where it is worth it. */
-  private concluded(credentials: Credentials, verdict: Verdict): Verdict {
+  /**
+   * Counts the verdict, and remembers it if that saves work later. `isNew` is false if `forget` was called after the
+   * authenticators were asked.
+   */
+  private conclude(credentials: Credentials, verdict: Verdict, isNew = true): Verdict {
     const { counters, guard, now } = this.options
     if (verdict._tag === "Allow") {
       counters.authentications_allowed_total++
       guard.succeeded(credentials)
-      if (this.cache !== undefined && this.cacheable.has(verdict.by) && credentials.password !== undefined) {
+      if (isNew && this.cache !== undefined && this.cacheable.has(verdict.by) && credentials.password !== undefined) {
         this.cache.put(credentialsKey(credentials), verdict, now())
       }
       return verdict
     }
     counters.authentications_denied_total++
     if (credentials.password !== undefined && isGuess.has(verdict.reasonCode)) {
-      this.guessed(credentials, credentialsKey(credentials))
+      this.countGuess(credentials, credentialsKey(credentials))
     }
     return verdict
   }
 }
 
-/** What somebody is told who has guessed wrong. */
+/** The reason codes that answer a wrong guess. */
 const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, ReasonCode.NotAuthorized])
-/** Of the name of a link: "password_file etc/passwd". */
+/** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""
 
-const denied = (reasonCode: number, reason: string): Deny & { readonly by: string } => ({
+const deny = (reasonCode: number, reason: string): Deny & { readonly by: string } => ({
   _tag: "Deny",
   reasonCode,
   reason,
   by: ""
 })
 
-/** Where the chain in force is found; a reload replaces it. */
+/** Holds the chains in force. A reload replaces them. */
 export interface AuthenticationInForce {
+  /** The chain of `authentication.links`. */
   chain: Authentication
+  /** The chains of listeners that have authenticators of their own, by the listener's name. */
+  byListener?: ReadonlyMap<string, Authentication>
 }
+
+/** Returns the chain for clients of this listener. */
+export const chainFor = ({ byListener, chain }: AuthenticationInForce, listener: string): Authentication =>
+  byListener?.get(listener) ?? chain

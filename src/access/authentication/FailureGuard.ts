@@ -1,9 +1,10 @@
-// Slows those who guess passwords: who has failed so often in a window, by network address or for one client id, is not listened to for a
-// pause. Outlives reloads. Plain. Invariants: only different guesses count, so that a device with an old password, which comes with the
-// same one again and again, keeps nobody else of its network out; both tables are bounded, and the oldest entry goes first.
+// Slows down clients that guess passwords. After too many wrong passwords within a window, from one network address or
+// for one client id, the broker refuses them for a pause. The guard outlives reloads. Invariants: only different
+// guesses count, so a device that repeats an old password does not block other clients of its network. Both tables are
+// bounded, and the oldest entry goes first.
 import type { AuthenticationSettings } from "../../config/Settings.ts"
-import { networkKey } from "../Access.ts"
-import type { Credentials } from "./AuthLink.ts"
+import { networkKey } from "../addresses.ts"
+import type { Credentials } from "./Authenticator.ts"
 
 export type FailureLimits = Pick<
   AuthenticationSettings,
@@ -11,16 +12,16 @@ export type FailureLimits = Pick<
 >
 
 interface Failures {
-  /** Of the first in the window. */
+  /** The time of the first failure in the window. */
   since: number
-  /** Beginnings of `credentialsKey`. */
+  /** The first characters of each guess's `credentialsKey`. */
   readonly guesses: Set<string>
   pausedUntil: number
 }
 
 type Named = "address" | "client_id"
 
-/** For the log: who is paused now. */
+/** An address or client id that is paused from now on, for the log. */
 export interface Pause {
   readonly by: Named
   readonly key: string
@@ -40,10 +41,11 @@ class FailureTable {
     return found !== undefined && now < found.pausedUntil
   }
 
-  /** True: with this one its pause begins. */
+  /** Returns true if the pause begins with this guess. */
   add(key: string, guess: string, now: number, limit: number, limits: FailureLimits): boolean {
     let found = this.entries.get(key)
-    if (found === undefined || now - found.since >= limits.failureWindowMillis) {
+    // A pause may be longer than the window, and failures in it must not end it.
+    if (found === undefined || (now - found.since >= limits.failureWindowMillis && now >= found.pausedUntil)) {
       found = { since: now, guesses: new Set(), pausedUntil: 0 }
       this.entries.delete(key)
       if (this.entries.size >= limits.failuresRemembered) this.dropOldest()
@@ -78,24 +80,24 @@ export class FailureGuard {
     this.limits = limits
   }
 
-  /** After a reload. */
+  /** Takes the limits of a reload. */
   change(limits: FailureLimits): void {
     this.limits = limits
   }
 
-  /** Entries of both tables. */
+  /** The number of entries in both tables. */
   get size(): number {
     return this.addresses.size + this.clientIds.size
   }
 
-  /** By what this client is not listened to now; undefined: by nothing. */
+  /** Returns whether the address or the client id of this client is paused. Undefined means neither. */
   pauseOf({ address, clientId }: Credentials, now: number): Named | undefined {
     if (this.size === 0) return undefined
     if (this.limits.failuresPerAddress > 0 && this.addresses.isPaused(networkKey(address), now)) return "address"
     return this.limits.failuresPerClientId > 0 && this.clientIds.isPaused(clientId, now) ? "client_id" : undefined
   }
 
-  /** It has failed with this guess (of `credentialsKey`); who is paused for it from now on. */
+  /** Records a failed guess (its `credentialsKey`) and returns the pauses that begin with it. */
   failed({ address, clientId }: Credentials, guess: string, now: number): ReadonlyArray<Pause> {
     const { limits } = this
     const pauses: Array<Pause> = []
@@ -110,7 +112,10 @@ export class FailureGuard {
     return pauses
   }
 
-  /** What was tried for its client id before is forgotten; for its address it is not: others may be behind it. */
+  /**
+   * Forgets the failures for this client id. The failures of its address stay, because other clients may use the same
+   * address.
+   */
   succeeded({ clientId }: Credentials): void {
     if (this.clientIds.size > 0) this.clientIds.delete(clientId)
   }

@@ -1,7 +1,8 @@
-// What the chain remembers of clients that it has let in, so that one that comes back in time costs no hash and no back end. Plain; owned by
-// one Authentication, so that a reload begins with none. Invariants: only what was allowed is remembered, for a bounded time and number; the
-// key is `credentialsKey`, so that another password, address or listener is another client.
-import type { Verdict } from "./AuthLink.ts"
+// Remembers clients that were allowed to connect. If such a client soon connects again, no hash and no request is
+// needed. Each Authentication has its own, so a reload starts with none. Invariants: only an allow is remembered, for a
+// limited time, and their number is bounded. The key is `credentialsKey`, so another password, address or listener
+// counts as another client.
+import type { Verdict } from "./Authenticator.ts"
 
 interface Remembered {
   readonly verdict: Verdict
@@ -13,7 +14,7 @@ export class VerifiedCache {
   private readonly ttlMillis: number
   private readonly entries = new Map<string, Remembered>()
 
-  /** 0 of either: nothing is remembered. */
+  /** If either is 0, it remembers nothing. */
   constructor(capacity: number, ttlMillis: number) {
     this.capacity = ttlMillis === 0 ? 0 : capacity
     this.ttlMillis = ttlMillis

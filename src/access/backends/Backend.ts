@@ -1,26 +1,38 @@
-// What a database is to the access rules: it finds a client's user and a client's rules. One file a kind of database beside this one,
-// used by DatabaseLink (who is it) and by ClientRuleSources (what may it do). Invariant: what a client says reaches a database as a
-// parameter or an argument, never as part of a statement.
-import type { Effect } from "effect"
+// A back end finds a client's user and a client's access rules in a database. The authenticators of databases and the
+// rule sources of the same names use it. SqlBackend.ts and RedisBackend.ts implement it.
+// Invariant: what a client says reaches a database as a parameter or an argument, never as part of a statement.
+import type { Effect, FileSystem, Scope } from "effect"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Names } from "./placeholders.ts"
-import type { AclRow } from "./rowRules.ts"
+import type { AclRow } from "./rulesOfRows.ts"
 
 export interface UserRow {
-  /** As it is stored: plain or hashed, by `password_hash`. Null: this user has none. Undefined: the query gives no such column. */
+  /**
+   * The password as it is stored, in the form that `password_hash` names. Null: the user has none. Undefined: the query
+   * gives no such column.
+   */
   readonly password: string | null | undefined
   readonly salt: string | null
-  /** The name as the database writes it, where the query gives it. */
-  readonly userName: string | undefined
+  /** The user name as the database spells it. Null: the row has none. Undefined: the query gives no such column. */
+  readonly userName: string | null | undefined
+  /** The client id as the database spells it, if the user was found by it. */
+  readonly clientId?: string | undefined
 }
 
 /**
- * "away": not reached, no answer, or the connection was lost. "refused": it answered, and said no to what was asked: a fault in
- * the settings or in its tables. "busy": as many requests as may wait were waiting. One line, without secrets.
+ * "away": the database was not reached, did not answer, or the connection was lost. "refused": it answered with an
+ * error, so the settings or its tables have a fault. "busy": too many requests were waiting already. `message` is one
+ * line without secrets.
  */
 export interface BackendFailure {
   readonly _tag: "BackendFailure"
   readonly kind: "away" | "refused" | "busy"
   readonly message: string
+  /** True if a value does not fit the type of its column, so it equals nothing there. */
+  readonly isBadValue?: boolean
+  /** The SQLSTATE, if a database of SQL has reported the error. */
+  readonly state?: string
 }
 
 export const backendFailure = (kind: BackendFailure["kind"], message: string): BackendFailure => ({
@@ -32,11 +44,30 @@ export const backendFailure = (kind: BackendFailure["kind"], message: string): B
 export interface Backend {
   /** "postgres" */
   readonly name: string
-  /** The password stands in the query, so that whom it finds has given the right one. */
+  /** True if the query compares the password. Then a client that it finds has given the right password. */
   readonly judgesPassword: boolean
-  /** Undefined: it knows no such user. */
+  /** True if the query contains the user name, so it finds the user that the client names. */
+  readonly judgesUserName: boolean
+  /** Gives undefined if the database has no such user. */
   findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure>
   isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure>
-  /** In the order in which they are asked. */
+  /** Gives the rules in the order in which they are evaluated. */
   findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure>
 }
+
+/** The parts of the node that a back end uses. */
+export interface BackendHost {
+  readonly log: EventLog
+  readonly counters: Counters
+  /** Milliseconds since 1970. */
+  readonly now: () => number
+}
+
+/**
+ * Makes a back end from its table of settings, whole or not at all. It fails with one line for each fault in the
+ * settings.
+ */
+export type MakeBackend<Settings> = (
+  settings: Settings,
+  host: BackendHost
+) => Effect.Effect<Backend, ReadonlyArray<string>, Scope.Scope | FileSystem.FileSystem>

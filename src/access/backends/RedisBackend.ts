@@ -1,24 +1,28 @@
-// Users and rules in Redis, by the original's three commands: auth_cmd gives the password (and the salt), super_cmd a 1, acl_cmd a hash of
-// topics. Invariant: a command is a list of arguments from the settings; a client's names are never more than part of one.
+// Users and rules in Redis, found by the three commands of the original emqttd. auth_cmd gives the password (and the
+// salt), super_cmd gives 1 for a superuser, and acl_cmd gives a hash of topics. Invariant: a command is a list of
+// arguments from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
-import { type Backend, type BackendFailure, backendFailure, type UserRow } from "./Backend.ts"
-import { argumentsOf, type CommandTemplate } from "./commandTemplate.ts"
+import type { AuthRedisSettings } from "../../config/Settings.ts"
+import { type Backend, type BackendFailure, backendFailure, type MakeBackend, type UserRow } from "./Backend.ts"
+import { argumentsOf, type CommandTemplate, parseCommandTemplate } from "./parseCommandTemplate.ts"
+import { parseTemplates } from "./parseTemplates.ts"
+import { readReachSettings } from "./transport.ts"
 import type { Names } from "./placeholders.ts"
-import type { RedisSession } from "./redisSession.ts"
-import { type AclRow, rowsOfHash } from "./rowRules.ts"
-import type { SessionPool } from "./SessionPool.ts"
+import type { RedisConnection } from "./openRedis.ts"
+import { type AclRow, rowsOfHash } from "./rulesOfRows.ts"
+import { ConnectionPool } from "./ConnectionPool.ts"
 
-/** One that is not there asks nothing. */
+/** A command that is missing is never sent. */
 export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "acl_cmd"]?: CommandTemplate }
 
 export class RedisBackend implements Backend {
   readonly name: string
   readonly judgesPassword = false
-  private readonly pool: SessionPool<RedisSession>
+  private readonly pool: ConnectionPool<RedisConnection>
   private readonly commands: RedisCommands
   private readonly maxRules: number
 
-  constructor(name: string, pool: SessionPool<RedisSession>, commands: RedisCommands, maxRules: number) {
+  constructor(name: string, pool: ConnectionPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
     this.name = name
     this.pool = pool
     this.commands = commands
@@ -54,6 +58,9 @@ export class RedisBackend implements Backend {
           backendFailure("refused", `${this.name}: acl_cmd gives more than max_rules = ${this.maxRules} topics`)
         )
       }
+      if (!reply.every((one) => typeof one === "string" || typeof one === "number")) {
+        return Effect.fail(this.unexpected("acl_cmd", "a hash of topics, as HGETALL does"))
+      }
       const texts: ReadonlyArray<string> = reply.map(String)
       return Effect.succeed(
         rowsOfHash(texts.flatMap((topic, index) => index % 2 === 0 ? [[topic, texts[index + 1] ?? ""] as const] : []))
@@ -61,17 +68,21 @@ export class RedisBackend implements Backend {
     })
   }
 
+  get judgesUserName(): boolean {
+    return this.commands.auth_cmd?.uses.has("%u") === true
+  }
+
   private unexpected(setting: string, what: string): BackendFailure {
     return backendFailure("refused", `${this.name}: ${setting} does not give ${what}`)
   }
 
-  /** Null where there is nothing to ask for. */
+  /** Gives null if there is nothing to ask for. */
   private ask(setting: keyof RedisCommands, names: Names): Effect.Effect<unknown, BackendFailure> {
     const template = this.commands[setting]
     const words = template === undefined ? undefined : argumentsOf(template, names)
     if (words === undefined) return Effect.succeed(null)
     return Effect.mapError(
-      this.pool.use((session) => session.command(words)),
+      this.pool.use((connection) => connection.command(words)),
       (failure) =>
         failure.kind === "refused"
           ? backendFailure("refused", failure.message.replace(/^[^:]*: /, (name) => `${name}${setting}: `))
@@ -79,3 +90,18 @@ export class RedisBackend implements Backend {
     )
   }
 }
+
+export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host) =>
+  Effect.gen(function* () {
+    const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
+    const { faults, templates } = parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
+    if (faults.length > 0) return yield* Effect.fail(faults)
+    const reach = yield* readReachSettings("auth_redis", settings)
+    const open = Effect.flatMap(
+      Effect.promise(() => import("./openRedis.ts")),
+      ({ openRedis }) => openRedis("redis", reach)
+    )
+    const pool = new ConnectionPool({ name: "redis", settings, open, host })
+    yield* Effect.addFinalizer(() => pool.close)
+    return new RedisBackend("redis", pool, templates, settings.maxRules)
+  })

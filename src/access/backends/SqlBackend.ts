@@ -1,31 +1,37 @@
-// Users and rules in a database that speaks SQL, by the original's three queries: auth_query, super_query, acl_query. The sessions are those of
-// PostgreSQL or MySQL. Invariant: a query is prepared once from the settings; only its parameters differ from client to client.
-import { Effect } from "effect"
-import { type Backend, type BackendFailure, backendFailure, type UserRow } from "./Backend.ts"
+// Users and rules in an SQL database, found by the three queries of the original emqttd: auth_query, super_query and
+// acl_query.
+// Invariant: a query is made once from the settings, and only its parameters differ between clients.
+import { Effect, type Scope } from "effect"
+import type { AuthSqlSettings } from "../../config/Settings.ts"
+import { type Backend, type BackendFailure, backendFailure, type MakeBackend, type UserRow } from "./Backend.ts"
+import { clientIdColumn, userNameColumn, withNameColumns } from "./withNameColumns.ts"
+import { parseTemplates } from "./parseTemplates.ts"
 import type { Names } from "./placeholders.ts"
-import type { AclRow } from "./rowRules.ts"
-import type { Session, SessionPool } from "./SessionPool.ts"
-import { parametersOf, type SqlTemplate } from "./sqlTemplate.ts"
+import type { AclRow } from "./rulesOfRows.ts"
+import { ConnectionPool, type DatabaseConnection } from "./ConnectionPool.ts"
+import { parametersOf, parseSqlTemplate, type SqlDialect, type SqlTemplate } from "./parseSqlTemplate.ts"
+import { type ReachSettings, readReachSettings } from "./transport.ts"
 
 export type SqlRow = { readonly [column: string]: unknown }
 
-export interface SqlSession extends Session {
-  readonly query: (sql: string, parameters: ReadonlyArray<string | null>) => Effect.Effect<
+export interface SqlConnection extends DatabaseConnection {
+  /** Gives at most `rows` rows. */
+  readonly query: (sql: string, parameters: ReadonlyArray<string | null>, rows: number) => Effect.Effect<
     ReadonlyArray<SqlRow>,
     BackendFailure
   >
 }
 
-/** One that is not there asks nothing. */
+/** A query that is missing is never sent. */
 export type SqlQueries = { readonly [Setting in "auth_query" | "super_query" | "acl_query"]?: SqlTemplate }
 
 export class SqlBackend implements Backend {
   readonly name: string
-  private readonly pool: SessionPool<SqlSession>
+  private readonly pool: ConnectionPool<SqlConnection>
   private readonly queries: SqlQueries
   private readonly maxRules: number
 
-  constructor(name: string, pool: SessionPool<SqlSession>, queries: SqlQueries, maxRules: number) {
+  constructor(name: string, pool: ConnectionPool<SqlConnection>, queries: SqlQueries, maxRules: number) {
     this.name = name
     this.pool = pool
     this.queries = queries
@@ -38,7 +44,12 @@ export class SqlBackend implements Backend {
       return {
         password: "password" in row ? textOrNull(row["password"]) : undefined,
         salt: textOrNull(row["salt"]),
-        userName: textOrNull(row["username"]) ?? undefined
+        userName: "username" in row
+          ? textOrNull(row["username"])
+          : userNameColumn in row
+          ? textOrNull(row[userNameColumn])
+          : undefined,
+        ...(clientIdColumn in row ? { clientId: textOrNull(row[clientIdColumn]) ?? undefined } : {})
       }
     })
   }
@@ -60,16 +71,29 @@ export class SqlBackend implements Backend {
     )
   }
 
-  /** Whether auth_query judges the password itself. */
+  /** True if auth_query compares the password itself. */
   get judgesPassword(): boolean {
     return this.queries.auth_query?.uses.has("%P") === true
+  }
+
+  get judgesUserName(): boolean {
+    return this.queries.auth_query?.uses.has("%u") === true
   }
 
   private ask(setting: keyof SqlQueries, names: Names): Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure> {
     const template = this.queries[setting]
     if (template === undefined) return Effect.succeed([])
+    const parameters = parametersOf(template, names)
+    const query = (given: ReadonlyArray<string | null>) =>
+      this.pool.use((connection) => connection.query(template.sql, given, this.maxRules + 1))
     return Effect.mapError(
-      this.pool.use((session) => session.query(template.sql, parametersOf(template, names))),
+      Effect.catchIf(query(parameters), ({ isBadValue }) => isBadValue === true, (failure) =>
+        // A client id that is no number cannot be in a column of numbers, so the query is repeated without it. The
+        // server names the bad value only in its message, so each value is left out in turn.
+        Effect.firstSuccessOf([
+          ...parameters.flatMap((value, index) => value === null ? [] : [query(parameters.with(index, null))]),
+          Effect.fail(failure)
+        ])),
       (failure) =>
         failure.kind === "refused"
           ? backendFailure("refused", failure.message.replace(/^[^:]*: /, (name) => `${name}${setting}: `))
@@ -85,7 +109,38 @@ const textOrNull = (value: unknown): string | null =>
     ? Buffer.from(value).toString("utf8")
     : String(value)
 
-/** The original's is_superuser: 1. A column of bits or a truth value says it too. */
+/** The original emqttd stores is_superuser as 1. Bit columns and booleans count too. */
 const isTrue = (value: unknown): boolean =>
   value === true || value === 1 || value === 1n || value === "1" || value === "true" || value === "t" ||
   (value instanceof Uint8Array && value.length === 1 && (value[0] === 1 || value[0] === 0x31))
+
+/** The query of the original's manual, with an order. */
+const originalAclQuery = "select allow, ipaddr, username, clientid, access, topic from mqtt_acl " +
+  "where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id"
+
+export const makeSqlBackend = (
+  dialect: SqlDialect,
+  open: (reach: ReachSettings) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>
+): MakeBackend<AuthSqlSettings> =>
+(settings, host) =>
+  Effect.gen(function* () {
+    const table = `auth_${dialect}`
+    const { aclQuery, authQuery, superQuery: super_query } = settings
+    const { query: auth_query, spellsUserName } = withNameColumns(authQuery, dialect)
+    if (!spellsUserName) {
+      host.log.warning("auth_query gives no column username: add it, or a client may write its name in several ways", {
+        setting: `${table}.auth_query`
+      })
+    }
+    const acl_query = aclQuery === "" ? originalAclQuery : aclQuery
+    const { faults, templates } = parseTemplates(
+      table,
+      { auth_query, super_query, acl_query },
+      (text) => parseSqlTemplate(text, dialect)
+    )
+    if (faults.length > 0) return yield* Effect.fail(faults)
+    const reach = yield* readReachSettings(table, settings)
+    const pool = new ConnectionPool({ name: dialect, settings, open: open(reach), host })
+    yield* Effect.addFinalizer(() => pool.close)
+    return new SqlBackend(dialect, pool, templates, settings.maxRules)
+  })

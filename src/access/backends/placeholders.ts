@@ -1,28 +1,28 @@
-// The original's placeholders in queries, commands and names of entries: %u user name, %c client id, %a address, %P password, %C and %d
-// common name and subject of the client's certificate. Pure. Invariant: a text is cut into pieces before a value is known, so no
-// value is ever looked at for placeholders.
+// The placeholders of the original emqttd in queries, commands and DNs. %u is the user name, %c the client id, %a the
+// address and %P the password. %C and %d are the common name and the subject of the client's certificate. Invariant: a
+// template is cut into pieces before any value is known, so placeholders inside a value have no effect.
 import { isUtf8 } from "node:buffer"
 
 export type Placeholder = "%u" | "%c" | "%a" | "%P" | "%C" | "%d"
 
-/** A piece of a template: text as it is, or what stands in for a value. */
+/** A piece of a template: plain text or a placeholder. */
 export type Piece = { readonly text: string } | { readonly placeholder: Placeholder }
 
-/** Who asks, for the placeholders. Undefined: there is no such thing, and what needs it finds nothing. */
+/** The values of the placeholders for one client. If a value is undefined, a template that needs it finds nothing. */
 export interface Names {
   readonly clientId: string
   readonly userName: string | undefined
   readonly address: string | undefined
   readonly certificateName: string | undefined
   readonly certificateSubject: string | undefined
-  /** Undefined too where its bytes are no text. */
+  /** Also undefined if the password's bytes are no text. */
   readonly password: string | undefined
 }
 
 const known: ReadonlyArray<string> = ["%u", "%c", "%a", "%P", "%C", "%d"] satisfies ReadonlyArray<Placeholder>
 const isPlaceholder = (text: string): text is Placeholder => known.includes(text)
 
-/** "%%" is one "%"; a "%" before any other letter is itself. */
+/** "%%" gives one "%". A "%" before any other letter stays as it is. */
 export const cutTemplate = (template: string): ReadonlyArray<Piece> => {
   const pieces: Array<Piece> = []
   let text = ""
@@ -64,7 +64,10 @@ export const valueOf = (placeholder: Placeholder, names: Names): string | undefi
   }
 }
 
-/** The pieces with their values in them, each as `escape` writes it. Undefined: a value is missing, or has a NUL in it. */
+/**
+ * Returns the text with all values, each escaped by `escape`. Returns undefined if a value is missing or contains a
+ * NUL.
+ */
 export const fill = (
   pieces: ReadonlyArray<Piece>,
   names: Names,
@@ -82,9 +85,9 @@ export const fill = (
   return text
 }
 
-/** An IPv4 address as such, also where a socket for both gives it mapped into IPv6. */
+/** Returns an IPv4 address in its usual form, even if a socket for both families reports it mapped into IPv6. */
 const unmapped = (address: string): string => /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(address)?.[1] ?? address
 
-/** Undefined where the bytes are no text: such a password fits nothing that is kept as text. */
+/** Returns undefined if the bytes are no text. Such a password cannot equal one that is stored as text. */
 export const passwordText = (password: Uint8Array | undefined): string | undefined =>
   password !== undefined && isUtf8(password) ? Buffer.from(password).toString("utf8") : undefined

@@ -1,25 +1,47 @@
-// What the sessions of all databases have in common on their way there: TLS by its files, read anew for each session so that renewed
-// certificates hold. Invariant: what cannot be read is one line that names the setting's file.
-import { Effect } from "effect"
+// The settings that connections to all databases share: the address, the password and TLS. The files for TLS are read
+// for each connection, so renewed certificates are used at once. A file that cannot be read is reported in one line.
+import { Effect, type FileSystem, Redacted } from "effect"
 import { readFile } from "node:fs/promises"
+import { isIP } from "node:net"
+import { checkServerIdentity } from "node:tls"
+import { decodePem } from "../../config/decodeText.ts"
+import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
 export type TlsSettings = Pick<BackendSettings, "tls" | "tlsVerify" | "ca" | "certificate" | "key">
 
-/** Where it is and how to get there, with the password itself. */
+/** The address of a database and how to reach it, with the password itself. */
 export type ReachSettings = TlsSettings & Pick<BackendSettings, "url" | "timeoutMillis"> & { readonly password: string }
+
+/** Reads the password, which may be in a file. `table` names the settings in faults. */
+export const readReachSettings = Effect.fnUntraced(function* (
+  table: string,
+  settings: BackendSettings
+): Effect.fn.Return<ReachSettings, ReadonlyArray<string>, FileSystem.FileSystem> {
+  if (settings.url === "") return yield* Effect.fail([`${table}.url: needed`])
+  const password = yield* Effect.mapError(
+    readSecret(`${table}.password`, settings.password),
+    ({ message }: SecretUnreadable) => [message]
+  )
+  return { ...settings, password: Redacted.value(password) }
+})
 
 export interface TlsOptions {
   readonly rejectUnauthorized: boolean
   readonly ca?: string
   readonly cert?: string
   readonly key?: string
-  /** Whose certificate it has to be. */
+  /** The name that the server's certificate has to contain. */
   readonly servername?: string
+  /**
+   * Checks the certificate of a server that is given by its IP address, because TLS does not treat an address as a
+   * server name.
+   */
+  readonly checkServerIdentity?: typeof checkServerIdentity
 }
 
-/** `host`: undefined for a socket file. */
+/** `host` is undefined for a socket file. */
 export const tlsOptions = (
   name: string,
   settings: TlsSettings,
@@ -32,21 +54,32 @@ export const tlsOptions = (
       ...(ca === undefined ? {} : { ca }),
       ...(cert === undefined ? {} : { cert }),
       ...(key === undefined ? {} : { key }),
-      ...(host === undefined ? {} : { servername: host })
+      ...(host === undefined
+        ? {}
+        : isIP(host) === 0
+        ? { servername: host }
+        : { checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate) })
     })
   )
 
 const contents = (name: string, file: string): Effect.Effect<string | undefined, BackendFailure> =>
   file === "" ? Effect.succeed(undefined) : Effect.tryPromise({
-    try: () => readFile(file, "utf8"),
+    try: () => readFile(file),
     catch: () => backendFailure("away", `${name}: ${file} cannot be read`)
-  })
+  }).pipe(
+    Effect.flatMap((bytes) =>
+      Effect.mapError(
+        Effect.fromResult(decodePem(bytes)),
+        ({ line, message }) => backendFailure("away", `${name}: ${file}:${line}: ${message}`)
+      )
+    )
+  )
 
-/** The innermost message says what it is; on one line. */
+/** Joins the messages of an error and its causes into one line. */
 export const reasonOf = (error: unknown): string => {
   const texts: Array<string> = []
   for (let at = error; at instanceof Error && texts.length < 4; at = at.cause) {
-    // An AggregateError has nothing to say itself: one attempt an address.
+    // An AggregateError may have no message of its own, but one error for each address.
     const said = at instanceof AggregateError && at.message === "" ? at.errors.map(reasonOf).join(", ") : at.message
     if (said !== "" && !texts.includes(said)) texts.push(said)
   }

@@ -1,5 +1,5 @@
-// What a ban is, and how it stands in the store. Plain data. Invariant: an address has one writing only, so that it can be banned once and
-// its ban be found again by it.
+// A ban, and its record in the store. Plain data.
+// Invariant: every address has only one written form, so it can be banned only once and its ban can be found again.
 import { AddressRange } from "../rules/AddressRange.ts"
 
 export const banKinds = ["client_id", "user_name", "address"] as const
@@ -7,22 +7,22 @@ export type BanKind = (typeof banKinds)[number]
 
 export interface Ban {
   readonly kind: BanKind
-  /** An address is a network where it has a prefix: "10.0.0.0/8". */
+  /** An address with a prefix is a network: "10.0.0.0/8". */
   readonly value: string
-  /** For the operator; clients are not told. */
+  /** For the operator. Clients are not told. */
   readonly reason: string
-  /** "ctl", "flapping". */
+  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
   readonly by: string
-  /** ms since 1970. */
+  /** Milliseconds since 1970. */
   readonly since: number
-  /** It ends then, ms since 1970; Infinity: never. */
+  /** The end of the ban in ms since 1970. Infinity means that it never ends. */
   readonly until: number
 }
 
-/** The key of its record; no two bans have the same. */
+/** Returns the key of the ban's record. No two bans have the same key. */
 export const banKey = ({ kind, value }: Pick<Ban, "kind" | "value">): string => `${kind}:${value}`
 
-/** As it is written in a ban; undefined: it is no value of this kind. */
+/** Returns the written form that a ban uses, or undefined if this is no value of this kind. */
 export const banValue = (kind: BanKind, given: string): string | undefined => {
   if (kind !== "address") return given === "" || given.includes("\0") || given.length > 65_535 ? undefined : given
   const range = AddressRange.parse(given)
@@ -54,7 +54,7 @@ const split = (text: string, at: string): readonly [string, string] => {
 export const encodeBan = ({ by, kind, reason, since, until, value }: Ban): Uint8Array =>
   Buffer.from(JSON.stringify({ kind, value, reason, by, since, until: until === Infinity ? null : until }))
 
-/** Undefined: this is none. */
+/** Returns undefined if the bytes are no ban. */
 export const decodeBan = (bytes: Uint8Array): Ban | undefined => {
   let read: unknown
   try {

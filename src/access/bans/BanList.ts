@@ -1,27 +1,30 @@
-// Who is banned, found by client id, user name or address in the time of a few map look-ups, however many bans there are. Pure; Bans.ts keeps
-// it, stores it and tells the operator. Invariants: a ban that has ended holds for nobody, whether or not it was taken out; there is at
-// most one ban of one thing.
+// Finds bans by client id, user name or address with a few map look-ups, however many there are. Bans.ts owns the list,
+// stores it and informs the operator.
+// Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
 import { type Ban, banKey, type BanKind, maskedBytes } from "./Ban.ts"
 
-/** Whom it is asked about; what is undefined is not looked at. */
+/** The client to check. Undefined fields are skipped. */
 export interface Banned {
   readonly clientId: string | undefined
   readonly userName: string | undefined
-  /** As the socket gives it. */
+  /** The address as the socket gives it. */
   readonly address: string | undefined
 }
 
 export class BanList {
   private readonly bans = new Map<string, Ban>()
-  /** By the length of the address in bytes and of the prefix in bits, each used one; in it by the bytes of the network. */
+  /**
+   * The first key combines the length of the address in bytes and of the prefix in bits. The second is the bytes of the
+   * network.
+   */
   private readonly networks = new Map<number, Map<string, Ban>>()
 
   get size(): number {
     return this.bans.size
   }
 
-  /** Whether any address is banned: else none needs to be looked at. */
+  /** False if no address is banned, so none needs to be checked. */
   get hasAddresses(): boolean {
     return this.networks.size > 0
   }
@@ -30,12 +33,12 @@ export class BanList {
     return this.bans.get(banKey({ kind, value }))
   }
 
-  /** In the order in which they were put in. */
+  /** Returns the bans in the order in which they were added. */
   values(): Iterable<Ban> {
     return this.bans.values()
   }
 
-  /** Replaces the one of the same thing. Its value is of `banValue`. */
+  /** Adds a ban and replaces the former one of the same value. The value comes from `banValue`. */
   put(ban: Ban): void {
     this.bans.set(banKey(ban), ban)
     const place = placeOf(ban)
@@ -46,7 +49,7 @@ export class BanList {
     else there.set(network, ban)
   }
 
-  /** Undefined: there was none. */
+  /** Returns undefined if there was none. */
   delete(kind: BanKind, value: string): Ban | undefined {
     const ban = this.get(kind, value)
     if (ban === undefined) return undefined
@@ -60,7 +63,7 @@ export class BanList {
     return ban
   }
 
-  /** The ban that keeps it out at `now`; undefined: none. */
+  /** Returns the ban that refuses the client at `now`, or undefined. */
   find({ address, clientId, userName }: Banned, now: number): Ban | undefined {
     if (this.bans.size === 0) return undefined
     const byClientId = clientId === undefined ? undefined : this.get("client_id", clientId)
@@ -70,7 +73,7 @@ export class BanList {
     return address === undefined || !this.hasAddresses ? undefined : this.findAddress(address, now)
   }
 
-  /** Takes those out that have ended; gives them back. */
+  /** Removes the bans that have ended, and returns them. */
   expire(now: number): ReadonlyArray<Ban> {
     const ended = [...this.bans.values()].filter(({ until }) => until <= now)
     for (const { kind, value } of ended) this.delete(kind, value)
@@ -89,7 +92,7 @@ export class BanList {
   }
 }
 
-/** Undefined: it is about no address. */
+/** Returns undefined if the ban is about no address. */
 const placeOf = ({ kind, value }: Ban): readonly [size: number, network: string] | undefined => {
   const range = kind === "address" ? AddressRange.parse(value) : undefined
   return range === undefined ? undefined : [range.bytes.length << 8 | range.bits, networkText(range.bytes, range.bits)]

@@ -1,6 +1,6 @@
-// The bans of this node: asked at the door and at CONNECT, changed by the administrator and by flapping, kept in the store. Plain code.
-// Invariants: what is in force is what the store was told; the number of bans has a bound; a ban that is put in reaches who is connected
-// by `onBanned`, and who is not banned is never touched.
+// The bans of this node. They are checked when a socket is accepted and at CONNECT. The administrator and the detection
+// of flapping change them, and the store keeps them. Invariants: each change of the active bans is also given to the
+// store. Their number is bounded. `onBanned` disconnects the clients that a new ban covers, and no others.
 import type { BansSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -10,18 +10,18 @@ import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "
 import { BanList } from "./BanList.ts"
 import { Flapping } from "./Flapping.ts"
 
-/** Of its records in the store. */
+/** The kind of these records in the store. */
 export const banRecords = "ban"
 
 export interface BansParts {
   readonly journal: Journal
   readonly counters: Counters
   readonly log: EventLog
-  /** ms since 1970, by the node's clock. */
+  /** Milliseconds since 1970, by the system clock. */
   readonly now: () => number
 }
 
-/** How often those that have ended are taken out, ms; nobody waits for it. */
+/** The time between two removals of ended bans, in ms. Nothing waits for it. */
 const sweepMillis = 10_000
 
 const flappingLimits = ({ flappingDisconnects, flappingTracked, flappingWindowMillis }: BansSettings) => ({
@@ -32,9 +32,9 @@ const flappingLimits = ({ flappingDisconnects, flappingTracked, flappingWindowMi
 
 export class Bans {
   readonly list = new BanList()
-  /** Ends the connections of those whom a new ban concerns. */
+  /** Disconnects the clients that a new ban covers. */
   onBanned: (ban: Ban) => void = () => {}
-  /** The group of the journal that has the last change. */
+  /** The batch of the journal that contains the last change. */
   changedIn = 0
   private settings: BansSettings
   private readonly flapping: Flapping
@@ -47,18 +47,18 @@ export class Bans {
     this.flapping = new Flapping(flappingLimits(settings))
   }
 
-  /** From the next ban and the next disconnect on; the bans that are there stay. */
+  /** The new settings apply to later bans and disconnects. Existing bans stay. */
   change(settings: BansSettings): void {
     this.settings = settings
     this.flapping.change(flappingLimits(settings))
   }
 
-  /** Before the broker listens: what the store has. */
+  /** Takes a ban from the store, before the broker listens. */
   restore(ban: Ban): void {
     this.list.put(ban)
   }
 
-  /** At the door, before anything is read. */
+  /** Checked when a socket is accepted, before anything is read from it. */
   keepsOut(peer: { readonly remoteAddress: string }): boolean {
     if (!this.list.hasAddresses) return false
     const asked = { clientId: undefined, userName: undefined, address: peer.remoteAddress }
@@ -67,7 +67,7 @@ export class Bans {
     return true
   }
 
-  /** At CONNECT: what it is refused with; undefined: it is not banned. */
+  /** Checked at CONNECT. Returns the refusal, or undefined if the client is not banned. */
   refusal(who: {
     readonly clientId: string
     readonly userName: string | undefined
@@ -80,7 +80,7 @@ export class Bans {
     return { reasonCode: ReasonCode.Banned, reason: `banned: ${ban.kind} ${ban.value}` }
   }
 
-  /** False: there are as many as there may be. */
+  /** Returns false if there is no room for another ban. */
   add(ban: Ban): boolean {
     if (this.list.get(ban.kind, ban.value) === undefined && this.list.size >= this.settings.maxBans) {
       this.sweep()
@@ -91,16 +91,19 @@ export class Bans {
     return true
   }
 
-  /** False: there is none. */
+  /** Returns false if there is no such ban. */
   remove(kind: BanKind, value: string, by: string): boolean {
     const ban = this.list.delete(kind, value)
     if (ban === undefined) return false
     this.changedIn = this.parts.journal.deleteRecord(banRecords, banKey(ban))
-    this.parts.log.info("ban removed", { kind, value, by })
+    this.parts.log.answer("info", "ban removed", { kind, value, by })
     return ban.until > this.parts.now()
   }
 
-  /** As another node has it; null: removed there. False: it is none, or one too many. */
+  /**
+   * Takes a ban from another node. Null means that it was removed there. Returns false if the value is no ban, or one
+   * too many.
+   */
   take(key: string, value: Uint8Array | null): boolean {
     if (value === null) {
       const kind = banKinds.find((one) => key.startsWith(`${one}:`))
@@ -111,7 +114,7 @@ export class Bans {
     return ban !== undefined && banKey(ban) === key && this.add(ban)
   }
 
-  /** A client that was let in has gone, whatever the reason. */
+  /** Called when a client that was let in has disconnected, for any reason. */
   disconnected(clientId: string): void {
     if (this.settings.flappingDisconnects === 0) return
     const { counters, log, now } = this.parts
@@ -126,7 +129,7 @@ export class Bans {
       log.warning("flapping client not banned: bans.max_bans is reached", { client_id: clientId, reason })
       return
     }
-    // What the administrator has said for longer is not shortened.
+    // A longer ban by the administrator is not shortened.
     if (known !== undefined && known.until >= at + flappingBanMillis) return
     this.put({
       kind: "client_id",
@@ -138,7 +141,7 @@ export class Bans {
     })
   }
 
-  /** Now and then. */
+  /** Called by the clock of the node. */
   tick(now: number): void {
     if (now - this.sweptAt < sweepMillis && now >= this.sweptAt) return
     this.sweptAt = now
@@ -149,19 +152,16 @@ export class Bans {
     this.list.put(ban)
     this.changedIn = this.parts.journal.putRecord(banRecords, banKey(ban), encodeBan(ban))
     const { by, kind, reason, until, value } = ban
-    this.parts.log.warning("banned", {
-      kind,
-      value,
-      reason: reason === "" ? undefined : reason,
-      by,
-      until: timeText(until)
-    })
+    const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
+    // Clients can cause any number of bans for flapping. Those of administrators have a line each.
+    if (by === "flapping") this.parts.log.warning("banned", fields)
+    else this.parts.log.answer("warning", "banned", fields)
   }
 
   private sweep(): void {
     for (const ban of this.list.expire(this.parts.now())) {
       this.changedIn = this.parts.journal.deleteRecord(banRecords, banKey(ban))
-      this.parts.log.info("ban over", { kind: ban.kind, value: ban.value, by: ban.by })
+      this.parts.log.info("ban ended", { kind: ban.kind, value: ban.value, by: ban.by })
     }
   }
 }

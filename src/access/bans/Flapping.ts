@@ -1,11 +1,12 @@
-// Client ids that connect and go again and again: how often each has gone lately. Pure; Bans.ts asks it at each disconnect. Invariant: never
-// more client ids than the bound; the one that went first is forgotten first.
+// Counts how often client ids have disconnected lately, to find clients that connect and disconnect all the time.
+// Bans.ts asks it at each disconnect.
+// Invariant: the number of client ids is bounded, and the one whose window began first is forgotten first.
 
 export interface FlappingLimits {
-  /** So many disconnects within the window; 0: nobody is counted. */
+  /** The number of disconnects within the window that is too many. 0 turns the detection off. */
   readonly disconnects: number
   readonly windowMillis: number
-  /** Client ids that are counted. */
+  /** The highest number of client ids that are counted. */
   readonly tracked: number
 }
 
@@ -27,13 +28,13 @@ export class Flapping {
     return this.counts.size
   }
 
-  /** The client has gone once more. True: that is too often; it is counted anew from here. */
+  /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
   disconnected(clientId: string, now: number): boolean {
     const { disconnects, windowMillis } = this.limits
     if (disconnects === 0) return false
     const known = this.counts.get(clientId)
     if (known === undefined || now - known.since >= windowMillis || now < known.since) {
-      // The order of the map is that of the windows.
+      // The map is ordered by the beginning of the windows.
       this.counts.delete(clientId)
       if (disconnects === 1) return true
       this.counts.set(clientId, { since: now, count: 1 })

@@ -1,9 +1,9 @@
-// Keeps a back end that is away from being asked again and again. Plain state of one back end. After `failures` in a row nobody asks it for
-// `restMillis`; then one request tries it, and all go on when that one is answered. Invariant: one line to the log when it is given up,
-// one when it is back.
+// Stops requests to a back end that does not answer. After `failures` failures in a row, nothing is sent for
+// `restMillis`. Then one request is tried, and when it is answered all others follow. Invariant: the log gets one line
+// when the requests stop and one when they start again.
 
 export interface BreakerOptions {
-  /** In a row; 0: never. */
+  /** Failures in a row. 0 turns the breaker off. */
   readonly failures: number
   readonly restMillis: number
   readonly onOpen: (reason: string) => void
@@ -21,7 +21,10 @@ export class Breaker {
     this.options = options
   }
 
-  /** Whether a request may be made now. Whoever is told yes calls `succeeded`, `failed` or `abandoned`. */
+  /**
+   * Says whether a request may be made now. If so, the caller has to call `succeeded`, `failedWith` or `abandoned`
+   * afterwards.
+   */
   admits(now: number): boolean {
     if (!this.isOpen) return true
     if (now < this.openUntil || this.probing) return false
@@ -37,7 +40,7 @@ export class Breaker {
     this.options.onClose()
   }
 
-  /** `reason`: for the operator, no secrets in it. */
+  /** `reason` is for the operator and contains no secrets. */
   failedWith(reason: string, now: number): void {
     this.probing = false
     this.failed++
@@ -49,7 +52,7 @@ export class Breaker {
     onOpen(reason)
   }
 
-  /** Nobody waits for the answer any more, so there is none. */
+  /** The caller stopped waiting, so there is no answer to judge. */
   abandoned(): void {
     this.probing = false
   }

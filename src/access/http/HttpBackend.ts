@@ -1,24 +1,27 @@
-// One HTTP service that is asked about clients: at most so many requests at a time, each with a time limit and a bounded answer, and a breaker
-// when it is away. Shared by the link and the rule source that ask it. Invariants: no redirect is followed; what an answer says never
-// reaches the log; a request that fails has answered nothing.
+// One HTTP service that is asked about clients, with limits for the number of requests, the time and size of an answer,
+// and a breaker. Invariants: redirects are not followed. The text of an answer is never logged. A failed request counts
+// as no answer.
 import { Clock, Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { Counters } from "../../metrics/Counters.ts"
 import { fetchTrusting, type Trusting } from "../../platform/fetchAuthority.ts"
-import { type LinkFailure, linkFailure } from "../authentication/AuthLink.ts"
+import { isNearby } from "../addresses.ts"
+import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
 export interface HttpBackendOptions {
-  /** "auth_http": names it in messages. */
+  /** The name in messages: "auth_http". */
   readonly name: string
-  /** PEM; undefined: the system's authorities. */
+  /** The certificate authority as PEM. Undefined means those of the system. */
   readonly ca: string | undefined
   readonly timeoutMillis: number
-  /** Requests at a time. */
+  /** The highest number of requests at a time. */
   readonly connections: number
-  /** Requests that wait for one of these; the next one fails at once. */
+  /** The highest number of requests that wait for a connection. The next one fails at once. */
   readonly waiting: number
-  /** Bytes of an answer's body. */
+  /** True if HTTP_PROXY of the environment also applies to servers nearby (isNearby). */
+  readonly proxyNearby?: boolean
+  /** The highest number of bytes in an answer's body. */
   readonly maxAnswer: number
   readonly counters: Counters
   readonly breaker: BreakerOptions
@@ -38,6 +41,8 @@ export class HttpBackend {
   private readonly permits: Semaphore.Semaphore
   private asked = 0
   private retired = false
+  /** Connections are kept for later requests, and the service may have closed one meanwhile. */
+  private keepsConnections = false
 
   private constructor(options: HttpBackendOptions, client: HttpClient.HttpClient, trusting: Trusting) {
     this.options = options
@@ -47,7 +52,10 @@ export class HttpBackend {
     this.permits = Semaphore.makeUnsafe(options.connections)
   }
 
-  /** Fails with a line for the operator where the CA is none. What it holds open goes with the scope, once nobody waits for an answer. */
+  /**
+   * Fails with a line for the operator if the CA is no certificate. Its connections are closed with the scope, when no
+   * request waits.
+   */
   static readonly make = Effect.fnUntraced(function* (options: HttpBackendOptions) {
     const trusting = yield* Effect.try({
       try: () => fetchTrusting(options.ca),
@@ -59,12 +67,12 @@ export class HttpBackend {
     return backend
   })
 
-  send(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, LinkFailure> {
+  send(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, AuthenticatorFailure> {
     return Effect.suspend(() => {
       const { connections, counters, name, waiting } = this.options
       if (this.asked >= connections + waiting) {
         counters.http_backend_refused_total++
-        return Effect.fail(linkFailure(`${name}: too many requests are waiting`))
+        return Effect.fail(authenticatorFailure(`${name}: too many requests are waiting`))
       }
       this.asked++
       const left = Effect.sync(() => {
@@ -86,15 +94,15 @@ export class HttpBackend {
     this.trusting.close()
   }
 
-  private guarded(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, LinkFailure> {
+  private guarded(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, AuthenticatorFailure> {
     return Effect.flatMap(Clock.currentTimeMillis, (now) => {
       const { breaker, options: { counters, name, timeoutMillis } } = this
       if (!breaker.admits(now)) {
         counters.http_backend_refused_total++
-        return Effect.fail(linkFailure(`${name}: given up for a while`))
+        return Effect.fail(authenticatorFailure(`${name}: no requests for a while after failures`))
       }
       counters.http_backend_requests_total++
-      const answered = Effect.timeoutOrElse(this.exchange(request), {
+      const answered = Effect.timeoutOrElse(this.exchangeAgain(request), {
         duration: timeoutMillis,
         orElse: () => Effect.fail(`no answer in ${timeoutMillis} ms`)
       })
@@ -105,13 +113,33 @@ export class HttpBackend {
           if (reason === undefined) return breaker.abandoned()
           counters.http_backend_failures_total++
           breaker.failedWith(reason.error, then)
-        })).pipe(Effect.mapError((reason) => linkFailure(`${name}: ${reason}`)))
+        })).pipe(Effect.mapError((reason) => authenticatorFailure(`${name}: ${reason}`)))
     })
   }
 
-  /** A server that says it cannot has not answered. */
-  private exchange(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, string> {
-    const { client, options: { maxAnswer }, trusting } = this
+  /**
+   * A request changes nothing at the service, so a request that met a closed connection is repeated once on a new one.
+   */
+  private exchangeAgain(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, string> {
+    const mayBeKept = this.keepsConnections
+    return Effect.tap(
+      Effect.catchIf(
+        this.exchange(request, {}),
+        (reason) => mayBeKept && connectionLost.has(reason),
+        () => this.exchange(request, { keepalive: false })
+      ),
+      () => Effect.sync(() => this.keepsConnections = true)
+    )
+  }
+
+  /** A status that says that the service cannot answer is a failure, not an answer. */
+  private exchange(
+    request: HttpClientRequest.HttpClientRequest,
+    change: RequestInit
+  ): Effect.Effect<HttpAnswer, string> {
+    const { client, options: { maxAnswer, proxyNearby = false }, trusting } = this
+    const isDirect = !proxyNearby && URL.canParse(request.url) && isNearby(new URL(request.url).hostname)
+    const init = isDirect ? trusting.direct : trusting.init
     return client.execute(request).pipe(
       Effect.flatMap((response) => {
         const { status } = response
@@ -128,12 +156,14 @@ export class HttpBackend {
         )
         return Effect.map(text, (body) => ({ status, isJson, body }))
       }),
-      Effect.provideService(FetchHttpClient.RequestInit, { ...trusting.init, redirect: "manual" }),
+      Effect.provideService(FetchHttpClient.RequestInit, { ...init, ...change, redirect: "manual" }),
       Effect.provideService(HttpClient.TracerPropagationEnabled, false),
       Effect.mapError((error) => typeof error === "string" ? error : faultOf(error))
     )
   }
 }
+
+const connectionLost: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE"])
 
 const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect.Effect<string, E | string> =>
   Effect.suspend(() => {
@@ -150,7 +180,7 @@ const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect
     )
   })
 
-/** What went wrong without where it was sent: a URL may carry a secret. */
+/** Describes a failure without its URL, which may contain a secret. */
 const faultOf = ({ reason }: HttpClientError.HttpClientError): string => {
   const cause = reason._tag === "TransportError" ? reason.cause : undefined
   const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined

@@ -1,35 +1,60 @@
-// What the answer of an HTTP service means. The modern form is JSON, {"result": "allow" | "deny" | "ignore", …}; the original's is the status, with the
-// body "ignore" for who does not know the client. Pure. Invariant: what is not understood is no answer, and never an allow.
+// Reads the answer of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form of
+// the original emqttd is the status alone, with the body "ignore" for an unknown client.
+// Invariant: an answer that is not understood is a failure, never an allow.
 import { Predicate } from "effect"
+import { deepestJson, isShallowJson, parseBoundedJson } from "../parseBoundedJson.ts"
 import type { HttpAnswer } from "./HttpBackend.ts"
 
 export interface HttpVerdict {
   readonly result: "allow" | "deny" | "ignore"
   readonly superuser: boolean
-  /** As it came; undefined: none. */
+  /** The user name as the service spells it. Undefined if the answer has none. */
+  readonly userName: string | undefined
+  /** The rules as they came. Undefined if the answer has none. */
   readonly acl: unknown
-  /** ms since 1970; undefined: never. */
+  /** In ms since 1970. Undefined means never. */
   readonly expiresAt: number | undefined
 }
 
 const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
   result,
   superuser: false,
+  userName: undefined,
   acl: undefined,
   expiresAt: undefined
 })
 
-/** A text: what is wrong with it. Statuses that are no answer have not come so far. */
+/**
+ * Returns a text that says what is wrong, if the answer has a fault. Statuses that mean a failure are handled before.
+ */
 export const verdictOf = ({ body, isJson, status }: HttpAnswer): HttpVerdict | string => {
   if (status >= 400) return plain("deny")
-  if (isJson && body.trim() !== "") return ofJson(body)
-  const text = body.trim().toLowerCase()
-  return plain(text === "ignore" || text === "deny" ? text : "allow")
+  if (isJson && body.trim() !== "") {
+    if (!isShallowJson(body)) return `the JSON answer is nested deeper than ${deepestJson} levels`
+    const answer = parseBoundedJson(body)
+    // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
+    if (answer === undefined && /^\s*[{["]/.test(body)) return "the answer is no JSON"
+    if (answer === undefined) return plain(wordOf(body))
+    if (Predicate.isObject(answer) && !Array.isArray(answer) && modernKeys.some((key) => Object.hasOwn(answer, key))) {
+      return ofJson(answer)
+    }
+    return plain(wordOf(typeof answer === "string" ? answer : ""))
+  }
+  return plain(wordOf(body))
 }
 
-const ofJson = (body: string): HttpVerdict | string => {
-  const answer = parseJson(body)
-  if (!Predicate.isObject(answer) || Array.isArray(answer)) return "the answer is no JSON object"
+/**
+ * The keys of the modern form. JSON without any of them is the service's own, such as {"ok": true}, and only the status
+ * counts.
+ */
+const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
+
+const wordOf = (body: string): HttpVerdict["result"] => {
+  const text = body.trim().toLowerCase()
+  return text === "ignore" || text === "deny" ? text : "allow"
+}
+
+const ofJson = (answer: object): HttpVerdict | string => {
   const field = (name: string): unknown => Object.entries(answer).find(([key]) => key === name)?.[1]
   const result = (["allow", "deny", "ignore"] as const).find((one) => one === field("result"))
   if (result === undefined) return `the JSON answer has no "result" of allow, deny or ignore`
@@ -39,18 +64,13 @@ const ofJson = (body: string): HttpVerdict | string => {
   if (expireAt !== undefined && expireAt !== null && typeof expireAt !== "number") {
     return `"expire_at" is no number of seconds`
   }
+  const userName = field("user_name") ?? undefined
+  if (userName !== undefined && (typeof userName !== "string" || userName === "")) return `"user_name" is no name`
   return {
     result,
     superuser,
+    userName,
     acl: field("acl") ?? undefined,
     expiresAt: typeof expireAt === "number" ? expireAt * 1000 : undefined
-  }
-}
-
-const parseJson = (text: string): unknown => {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
   }
 }

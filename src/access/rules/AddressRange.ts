@@ -1,11 +1,12 @@
-// An IP address or a range of them in CIDR notation. Pure. Invariant: an IPv4 address is the same whether it comes as such or
-// mapped into IPv6 (`::ffff:10.0.0.1`), as a socket that listens on both gives it.
+// An IP address, or a range of them in CIDR notation.
+// Invariant: an IPv4 address is the same in its own form and mapped into IPv6 (`::ffff:10.0.0.1`), as a socket for both
+// families reports it.
 import { isIPv4, isIPv6 } from "node:net"
 
 export class AddressRange {
-  /** 4 or 16 of them, those behind the prefix as they were written. */
+  /** 4 or 16 bytes. Those behind the prefix stay as they were written. */
   readonly bytes: ReadonlyArray<number>
-  /** Length of the prefix. */
+  /** The length of the prefix. */
   readonly bits: number
 
   private constructor(bytes: ReadonlyArray<number>, bits: number) {
@@ -13,7 +14,10 @@ export class AddressRange {
     this.bits = bits
   }
 
-  /** "127.0.0.1", "10.0.0.0/8", "fd00::/8"; bits behind the prefix count for nothing. Undefined: none of these. */
+  /**
+   * Parses "127.0.0.1", "10.0.0.0/8" or "fd00::/8". Bits behind the prefix are ignored. Returns undefined for anything
+   * else.
+   */
   static parse(text: string): AddressRange | undefined {
     const slash = text.indexOf("/")
     const address = slash === -1 ? text : text.slice(0, slash)
@@ -36,18 +40,24 @@ export class AddressRange {
   }
 }
 
-/** 4 or 16 bytes, 4 where IPv4 is mapped into IPv6; undefined: no IP address. */
+/** Returns 4 or 16 bytes, 4 for IPv4 that is mapped into IPv6. Returns undefined if the text is no IP address. */
 export const addressBytes = (address: string): ReadonlyArray<number> | undefined => {
+  if (address === lastAddress) return lastBytes
   const raw = rawBytes(address)
-  return raw !== undefined && isMapped(raw) ? raw.slice(12) : raw
+  lastAddress = address
+  return lastBytes = raw !== undefined && isMapped(raw) ? raw.slice(12) : raw
 }
+
+/** The last address is remembered, because thousands of ranges are compared with the address of one client. */
+let lastAddress = ""
+let lastBytes: ReadonlyArray<number> | undefined
 
 const prefixLength = (text: string): number | undefined => /^\d{1,3}$/.test(text) ? Number(text) : undefined
 
 const isMapped = (bytes: ReadonlyArray<number>): boolean =>
   bytes.length === 16 && bytes[10] === 0xff && bytes[11] === 0xff && bytes.slice(0, 10).every((byte) => byte === 0)
 
-/** 4 or 16 bytes; undefined: no IP address. */
+/** Returns 4 or 16 bytes, or undefined if the text is no IP address. */
 const rawBytes = (text: string): ReadonlyArray<number> | undefined => {
   if (isIPv4(text)) return text.split(".").map(Number)
   const address = text.split("%")[0] ?? "" // without the interface of a link-local address

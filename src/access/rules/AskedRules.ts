@@ -1,42 +1,43 @@
-// The rules of one client that are not there to be read: a service is asked for each action and topic, and its answers are kept for a while.
-// Owned by the Permissions of one connection. Invariants: an answer is never older than its time; what is kept is bounded; what somebody
-// waits for is kept until it was taken, whatever the bound.
+// The rules of one client that a service decides. The service is asked for each action and topic, and its answers are
+// kept for a while. The Permissions of a connection own this.
+// Invariants: an answer is never older than its time. The number of kept answers is bounded. An answer that the
+// connection waits for is kept until it was used, whatever the limit.
 import type { Action, Decision, Subject } from "./Rule.ts"
 
 export interface RuleQuestion {
   readonly action: Action
-  /** A filter without `$share/…` and the like where the action is "subscribe". */
+  /** If the action is "subscribe", this is a filter without `$share/…` and the like. */
   readonly topic: string
   readonly qos: number
   readonly retain: boolean
 }
 
 export interface FetchedDecision {
-  /** Undefined: the source leaves it to the next one. */
+  /** Undefined means that the next source is asked. */
   readonly decision: Decision | undefined
-  /** False: it was no answer, and the next question is asked anew. */
+  /** False if the service did not answer, so the question is asked again next time. */
   readonly keeps: boolean
 }
 
-/** A source of rules that is asked. One object for all clients. */
+/** A source of rules that has to be asked. All clients share one. */
 export interface AskedSource {
   readonly file: string
-  /** Answers each of them by `answered`, in any order, then calls `done`; returns what stops it. */
+  /** Answers each question through `answered`, in any order, then calls `done`. Returns a function that stops it. */
   fetch(
     subject: Subject,
     questions: ReadonlyArray<RuleQuestion>,
     answered: (question: RuleQuestion, answer: FetchedDecision) => void,
     done: () => void
   ): () => void
-  /** ms, of the node's clock. */
+  /** In ms, by the node's own clock. */
   now(): number
-  /** Answers a connection keeps; 0: none. */
+  /** The number of answers that a connection keeps. 0 keeps none. */
   readonly cacheSize: number
-  /** ms; 0: none is kept. */
+  /** In ms. 0 keeps no answer. */
   readonly cacheMillis: number
 }
 
-/** Stands for an answer that has to be fetched first: whoever gets it calls `Permissions.fetch` and asks again. */
+/** Stands for an answer that has to be fetched first. The caller then calls `Permissions.fetch` and asks again. */
 export const awaited: Decision = { allowed: false, file: undefined, line: 0, by: "an answer that is still to come" }
 
 interface Kept {
@@ -45,7 +46,7 @@ interface Kept {
 }
 
 export class AskedRules {
-  /** Nothing is remembered above it: it has its own time and its own bound. */
+  /** Answers have their own time and limit here, so Permissions remembers none of them. */
   readonly conditional = true
   private readonly source: AskedSource
   private readonly subject: Subject
@@ -58,7 +59,7 @@ export class AskedRules {
     this.subject = subject
   }
 
-  /** Undefined: the next source is asked. `awaited`: the answer has to be fetched. */
+  /** Undefined means that the next source is asked. `awaited` means that the answer has to be fetched. */
   publish(topic: string, qos: number, retain: boolean): Decision | undefined {
     return this.decide("publish", topic, qos, retain)
   }
@@ -67,7 +68,11 @@ export class AskedRules {
     return this.decide("subscribe", filter, qos, false)
   }
 
-  /** What was asked in vain is fetched; undefined: nothing was. */
+  get wanting(): boolean {
+    return this.wanted.size > 0
+  }
+
+  /** Fetches the answers that were missing. Returns undefined if none was. */
   fetch(done: () => void): (() => void) | undefined {
     if (this.wanted.size === 0) return undefined
     const questions = [...this.wanted.values()]
@@ -75,12 +80,12 @@ export class AskedRules {
     return this.source.fetch(this.subject, questions, (question, answer) => this.keep(question, answer), done)
   }
 
-  /** The answers that were waited for have been taken. */
+  /** Called when the answers that were waited for have been used. */
   settle(): void {
     this.taken.clear()
   }
 
-  /** Answers that are kept. */
+  /** The number of answers that are kept. */
   get remembered(): number {
     return this.kept.size
   }

@@ -1,5 +1,6 @@
-// All sources of rules in their order, and what holds when none decides. One object a set of settings and files; a reload makes a new one
-// and puts it in place of the old. Invariant: the first source with a matching rule decides; a superuser is asked nothing.
+// All rule sources in their order, and the decision if none has a matching rule. A reload makes a new object that
+// replaces this one.
+// Invariant: the first source with a matching rule decides. Superusers are always allowed.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"
 import type { ClientRules } from "./ClientRules.ts"
@@ -10,23 +11,27 @@ import { RuleSet } from "./RuleSet.ts"
 
 export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 
-/** Stands where the rules are asked that a client has brought along; where it does not stand, they are asked first. */
+/**
+ * Marks the place in the order where the rules of the client's own token are asked. Without it they are asked first.
+ */
 export const ownRules = { file: "jwt", isOwn: true } as const
 
-/** Rules in a file, or where they are asked for or fetched from. */
+/** Rules in a file, or a source that is asked or that rules are fetched from. */
 export type RuleSourceInForce = RuleFile | RuleSet | AskedSource | FetchedSource | typeof ownRules
-/** Those of one client. */
+/** The rules for one client. */
 export type RulesInForce = ClientRules | AskedRules | FetchedRules
 
 export class Authorization {
   private static last = 0
-  /** Tells it from all others, without keeping it in memory. */
+  /** Identifies this object without keeping it in memory. */
   readonly serial = ++Authorization.last
   readonly denyCovers: boolean
   readonly noMatch: Decision
   private readonly options: RuleOptions
   private readonly sets: ReadonlyArray<Exclude<RuleSourceInForce, RuleFile>>
-  /** Some answers have to be fetched: a decision may be `awaited`. */
+  /** False if a service decides about each topic, because it cannot be asked about each message too. */
+  readonly checksMessages: boolean
+  /** True if some answers have to be fetched, so a decision may be `awaited`. */
   readonly awaits: boolean
 
   constructor(files: ReadonlyArray<RuleSourceInForce>, options: RuleOptions) {
@@ -34,6 +39,7 @@ export class Authorization {
     this.options = options
     this.sets = files.map((file) => "rules" in file ? new RuleSet(file) : file)
     this.awaits = this.sets.some((set) => !(set instanceof RuleSet) && set !== ownRules)
+    this.checksMessages = this.sets.every((set) => !("fetch" in set) || set instanceof FetchedSource)
     this.denyCovers = denyCovers
     this.noMatch = {
       allowed: noMatch === "allow",
@@ -43,12 +49,12 @@ export class Authorization {
     }
   }
 
-  /** The same with other rules where those of this name are; where there are none, as it is. */
-  replacing(file: RuleFile): Authorization {
-    return new Authorization(this.sets.map((set) => set.file === file.file ? file : set), this.options)
+  /** Returns a copy in which these rules replace those of the same name. Without such a source, nothing changes. */
+  replacing(rules: RuleFile | RuleSet): Authorization {
+    return new Authorization(this.sets.map((set) => set.file === rules.file ? rules : set), this.options)
   }
 
-  /** Whether rules of this name are asked. */
+  /** Says whether a source of this name is asked. */
   asks(file: string): boolean {
     return this.sets.some((set) => set.file === file)
   }
@@ -66,16 +72,19 @@ export class Authorization {
   }
 }
 
-/** Where the Authorization in force is found; a reload replaces it. */
+/** Holds the Authorization in force. A reload replaces it. */
 export interface InForce {
   authorization: Authorization
-  /** Called when other rules have been put in place between two reloads: who is connected is to be judged again. */
+  /** Called when rules have changed without a reload, so connected clients have to be checked again. */
   replaced?: () => void
 }
 
 export const superuser: Decision = { allowed: true, file: undefined, line: 0, by: "superuser" }
 
-/** Of a PUBLISH under `$SYS`, whatever the rules say, and of superusers too: what stands there is the broker's word. */
+/**
+ * The decision about a PUBLISH under `$SYS`. It holds whatever the rules say, for superusers too, because only the
+ * broker publishes there.
+ */
 export const brokersOwn: Decision = {
   allowed: false,
   file: undefined,

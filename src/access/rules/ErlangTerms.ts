@@ -1,5 +1,6 @@
-// Reads the part of Erlang's term notation that the original's files use: tuples, lists, atoms, strings, binaries, integers; each term ends
-// with a full stop; "%" begins a comment. Pure. Invariant: a fault costs its own term only, reading goes on behind the next full stop.
+// Reads the part of Erlang's term notation that the original emqttd's files use: tuples, lists, atoms, strings,
+// binaries and integers. A full stop ends each term, and "%" begins a comment.
+// Invariant: a fault affects only its own term. Reading continues after the next full stop.
 import type { RuleFault } from "./Rule.ts"
 
 export type Term =
@@ -9,27 +10,16 @@ export type Term =
   | { readonly _tag: "Tuple"; readonly items: ReadonlyArray<Term>; readonly line: number }
   | { readonly _tag: "List"; readonly items: ReadonlyArray<Term>; readonly line: number }
 
-/** A tuple of tuples deeper than this is no rule. */
+/** No rule has tuples that are nested deeper. */
 const maxDepth = 32
 
-interface Reading {
-  readonly terms: ReadonlyArray<Term>
-  readonly faults: ReadonlyArray<RuleFault>
-}
-
-export const readTerms = (text: string): Reading => {
+/** Yields one term after the other, and the faults between them. */
+export function* readTerms(text: string): Generator<Term | Fault> {
   const reader = new TermReader(text.startsWith("\uFEFF") ? text.slice(1) : text)
-  const terms: Array<Term> = []
-  const faults: Array<RuleFault> = []
-  while (reader.skipBlank()) {
-    const outcome = reader.read()
-    if (outcome._tag === "Fault") faults.push(outcome)
-    else terms.push(outcome)
-  }
-  return { terms, faults }
+  while (reader.skipBlank()) yield reader.read()
 }
 
-interface Fault extends RuleFault {
+export interface Fault extends RuleFault {
   readonly _tag: "Fault"
 }
 
@@ -54,7 +44,7 @@ class TermReader {
     this.text = text
   }
 
-  /** False: there is nothing left but blanks and comments. */
+  /** Returns false if nothing but white space and comments is left. */
   skipBlank(): boolean {
     for (; this.at < this.text.length; this.advance()) {
       const c = this.peek
@@ -64,7 +54,7 @@ class TermReader {
     return false
   }
 
-  /** One term and its full stop. */
+  /** Reads one term and its full stop. */
   read(): Term | Fault {
     const begin = this.line
     const term = this.term(0)
@@ -111,7 +101,7 @@ class TermReader {
     }
   }
 
-  /** Strings that follow each other are one. */
+  /** Strings that follow each other form one string. */
   private strings(): Term | Fault {
     const line = this.line
     let text = ""
@@ -149,7 +139,7 @@ class TermReader {
     for (;;) {
       const c = this.peek
       if (c === "") {
-        // The rest of the file is in it; what follows the line where it began may be well.
+        // The unclosed string contains the rest of the file, but the lines after its first one may be correct.
         this.at = start
         this.line = line
         while (this.at < this.text.length && this.peek !== "\n") this.at++
@@ -173,16 +163,17 @@ class TermReader {
     return escapes.get(c) ?? c
   }
 
-  /** A full stop ends a term when white space, a comment or the end of the file follows. */
+  /** A full stop ends a term if white space, a comment or the end of the file follows. */
   private get atFullStop(): boolean {
     return this.peek === "." && /^(?:[\s%]|$)/.test(this.text.slice(this.at + 1, this.at + 2))
   }
 
-  /** Goes behind the next full stop that stands in no string; a line that begins with "{" begins a rule as well. */
+  /** Skips to the next full stop outside a string. A line that begins with "{" also begins a new rule. */
   private recover(found: Fault, begin: number): Fault {
     const fault = found.line === begin
       ? found
       : { ...found, message: `${found.message} (the rule begins on line ${begin})` }
+    let unclosedIn = 0
     while (this.at < this.text.length) {
       if (this.atFullStop) {
         this.at++
@@ -193,8 +184,12 @@ class TermReader {
       if (c === "%") {
         while (this.at < this.text.length && this.peek !== "\n") this.at++
       } else if (c === `"`) {
-        // One that ends on its line is a string; another is what was wrong.
-        if (this.match(/"(?:\\.|[^"\\\n])*"/y) === undefined) this.advance()
+        // A string that ends on its line is skipped. One that does not end was the fault itself, and no later one on
+        // that line ends either.
+        if (this.line === unclosedIn || this.match(/"(?:\\.|[^"\\\n])*"/y) === undefined) {
+          unclosedIn = this.line
+          this.advance()
+        }
       } else {
         this.advance()
       }

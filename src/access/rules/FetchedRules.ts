@@ -1,7 +1,8 @@
-// The rules of one client that lie in a database: all of them are fetched when the client first needs one, kept as long as it is connected,
-// and fetched again after a reload and, by setting, after a time. One FetchedSource for all clients, one FetchedRules a connection.
-// Invariants: nothing is decided before they are there; where they cannot be fetched, those that were there stay, and without any
-// it is `acl_on_failure`; one client has one fetch under way.
+// The rules of one client in a database. They are fetched when the client first needs one, kept while it is connected,
+// and fetched again after a reload and, if `acl_refresh` says so, after some time. All clients share one FetchedSource,
+// and each connection has its own FetchedRules.
+// Invariants: no decision is made before the rules are there. If they cannot be fetched, the former ones stay, and
+// without any `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect, Semaphore } from "effect"
 import type { ClientRules } from "./ClientRules.ts"
 import { awaited } from "./AskedRules.ts"
@@ -9,30 +10,30 @@ import type { SourceParts } from "./HttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
 
-/** ms: for so long nothing is asked again where there was no answer; longer for who has rules from before. */
+/** The pause after a fetch that failed, in ms. It is longer for clients that still have former rules. */
 const askedAgainMillis = 1_000
 const renewedAgainMillis = 10_000
 
 interface Known {
-  /** Who fetched it: after a reload it is another source. */
+  /** The source that fetched the rules. After a reload there is a new one. */
   readonly by: FetchedSource
-  /** A decision: none were fetched. Undefined: the next source is asked. */
+  /** A decision stands here if the rules could not be fetched. Undefined means that the next source is asked. */
   readonly answer: ClientRules | Decision | undefined
   readonly until: number
 }
 
-/** What is known of those who are connected; from one reload to the next. */
+/** The fetched rules of connected clients. They stay over a reload. */
 export type KnownRules = WeakMap<Subject, Known>
 
 export interface FetchedSourceOptions {
   /** "postgres" */
   readonly name: string
-  /** In the order in which they are asked. */
+  /** Gives the rules in the order in which they are evaluated. */
   readonly find: (subject: Subject) => Effect.Effect<RuleFile, { readonly message: string }>
   readonly onFailure: "deny" | "ignore"
-  /** Infinity: only after a reload. */
+  /** Infinity means only after a reload. */
   readonly refreshMillis: number
-  /** At a time; more of them wait. */
+  /** The highest number of fetches at a time. More of them wait. */
   readonly fetches: number
   readonly known: KnownRules
   readonly parts: SourceParts
@@ -63,14 +64,14 @@ export class FetchedSource {
     return new FetchedRules(this, subject)
   }
 
-  /** Undefined: they have to be fetched. */
+  /** Returns undefined if the rules have to be fetched. */
   current(subject: Subject): Known | undefined {
     const { known, parts } = this.options
     const found = known.get(subject)
     return found !== undefined && found.by === this && parts.now() < found.until ? found : undefined
   }
 
-  /** `done` is called when there is an answer, never within this call. Returns what stops that. */
+  /** Calls `done` when there is an answer, never within this call. Returns a function that prevents the call. */
   fetch(subject: Subject, done: () => void): () => void {
     const present = this.waiting.get(subject)
     const waiting = present ?? new Set()
@@ -80,7 +81,7 @@ export class FetchedSource {
       const { find, parts } = this.options
       const found = Effect.andThen(Effect.yieldNow, this.places.withPermits(1)(Effect.suspend(() => find(subject))))
         .pipe(
-          Effect.catchDefect((defect) => Effect.fail({ message: `a fault of ours: ${String(defect)}` })),
+          Effect.catchDefect((defect) => Effect.fail({ message: `internal error: ${String(defect)}` })),
           Effect.match({
             onFailure: ({ message }) => this.failed(subject, message),
             onSuccess: (file) => this.keep(subject, new RuleSet(file).for(subject), this.options.refreshMillis)
@@ -104,7 +105,7 @@ export class FetchedSource {
     const before = known.get(subject)?.answer
     const hasRules = before !== undefined && !("allowed" in before)
     const field = { source: this.file, client_id: subject.clientId, reason }
-    if (hasRules) parts.log.warning("access rules not fetched again: those from before stay", field)
+    if (hasRules) parts.log.warning("access rules not fetched again, the former ones stay", field)
     else parts.log.warning("access rules not fetched", { ...field, acl_on_failure: onFailure })
     if (hasRules) this.keep(subject, before, Math.min(refreshMillis, renewedAgainMillis))
     else this.keep(subject, this.cannotAnswer, askedAgainMillis)
@@ -112,18 +113,18 @@ export class FetchedSource {
 }
 
 export class FetchedRules {
-  /** Nothing is remembered above it: they are fetched again at times. */
+  /** The rules are fetched again from time to time, so Permissions remembers no answers. */
   readonly conditional = true
   private readonly source: FetchedSource
   private readonly subject: Subject
-  private wanted = false
+  wanting = false
 
   constructor(source: FetchedSource, subject: Subject) {
     this.source = source
     this.subject = subject
   }
 
-  /** Undefined: the next source is asked. `awaited`: the rules have to be fetched. */
+  /** Undefined means that the next source is asked. `awaited` means that the rules have to be fetched. */
   publish(topic: string, qos: number, retain: boolean): Decision | undefined {
     const known = this.known()
     if (known === undefined) return awaited
@@ -138,10 +139,10 @@ export class FetchedRules {
     return answer === undefined || "allowed" in answer ? answer : answer.subscribe(filter, qos, denyCovers)
   }
 
-  /** Undefined: nothing was asked in vain. */
+  /** Returns undefined if no rules were missing. */
   fetch(done: () => void): (() => void) | undefined {
-    if (!this.wanted) return undefined
-    this.wanted = false
+    if (!this.wanting) return undefined
+    this.wanting = false
     return this.source.fetch(this.subject, done)
   }
 
@@ -149,7 +150,7 @@ export class FetchedRules {
 
   private known(): Known | undefined {
     const known = this.source.current(this.subject)
-    if (known === undefined) this.wanted = true
+    if (known === undefined) this.wanting = true
     return known
   }
 }

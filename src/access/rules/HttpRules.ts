@@ -1,29 +1,36 @@
-// The rule source "http": the original's acl_req. A service is asked for each action, topic, QoS and RETAIN. One object for all clients, on
-// the back end of `[auth_http]`. Invariants: what a service does not answer is `auth_http.acl_on_failure`, and is not kept; one client
-// has no more than a few requests under way.
+// The rule source "http": asks the service of `[auth_http]` about each action, topic, QoS and RETAIN, with acl_req as
+// in the original emqttd. All clients share one.
+// Invariants: if the service does not answer, `auth_http.acl_on_failure` decides, and this decision is not kept. A
+// client has only a few requests at a time.
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { verdictOf } from "../http/httpAnswer.ts"
 import type { HttpBackend } from "../http/HttpBackend.ts"
-import type { RequestTemplate } from "../http/requestTemplate.ts"
+import type { RequestTemplate } from "../http/RequestTemplate.ts"
 import type { AskedSource, FetchedDecision, RuleQuestion } from "./AskedRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
-/** Of one client, for the filters of one SUBSCRIBE. */
+/** The highest number of requests at a time for one client, for the filters of a SUBSCRIBE. */
 const atATime = 4
 
-/** What a source that is asked may use of the node. */
+/** The parts of the node that a rule source may use. */
 export interface SourceParts {
   readonly log: EventLog
   readonly counters: Counters
   readonly now: () => number
-  /** Runs it beside the caller; gives what stops it. */
+  /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void
 }
 
-type Caching = Pick<AuthorizationSettings, "cacheSize" | "cacheTtlMillis">
+export interface HttpRulesOptions {
+  readonly backend: HttpBackend
+  readonly template: RequestTemplate
+  readonly onFailure: AuthHttpSettings["aclOnFailure"]
+  readonly caching: Pick<AuthorizationSettings, "cacheSize" | "cacheTtlMillis">
+  readonly parts: SourceParts
+}
 
 export class HttpRules implements AskedSource {
   readonly file = "http"
@@ -34,18 +41,12 @@ export class HttpRules implements AskedSource {
   private readonly onFailure: AuthHttpSettings["aclOnFailure"]
   private readonly parts: SourceParts
 
-  constructor(
-    backend: HttpBackend,
-    template: RequestTemplate,
-    onFailure: AuthHttpSettings["aclOnFailure"],
-    { cacheSize, cacheTtlMillis }: Caching,
-    parts: SourceParts
-  ) {
+  constructor({ backend, caching, onFailure, parts, template }: HttpRulesOptions) {
     this.backend = backend
     this.template = template
     this.onFailure = onFailure
-    this.cacheSize = cacheSize
-    this.cacheMillis = cacheTtlMillis
+    this.cacheSize = caching.cacheSize
+    this.cacheMillis = caching.cacheTtlMillis
     this.parts = parts
   }
 
@@ -80,8 +81,8 @@ export class HttpRules implements AskedSource {
         }
       })
     }).pipe(
-      // Its client waits for an answer, whatever happens here.
-      Effect.catchDefect((defect) => Effect.sync(() => this.failed(`a fault of ours: ${String(defect)}`)))
+      // The client waits for an answer, so a defect has to give one too.
+      Effect.catchDefect((defect) => Effect.sync(() => this.failed(`internal error: ${String(defect)}`)))
     )
   }
 

@@ -1,12 +1,13 @@
-// Regular expressions for user names and client ids. Not the runtime's: theirs go back and try again, and a name that a stranger
-// chose could keep the process busy. This one is a Thompson machine: time is the length of the name times the size of the
-// expression, whatever both are. Invariant: the whole name has to match.
+// Regular expressions for user names and client ids. The runtime's own ones backtrack, so a client could choose a name
+// that keeps the process busy. This is a Thompson machine: its time is the length of the name times the size of the
+// expression.
+// Invariant: the expression has to match the whole name.
 import { type Item, parsePattern } from "./parsePattern.ts"
 
-/** Characters (UTF-16 units) of a name that is still judged; a longer one matches nobody knows what. */
+/** The highest length of a name that is checked, in UTF-16 units. For a longer one the answer is unknown. */
 export const maxJudgedLength = 1024
 
-/** One state: takes a character and goes on to `next`, or goes on to `next` and `other` without one. */
+/** A state either reads a character and continues at `next`, or continues at `next` and `other` without reading. */
 interface State {
   readonly accepts: ((code: number) => boolean) | undefined
   next: number
@@ -28,7 +29,7 @@ export class NamePattern {
     this.last = last
   }
 
-  /** The text says what is wrong with the expression. */
+  /** Returns a text that says what is wrong with the expression, if it has a fault. */
   static parse(source: string): NamePattern | string {
     const parsed = parsePattern(source)
     if (typeof parsed === "string") return parsed
@@ -38,7 +39,7 @@ export class NamePattern {
     return new NamePattern(source, states, first, last)
   }
 
-  /** Undefined: the name is too long to be judged. */
+  /** Returns undefined if the name is too long. */
   matches(name: string): boolean | undefined {
     if (name.length > maxJudgedLength) return undefined
     let current = new Set<number>()
@@ -55,7 +56,7 @@ export class NamePattern {
     return current.has(this.last)
   }
 
-  /** Adds the state and all that are reached from it without a character. */
+  /** Adds the state and all states that it leads to without reading a character. */
   private reach(from: number, into: Set<number>): void {
     const open = [from]
     for (let index = open.pop(); index !== undefined; index = open.pop()) {
@@ -70,7 +71,7 @@ export class NamePattern {
 const add = (states: Array<State>, accepts: State["accepts"], next: number, other: number): number =>
   states.push({ accepts, next, other }) - 1
 
-/** The states of `item`, built from its end, so that each knows where it goes on to; gives the one to begin with. */
+/** Builds the states of `item` from its end, so each knows its successor. Returns the first state. */
 const build = (states: Array<State>, item: Item, next: number): number => {
   switch (item._tag) {
     case "One":

@@ -1,6 +1,7 @@
-// What one connection may do: asks the rules in force and remembers a few answers. Owned by its connection, made when it first publishes or
-// subscribes. Invariants: an answer is never older than the rules in force; what is remembered is bounded.
-import { parseSharedFilter } from "../../mqtt/Topic.ts"
+// The rights of one connection. It asks the current access rules and remembers a few answers. The connection makes it
+// when it first publishes or subscribes. Invariants: an answer is never older than the rules in force. The number of
+// remembered answers is bounded.
+import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -10,6 +11,11 @@ export class Permissions {
   private readonly inForce: InForce
   private readonly subject: Subject
   private readonly cacheSize: number
+  /**
+   * True if an allowed subscription may match messages that the client may not read, so each message is checked
+   * (ReadJudge).
+   */
+  checksMessages = false
   private authorization: Authorization | undefined
   private rules = noRules
   private conditional = false
@@ -17,14 +23,14 @@ export class Permissions {
   private lastTopic = ""
   private lastDecision: Decision | undefined
 
-  /** `cacheSize`: topics whose answer is remembered, 0 is none but the last. */
+  /** `cacheSize` is the number of topics whose answer is remembered. With 0, only the last answer is. */
   constructor(inForce: InForce, subject: Subject, cacheSize: number) {
     this.inForce = inForce
     this.subject = subject
     this.cacheSize = cacheSize
   }
 
-  /** The topic is a valid name. */
+  /** `topic` has to be a valid topic name. */
   publish(topic: string, qos: number, retain: boolean): Decision {
     const { authorization } = this.inForce
     if (this.authorization !== authorization) this.renew(authorization)
@@ -41,8 +47,8 @@ export class Permissions {
   }
 
   /**
-   * As the client wrote it: `$share/<group>/…`, `$queue/…` and `$local/…` are judged by the filter in them. A filter that is none is
-   * not for us to refuse.
+   * Takes the filter as the client wrote it. `$share/<group>/…`, `$queue/…` and `$local/…` are judged by the filter
+   * that they contain. Invalid filters are refused elsewhere.
    */
   subscribe(topicFilter: string, qos: number): Decision {
     const { authorization } = this.inForce
@@ -51,14 +57,18 @@ export class Permissions {
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
     for (const rules of this.rules) {
       const decision = rules.subscribe(filter, qos, authorization.denyCovers)
-      if (decision !== undefined) return decision
+      if (decision === undefined) continue
+      const wider = "wider" in rules && authorization.checksMessages && hasWildcard(filter) ? rules.wider : undefined
+      if (decision.allowed || wider === undefined) return decision
+      this.checksMessages = true
+      return wider
     }
     return authorization.noMatch
   }
 
   /**
-   * Fetches the answers that were `awaited`; `done` is called when they are there, never within this call. Then the questions are asked
-   * again, which may have another source be asked. Returns what stops it.
+   * Fetches the answers that were `awaited`, and calls `done` when they are there, never within this call. Then the
+   * caller asks again, which may lead to a fetch from another source. Returns a function that stops it.
    */
   fetch(done: () => void): () => void {
     let left = 1
@@ -72,7 +82,7 @@ export class Permissions {
       left++
       stops.push(stop)
     }
-    // No source has one to fetch: the rules have changed meanwhile.
+    // No source has an answer to fetch, because the rules have changed meanwhile.
     queueMicrotask(one)
     return () => {
       left = Infinity
@@ -80,12 +90,17 @@ export class Permissions {
     }
   }
 
-  /** What was fetched has been taken: from here on only what is kept for a while counts. */
+  /** Says whether `fetch` has anything to fetch. */
+  get wanting(): boolean {
+    return this.rules.some((rules) => "wanting" in rules && rules.wanting)
+  }
+
+  /** Called when the fetched answers have been used. From here on, only answers that are kept for a while count. */
   settle(): void {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()
   }
 
-  /** Answers that are remembered besides the last one. */
+  /** The number of remembered answers without the last one. */
   get remembered(): number {
     return this.cache?.size ?? 0
   }
@@ -111,12 +126,13 @@ export class Permissions {
     this.cache.set(topic, decision)
   }
 
-  /** The rules have changed, or are asked for the first time. */
+  /** Called when the rules have changed, and before the first question. */
   private renew(authorization: Authorization): void {
     this.authorization = authorization
     this.rules = this.subject.superuser ? noRules : authorization.rulesFor(this.subject)
     this.conditional = this.rules.some(({ conditional }) => conditional)
     this.cache = undefined
     this.lastDecision = undefined
+    this.checksMessages = false
   }
 }

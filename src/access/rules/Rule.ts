@@ -1,12 +1,12 @@
-// What an access rule is, whichever file it was written in: plain data. The parsers make rules, ClientRules.ts asks them.
-// Invariant: every rule names the file and the line that it stands on, so that a decision can be traced to it.
+// An access rule as plain data, the same for all file formats. The parsers make rules, ClientRules.ts evaluates them.
+// Invariant: every rule has the file and the line that it comes from, so a decision can be traced to it.
 import type { AddressRange } from "./AddressRange.ts"
 import type { NamePattern } from "./NamePattern.ts"
 
 export type RuleEffect = "allow" | "deny"
 export type Action = "publish" | "subscribe"
 
-/** Whom a rule is about. */
+/** The clients that a rule is about. */
 export type Who =
   | { readonly _tag: "All" }
   | { readonly _tag: "User"; readonly name: string }
@@ -16,16 +16,16 @@ export type Who =
   | { readonly _tag: "Address"; readonly range: AddressRange }
   | { readonly _tag: "Listener"; readonly name: string }
   | { readonly _tag: "CertificateName"; readonly commonName: string }
-  /** Came in without a user name. */
+  /** A client without a user name. */
   | { readonly _tag: "Anonymous" }
   | { readonly _tag: "And"; readonly all: ReadonlyArray<Who> }
   | { readonly _tag: "Or"; readonly any: ReadonlyArray<Who> }
 
 export interface TopicSpec {
   readonly filter: string
-  /** `{eq, "…"}`: the text itself; its wildcards are characters. */
+  /** True for `{eq, "…"}`: the topic is the text itself, and its wildcards are plain characters. */
   readonly exact: boolean
-  /** Where %u and %c stand for the user name and the client id: where they are a whole level, anywhere, nowhere. */
+  /** Where %u and %c stand for the user name and the client id: only as whole levels, anywhere, or nowhere. */
   readonly placeholders: "levels" | "anywhere" | "none"
 }
 
@@ -33,29 +33,33 @@ export interface Rule {
   readonly effect: RuleEffect
   readonly who: Who
   readonly action: Action | "pubsub"
-  /** Undefined: every topic, those that begin with "$" among them. */
+  /** Undefined means every topic, including those that begin with "$". */
   readonly topics: ReadonlyArray<TopicSpec> | undefined
-  /** Bit n: QoS n. 7 is any. */
+  /** Bit n stands for QoS n. 7 means any. */
   readonly qos: number
-  /** Undefined: whether or not. A SUBSCRIBE has no RETAIN, so a rule that names it is about PUBLISH alone. */
+  /**
+   * Undefined means with or without RETAIN. A SUBSCRIBE has no RETAIN, so a rule with this condition is only about
+   * PUBLISH.
+   */
   readonly retain: boolean | undefined
   readonly line: number
 }
 
 export const anyQoS = 7
 
-/** The rules of one file, in the order in which they are asked. */
+/** The rules of one file, in the order in which they are evaluated. */
 export interface RuleFile {
   readonly file: string
   readonly rules: ReadonlyArray<Rule>
   /**
-   * "first_match": when no rule matches, the next source is asked. "mosquitto": it is denied; a name with a wildcard is denied where a
-   * pattern would be asked; a denied topic always denies the wider filters (Mosquitto looks at each message instead).
+   * Says what happens if no rule matches. With "first_match" the next source is asked. With "mosquitto" the action is
+   * denied. In that dialect a client whose name contains a wildcard is denied where a pattern would apply, and a denied
+   * topic always denies wider filters (Mosquitto checks each message instead).
    */
   readonly dialect: "first_match" | "mosquitto"
 }
 
-/** A fault in a file of rules. */
+/** A fault in a rule file. */
 export interface RuleFault {
   readonly line: number
   readonly message: string
@@ -65,27 +69,29 @@ export const formatRuleFault = (file: string, { line, message }: RuleFault): str
 
 export interface ParsedRules {
   readonly rules: RuleFile
-  /** When there is one, `rules` are not to be used. */
+  /** If there is a fault, `rules` must not be used. */
   readonly faults: ReadonlyArray<RuleFault>
 }
 
-/** Who asks: one connection. */
+/** The client of one connection, as the rules see it. */
 export interface Subject {
   readonly clientId: string
   readonly userName: string | undefined
-  /** As the socket gives it. */
+  /** The address as the socket gives it. */
   readonly address: string | undefined
   readonly listener: string | undefined
-  /** The common name of its certificate. */
+  /** The common name in the client's certificate. */
   readonly certificateName: string | undefined
   readonly superuser: boolean
-  /** Of this client alone: asked before all sources. */
+  /** True for a broker that connects as a bridge: bit 7 of its protocol level is set. */
+  readonly isBridge?: boolean
+  /** Rules for this client alone. They are asked before all sources. */
   readonly rules?: RuleFile | undefined
-  /** The link of the authentication chain that has let it in. */
+  /** The authenticator that allowed the client. */
   readonly by?: string | undefined
 }
 
-/** A client of which only the client id is left. */
+/** Returns a subject of which only the client id is known. */
 export const nobodyKnown = (clientId: string): Subject => ({
   clientId,
   userName: undefined,
@@ -95,20 +101,27 @@ export const nobodyKnown = (clientId: string): Subject => ({
   superuser: false
 })
 
-/** The answer and who gave it. One object a rule: asking makes none. */
+/** A decision and where it comes from. Each rule has one object, so a decision allocates nothing. */
 export interface Decision {
   readonly allowed: boolean
-  /** The file that decided; undefined: none did. */
+  /** The file that decided. Undefined if none did. */
   readonly file: string | undefined
-  /** 0: the file as a whole. */
+  /** 0 means the file as a whole. */
   readonly line: number
   /** "acl.config:3", "authorization.no_match" or "superuser". */
   readonly by: string
-  /** Denied because whoever decides did not answer: no reason to take away what is there. */
+  /**
+   * True if the action was denied only because a service or database did not answer. Existing subscriptions then stay.
+   */
   readonly unanswered?: true
+  /** True for a SUBSCRIBE that may match messages that the client may not read, so each message is checked. */
+  readonly filtered?: true
 }
 
-/** `ifUnknown` is what a condition counts as that cannot be judged: a name too long for a regular expression. */
+/**
+ * `ifUnknown` is the result for a condition that cannot be checked, such as a regular expression and a name that is too
+ * long.
+ */
 export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolean => {
   switch (who._tag) {
     case "All":

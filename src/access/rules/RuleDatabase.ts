@@ -1,24 +1,26 @@
-// The rules that the node keeps itself: an ordered list in memory, each rule a record in the store whose key is its place. Read at the start,
-// changed while it runs by the management API. Invariants: a rule keeps its number as long as it lives; the order in memory is the order
-// of the keys; only whole rules come in.
+// The access rules that the node keeps itself: an ordered list in memory, and a record in the store for each rule,
+// whose key is its place. They are read at the start, and the management API changes them.
+// Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
+// added.
 import { Result, Schema } from "effect"
 import type { Journal } from "../../store/Journal.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
+import { RuleSet } from "./RuleSet.ts"
 
-/** A rule in our own form, as `[[rules]]` of a TOML file has it. */
+/** A rule in the broker's own form, like `[[rules]]` in a TOML file. */
 export type RuleTable = { readonly [key: string]: Schema.Json }
 
 export interface KeptRule {
-  /** Names it: in decisions ("built_in:7"), and for its removal. */
+  /** Identifies the rule in decisions ("built_in:7") and when it is removed. */
   readonly number: number
   readonly table: RuleTable
   readonly rule: Rule
 }
 
-/** The kind of their records. */
+/** The kind of these records in the store. */
 export const ruleKind = "rule"
-/** The name of the source, and what a decision calls its file. */
+/** The name of the source, which decisions name in place of a file. */
 export const builtIn = "built_in"
 
 const Stored = Schema.fromJsonString(
@@ -26,7 +28,7 @@ const Stored = Schema.fromJsonString(
 )
 const decode = Schema.decodeUnknownResult(Stored)
 
-/** Between two places there is room for others. */
+/** The distance between two places, which leaves room for others. */
 const step = 2 ** 20
 const keyOf = (place: number): string => String(place).padStart(16, "0")
 
@@ -34,7 +36,7 @@ export interface Placed extends KeptRule {
   readonly place: number
 }
 
-/** A record of the store as a rule; undefined: it is none. */
+/** Reads a rule from a record of the store. Returns undefined if the record is no rule. */
 export const keptRuleOf = (key: string, value: Uint8Array): Placed | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
@@ -43,7 +45,7 @@ export const keptRuleOf = (key: string, value: Uint8Array): Placed | undefined =
   return faults.length > 0 ? undefined : { number, table, rule, place: Number(key) }
 }
 
-/** In their order. */
+/** `rules` are in their order. */
 export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({
   file: builtIn,
   rules: rules.map(({ rule }) => rule),
@@ -53,22 +55,28 @@ export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({
 export class RuleDatabase {
   private readonly journal: Journal
   private readonly maximum: () => number
-  private readonly changed: (rules: RuleFile) => void
+  private readonly changed: (rules: RuleSet) => void
+  /** The same rules, ready for evaluation. A change costs the same for any number of rules. */
+  readonly set = new RuleSet(ruleFileOf([]))
   private rules: Array<Placed> = []
   private lastNumber = 0
 
-  /** `changed`: puts the new rules in force. */
-  constructor(journal: Journal, maximum: () => number, changed: (rules: RuleFile) => void) {
+  /** `changed` puts the new rules in force. */
+  constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
     this.journal = journal
     this.maximum = maximum
     this.changed = changed
   }
 
-  /** From the store, in the order of the keys; nothing is written. False: it is none. */
+  /**
+   * Takes a rule from the store, so nothing is written. The caller goes through the keys in order. Returns false if the
+   * record is no rule.
+   */
   load(key: string, value: Uint8Array): boolean {
     const rule = keptRuleOf(key, value)
     if (rule === undefined) return false
     this.rules.push(rule)
+    this.set.put(rule.rule, rule.place)
     this.lastNumber = Math.max(this.lastNumber, rule.number)
     return true
   }
@@ -81,8 +89,11 @@ export class RuleDatabase {
     return ruleFileOf(this.rules)
   }
 
-  /** `before`: the number of the rule that it goes before; undefined: it is the last. A text: what is wrong. */
-  add(table: RuleTable, before: number | undefined): { readonly number: number; readonly group: number } | string {
+  /**
+   * `before` is the number of the rule that the new one precedes. Undefined adds it at the end. Returns a text that
+   * says what is wrong, if the rule has a fault.
+   */
+  add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | string {
     if (this.rules.length >= this.maximum()) return "there are authorization.max_built_in_rules rules already"
     const number = this.lastNumber + 1
     const { faults, rule } = readRuleTable(table, number)
@@ -92,38 +103,46 @@ export class RuleDatabase {
     const place = this.placeAt(at)
     const placed: Placed = { number, table, rule, place }
     this.rules = this.rules.toSpliced(at, 0, placed)
+    this.set.put(rule, place)
     this.lastNumber = number
-    const group = this.journal.putRecord(ruleKind, keyOf(place), stored(placed))
-    this.changed(this.file)
-    return { number, group }
+    const batch = this.journal.putRecord(ruleKind, keyOf(place), stored(placed))
+    this.changed(this.set)
+    return { number, batch }
   }
 
-  /** Undefined: there is no such rule. */
-  remove(number: number): { readonly group: number } | undefined {
+  /** Returns undefined if there is no such rule. */
+  remove(number: number): { readonly batch: number } | undefined {
     const rule = this.rules.find((one) => one.number === number)
     if (rule === undefined) return undefined
     this.rules = this.rules.filter((one) => one !== rule)
-    const group = this.journal.deleteRecord(ruleKind, keyOf(rule.place))
-    this.changed(this.file)
-    return { group }
+    this.set.drop(rule.rule, rule.place)
+    const batch = this.journal.deleteRecord(ruleKind, keyOf(rule.place))
+    this.changed(this.set)
+    return { batch }
   }
 
-  /** As another node has it; null: removed there. False: it is none, or one too many. */
+  /**
+   * Takes a rule from another node. Null means that it was removed there. Returns false if the value is no rule, or one
+   * too many.
+   */
   take(key: string, value: Uint8Array | null): boolean {
     const before = this.rules
-    this.rules = before.filter(({ place }) => keyOf(place) !== key)
+    const former = before.find(({ place }) => keyOf(place) === key)
+    this.rules = before.filter((one) => one !== former)
+    if (former !== undefined) this.set.drop(former.rule, former.place)
     if (value !== null && (this.rules.length >= this.maximum() || !this.load(key, value))) {
       this.rules = before
+      if (former !== undefined) this.set.put(former.rule, former.place)
       return false
     }
     this.rules.sort((a, b) => a.place - b.place)
     if (value === null) this.journal.deleteRecord(ruleKind, key)
     else this.journal.putRecord(ruleKind, key, value)
-    this.changed(this.file)
+    this.changed(this.set)
     return true
   }
 
-  /** A place before the rule at `index`, after the one before it. */
+  /** Returns a place before the rule at `index` and after the one before it. */
   private placeAt(index: number): number {
     const below = this.rules[index - 1]?.place ?? 0
     const above = this.rules[index]?.place ?? below + 2 * step
@@ -133,11 +152,17 @@ export class RuleDatabase {
     return this.placeAt(index)
   }
 
-  /** There was no room between two: all get new places. */
+  /** Gives all rules new places, because there was no room between two of them. */
   private spread(): void {
-    for (const { place } of this.rules) this.journal.deleteRecord(ruleKind, keyOf(place))
+    for (const { place, rule } of this.rules) {
+      this.journal.deleteRecord(ruleKind, keyOf(place))
+      this.set.drop(rule, place)
+    }
     this.rules = this.rules.map((one, index) => ({ ...one, place: (index + 1) * step }))
-    for (const one of this.rules) this.journal.putRecord(ruleKind, keyOf(one.place), stored(one))
+    for (const one of this.rules) {
+      this.journal.putRecord(ruleKind, keyOf(one.place), stored(one))
+      this.set.put(one.rule, one.place)
+    }
   }
 }
 

@@ -1,137 +1,209 @@
-// The rules of one file, ready to be asked: makes the ClientRules of each client. Owned by an Authorization, never changed. Rules about
-// one user or one client id are found by that name, so that thousands of them cost a new client nothing. Invariant: a name that is put
-// in for %u or %c is one level and no wildcard, and opens no topic that begins with "$".
-import { ClientRules, type Entry, SharedRules } from "./ClientRules.ts"
-import { anyQoS, concerns, type Decision, type Rule, type RuleFile, type Subject, type TopicSpec } from "./Rule.ts"
-import { isPersonal, substitute } from "./substitute.ts"
+// The rules of one file, ready for evaluation. Rules about one user, client id, address range, listener or certificate
+// are in a table for this kind of name. All other rules are in a common table. So a new client costs a few look-ups for
+// any number of rules. An Authorization owns it, and only RuleDatabase changes it. Invariant: a name that replaces %u
+// or %c is one level without a wildcard, and never opens a topic that begins with "$".
+import { addressBytes } from "./AddressRange.ts"
+import { ClientFacts } from "./ClientFacts.ts"
+import { ClientRules } from "./ClientRules.ts"
+import { type Entry, everyPacket, packetsOf } from "./Entry.ts"
+import { type Decision, nobodyKnown, type Rule, type RuleFile, type Subject, type TopicSpec, type Who } from "./Rule.ts"
+import { atOnce, type Steps } from "./steps.ts"
+import { TopicIndex } from "./TopicIndex.ts"
+import { type RuleTable, TopicList } from "./TopicList.ts"
 
-/** Sets of rules that many clients have in common. */
-const sharedAtMost = 256
-
-interface Prepared {
-  readonly rule: Rule
-  readonly decision: Decision
-  /** The topics that are the same for every client. */
-  readonly entries: ReadonlyArray<Entry>
-  readonly personal: ReadonlyArray<readonly [spec: TopicSpec, order: number]>
-}
+/** A table with more topics than this becomes an index. */
+const listedAtMost = 16
 
 export class RuleSet {
   readonly file: string
-  private readonly prepared: ReadonlyArray<Prepared>
-  private readonly last: Entry | undefined
-  /** Mosquitto's file: where the patterns begin, and what a name with a wildcard meets there. */
-  private readonly patternsAt: number
-  private readonly wildcardName: Entry
   private readonly isMosquitto: boolean
-  /** Indices of rules: about everyone, by user name, by client id, the others. */
-  private readonly everyone: ReadonlyArray<number>
-  private readonly users: ReadonlyMap<string, ReadonlyArray<number>>
-  private readonly clients: ReadonlyMap<string, ReadonlyArray<number>>
-  private readonly judged: ReadonlyArray<number>
-  private readonly shared = new Map<string, SharedRules>()
+  private common: RuleTable = new TopicList()
+  /** The keys are made by `placesOf`. */
+  private readonly named = new Map<string, RuleTable>()
+  /** The prefix lengths of all address ranges. */
+  private readonly prefixes = new Set<number>()
+  /** For Mosquitto's file: the order at which the patterns begin. */
+  private patternsAt = Infinity
+  private alone: ClientRules | undefined
 
   constructor({ dialect, file, rules }: RuleFile) {
     this.file = file
     this.isMosquitto = dialect === "mosquitto"
-    let order = 0
-    this.prepared = rules.map((rule) => {
-      const decision = { allowed: rule.effect === "allow", file, line: rule.line, by: `${file}:${rule.line}` }
-      const entries: Array<Entry> = []
-      const personal: Array<readonly [TopicSpec, number]> = []
-      if (rule.topics === undefined) entries.push(entryOf(rule, decision, undefined, false, order++))
-      for (const spec of rule.topics ?? []) {
-        if (isPersonal(spec)) personal.push([spec, order++])
-        else entries.push(entryOf(rule, decision, spec.filter, spec.exact, order++))
-      }
-      return { rule, decision, entries, personal }
-    })
-    const denial = (by: string): Entry =>
-      entryOf(denyAll, { allowed: false, file, line: 0, by: `${file}: ${by}` }, undefined, false, order)
-    this.last = this.isMosquitto ? denial("no rule grants it") : undefined
-    this.wildcardName = denial("a wildcard in a name")
-    const patternsAt = rules.findIndex(({ topics }) => topics?.some(({ placeholders }) => placeholders === "anywhere"))
-    this.patternsAt = this.isMosquitto && patternsAt >= 0 ? patternsAt : Infinity
-    const everyone: Array<number> = []
-    const judged: Array<number> = []
-    const users = new Map<string, Array<number>>()
-    const clients = new Map<string, Array<number>>()
-    const under = (names: Map<string, Array<number>>, name: string, index: number) => {
-      const there = names.get(name)
-      if (there === undefined) names.set(name, [index])
-      else there.push(index)
-    }
-    for (const [index, { who }] of rules.entries()) {
-      if (who._tag === "All") everyone.push(index)
-      else if (who._tag === "User") under(users, who.name, index)
-      else if (who._tag === "Client") under(clients, who.clientId, index)
-      else judged.push(index)
-    }
-    this.everyone = everyone
-    this.users = users
-    this.clients = clients
-    this.judged = judged
+    atOnce(this.add(rules))
+  }
+
+  /** Makes the same set in steps. */
+  static *inSteps(file: RuleFile): Steps<RuleSet> {
+    const set = new RuleSet({ ...file, rules: [] })
+    yield* set.add(file.rules)
+    return set
+  }
+
+  /** The number of topics in all rules. A topic that is in several tables counts several times. */
+  get size(): number {
+    return [...this.named.values()].reduce((sum, { size }) => sum + size, this.common.size)
   }
 
   for(subject: Subject): ClientRules {
-    // Mosquitto denies a name with a wildcard whatever its patterns would have decided.
-    const stopsAt = hasWildcardName(subject) ? this.patternsAt : Infinity
-    const judged = this.judged.filter((index) => {
-      const rule = this.prepared[index]?.rule
-      return rule !== undefined && concerns(rule.who, subject, rule.effect === "deny")
-    })
-    const key = `${stopsAt}:${judged.join()}`
-    let shared = this.shared.get(key)
-    if (shared === undefined) {
-      const mine = [...this.everyone, ...judged].filter((index) => index < stopsAt).toSorted(byNumber)
-      shared = this.share(mine, stopsAt === Infinity ? this.last : this.wildcardName)
-      if (this.shared.size >= sharedAtMost) this.shared.clear()
-      this.shared.set(key, shared)
+    const named = this.named.size === 0 ? [] : this.tablesOf(subject)
+    // Mosquitto denies a client whose name has a wildcard, whatever its patterns would have decided.
+    const isWild = this.isMosquitto && this.patternsAt < Infinity && hasWildcardName(subject)
+    if (named.length === 0 && !this.common.differs && !isWild) {
+      return this.alone ??= new ClientRules(
+        [this.common],
+        new ClientFacts(nobodyKnown("")),
+        this.last,
+        this.wider
+      )
     }
-    const users = subject.userName === undefined ? undefined : this.users.get(subject.userName)
-    const clients = this.clients.get(subject.clientId)
-    if (users === undefined && clients === undefined && shared.personal.length === 0) return shared.alone
-    const own = [...users ?? [], ...clients ?? [], ...shared.personal].filter((index) => index < stopsAt)
-    return new ClientRules(shared, this.own(own.toSorted(byNumber), subject))
+    const last = isWild ? this.denial("a wildcard in a name", this.patternsAt) : this.last
+    return new ClientRules([this.common, ...named], new ClientFacts(subject), last, this.wider)
   }
 
-  private share(mine: ReadonlyArray<number>, last: Entry | undefined): SharedRules {
-    const entries = mine.flatMap((index) => this.prepared[index]?.entries ?? [])
-    return new SharedRules(
-      last === undefined ? entries : [...entries, last],
-      mine.filter((index) => (this.prepared[index]?.personal.length ?? 0) > 0),
-      this.isMosquitto
-    )
+  private get wider(): Decision | undefined {
+    const by = `${this.file}: each message is checked`
+    return this.isMosquitto ? { allowed: true, file: this.file, line: 0, by, filtered: true } : undefined
   }
 
-  /** What this client shares with nobody: rules that name it, and topics with its names in them. */
-  private own(indices: ReadonlyArray<number>, subject: Subject): ReadonlyArray<Entry> {
-    const found: Array<Entry> = []
-    for (const index of indices) {
-      const prepared = this.prepared[index]
-      if (prepared === undefined) continue
-      const { decision, entries, personal, rule } = prepared
-      if (rule.who._tag === "User" || rule.who._tag === "Client") found.push(...entries)
-      for (const [spec, order] of personal) {
-        const filter = substitute(spec, subject, decision.allowed)
-        if (filter !== null) found.push(entryOf(rule, decision, filter, false, order))
+  private get last(): Entry | undefined {
+    return this.isMosquitto ? this.denial("no rule grants it", Infinity) : undefined
+  }
+
+  private denial(by: string, order: number): Entry {
+    const decision = { allowed: false, file: this.file, line: 0, by: `${this.file}: ${by}` }
+    return { decision, topic: undefined, who: undefined, packets: everyPacket, order }
+  }
+
+  private *add(rules: ReadonlyArray<Rule>): Steps<void> {
+    for (const [index, rule] of rules.entries()) {
+      this.put(rule, index)
+      yield
+    }
+  }
+
+  /** `place` is a whole number that no other rule has. The rule with the lowest one is evaluated first. */
+  put(rule: Rule, place: number): void {
+    const { effect, line, who } = rule
+    const topics = topicsOf(rule)
+    const decision = { allowed: effect === "allow", file: this.file, line, by: `${this.file}:${line}` }
+    const packets = packetsOf(rule)
+    const names = placesOf(who)
+    const rest = isSaidByPlace(who) ? undefined : who
+    addPrefixes(who, this.prefixes)
+    for (const [index, topic] of topics.entries()) {
+      const order = place + index / topics.length
+      if (topic?.placeholders === "anywhere" && order < this.patternsAt) this.patternsAt = order
+      const entry = { decision, topic, who: rest, packets, order }
+      if (names === undefined) this.common = withEntry(this.common, entry)
+      for (const name of names ?? []) this.named.set(name, withEntry(this.named.get(name) ?? new TopicList(), entry))
+    }
+    this.alone = undefined
+  }
+
+  /** Takes the same rule and place as `put`. */
+  drop(rule: Rule, place: number): void {
+    const topics = topicsOf(rule)
+    const names = placesOf(rule.who)
+    for (const [index, topic] of topics.entries()) {
+      const order = place + index / topics.length
+      if (names === undefined) this.common.remove(topic, order)
+      for (const name of names ?? []) {
+        const table = this.named.get(name)
+        table?.remove(topic, order)
+        if (table?.size === 0) this.named.delete(name)
       }
     }
-    return found.toSorted((a, b) => a.order - b.order)
+    this.alone = undefined
+  }
+
+  private tablesOf(subject: Subject): ReadonlyArray<RuleTable> {
+    const { address, certificateName, clientId, listener, userName } = subject
+    const tables: Array<RuleTable> = []
+    const add = (place: string) => {
+      const table = this.named.get(place)
+      if (table !== undefined) tables.push(table)
+    }
+    add(places.client(clientId))
+    add(userName === undefined ? places.anonymous : places.user(userName))
+    if (listener !== undefined) add(places.listener(listener))
+    if (certificateName !== undefined) add(places.certificate(certificateName))
+    const bytes = address === undefined ? undefined : addressBytes(address)
+    if (bytes !== undefined) { for (const bits of this.prefixes) add(places.range(bytes, bits)) }
+    return tables
   }
 }
 
-const byNumber = (a: number, b: number): number => a - b
+const withEntry = (table: RuleTable, entry: Entry): RuleTable => {
+  let target = table
+  if (table instanceof TopicList && table.size >= listedAtMost) {
+    target = new TopicIndex()
+    for (const one of table.entries) target.add(one)
+  }
+  target.add(entry)
+  return target
+}
 
-const denyAll = { action: "pubsub", qos: anyQoS, retain: undefined } as const
+/** Undefined stands for every topic. */
+const topicsOf = ({ topics }: Rule): ReadonlyArray<TopicSpec | undefined> => topics ?? [undefined]
 
-const entryOf = (
-  { action, qos, retain }: Pick<Rule, "action" | "qos" | "retain">,
-  decision: Decision,
-  filter: string | undefined,
-  exact: boolean,
-  order: number
-): Entry => ({ action, decision, filter, exact, qos, retain, order })
+/** Makes the names of the tables. */
+const places = {
+  anonymous: "-",
+  user: (name: string): string => `u${name}`,
+  client: (clientId: string): string => `c${clientId}`,
+  listener: (name: string): string => `l${name}`,
+  certificate: (commonName: string): string => `n${commonName}`,
+  range: (bytes: ReadonlyArray<number>, bits: number): string => {
+    const whole = bits >> 3
+    const last = (bytes[whole] ?? 0) & (0xff00 >> (bits & 7))
+    return `a${bytes.length}/${bits}:${bytes.slice(0, whole).join(".")}.${last}`
+  }
+}
+
+/** Returns the tables of the clients that a rule can be about. Undefined means that it can be about any client. */
+const placesOf = (who: Who): ReadonlyArray<string> | undefined => {
+  switch (who._tag) {
+    case "User":
+      return [places.user(who.name)]
+    case "Client":
+      return [places.client(who.clientId)]
+    case "Address":
+      return [places.range(who.range.bytes, who.range.bits)]
+    case "Listener":
+      return [places.listener(who.name)]
+    case "CertificateName":
+      return [places.certificate(who.commonName)]
+    case "Anonymous":
+      return [places.anonymous]
+    case "And":
+      return who.all.map(placesOf).find((found) => found !== undefined)
+    case "Or": {
+      const found = who.any.map(placesOf)
+      return found.includes(undefined) ? undefined : [...new Set(found.flatMap((one) => one ?? []))]
+    }
+    default:
+      return undefined
+  }
+}
+
+const addPrefixes = (who: Who, prefixes: Set<number>): void => {
+  if (who._tag === "Address") prefixes.add(who.range.bits)
+  for (const one of who._tag === "And" ? who.all : who._tag === "Or" ? who.any : []) addPrefixes(one, prefixes)
+}
+
+/** True if a client that uses the table meets the whole condition already. */
+const isSaidByPlace = (who: Who): boolean => {
+  switch (who._tag) {
+    case "And":
+    case "UserPattern":
+    case "ClientPattern":
+      return false
+    case "Or":
+      return who.any.every((one) => one._tag !== "All" && isSaidByPlace(one))
+    default:
+      return true
+  }
+}
 
 const hasWildcardName = ({ clientId, userName }: Subject): boolean =>
   /[+#]/.test(clientId) || /[+#]/.test(userName ?? "")

@@ -1,11 +1,12 @@
-// The original's default rules, for a node that has no file of its own: the rules of etc/acl.config, line by line.
-// Invariant: the two say the same (test/access/rules/defaultRules.test.ts).
+// The rules of a node without a rule file of its own: those of etc/acl.config, line by line. Clients of other machines
+// may do everything but read `$SYS`.
+// Invariant: both texts are the same (test/access/rules/defaultRules.test.ts).
 
-/** What a decision by these rules names as its file. */
+/** The name of these rules in decisions. */
 export const defaultRulesName = "default rules"
 
 export const defaultRules = `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.
-{allow, {ipaddr, "127.0.0.1"}, pubsub, ["$SYS/#", "#"]}.
-{deny, all, subscribe, ["$SYS/#", {eq, "#"}]}.
+{allow, {'or', [{ipaddr, "127.0.0.0/8"}, {ipaddr, "::1"}]}, pubsub, ["$SYS/#", "#"]}.
+{deny, all, subscribe, ["$SYS/#"]}.
 {allow, all}.
 `

@@ -1,21 +1,24 @@
-// Reads the files of [authorization] and gives the rules, or every fault of all of them. Used at the start, by a reload and by the command
-// line. Invariant: rules with a fault are never in force, not even those without.
+// Reads the sources of `[authorization]` and returns the rules, or all faults of all sources. Used at the start, at a
+// reload and by the command line.
+// Invariant: if one rule has a fault, none of them comes into force.
 import { Data, Effect, type FileSystem, type Scope } from "effect"
-import type { RuleSourceType, Settings } from "../../config/Settings.ts"
+import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
+import { isDatabaseType } from "../../config/sections/databases.ts"
 import { readText } from "../readText.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
 import { defaultRules, defaultRulesName } from "./defaultRules.ts"
 import type { FetchedSource, KnownRules } from "./FetchedRules.ts"
 import type { SourceParts } from "./HttpRules.ts"
-import type { FetchedSettings, FetchedType } from "./makeFetchedRules.ts"
 import { parseAclConfig } from "./parseAclConfig.ts"
 import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
 import { parseTomlRules } from "./parseTomlRules.ts"
 import { builtIn } from "./RuleDatabase.ts"
 import { formatRuleFault, type ParsedRules, type RuleFile } from "./Rule.ts"
+import { RuleSet } from "./RuleSet.ts"
+import { atOnce, inSlices, type Steps } from "./steps.ts"
 
-/** One line a fault. */
+/** Each fault is one line. */
 export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly faults: ReadonlyArray<string> }> {
   /** EX_CONFIG of sysexits.h. */
   readonly exitCode = 78
@@ -25,23 +28,24 @@ export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly fa
 }
 
 /** Sources that are text. */
-export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | FetchedType>
+export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | DatabaseType>
 
-const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => ParsedRules } = {
+const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
   default: parseAclConfig,
   acl_config: parseAclConfig,
   mosquitto: parseMosquittoAcl,
   toml: parseTomlRules
 }
 
-export const parseRules = (type: RuleTextType, file: string, text: string): ParsedRules => parsers[type](file, text)
+export const parseRules = (type: RuleTextType, file: string, text: string): ParsedRules =>
+  atOnce(parsers[type](file, text))
 
-export type RuleSettings = Pick<Settings, "authorization" | "auth_http"> & FetchedSettings
+export type RuleSettings = Pick<Settings, "authorization" | "auth_http"> & DatabaseSettings
 
-/** What those who are connected have of rules that were fetched: from one reload to the next. */
-export type KnownByType = { readonly [Type in FetchedType]: KnownRules }
+/** The fetched rules of connected clients, which stay over a reload. */
+export type KnownByType = { readonly [Type in DatabaseType]: KnownRules }
 
-/** The sessions of its databases end with the scope. */
+/** The connections to databases are closed with the scope. */
 export const loadRules = Effect.fn("loadRules")(function* (
   settings: RuleSettings,
   parts: SourceParts,
@@ -56,7 +60,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
   }
   for (const { path, type } of authorization.sources) {
     if (type === "built_in") {
-      // Put in place by who has them (Authorization.replacing).
+      // `Authorization.replacing` fills in the rules that the node keeps itself.
       files.push(noRules)
       continue
     }
@@ -69,7 +73,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
       if (source !== undefined) files.push(source)
       continue
     }
-    if (type === "postgres" || type === "mysql" || type === "redis") {
+    if (isDatabaseType(type)) {
       yield* fetchedRules(type, settings, known[type], parts).pipe(
         Effect.map((source) => files.push(source)),
         Effect.catch((all) => Effect.sync(() => faults.push(...all)))
@@ -79,8 +83,14 @@ export const loadRules = Effect.fn("loadRules")(function* (
     const file = type === "default" ? defaultRulesName : path
     const text = type === "default" ? defaultRules : yield* Effect.catch(readText("authorization.sources", path), noted)
     if (text === undefined) continue
-    const parsed = parseRules(type, file, text)
-    files.push(parsed.rules)
+    const parsed = yield* inSlices(parsers[type](file, text))
+    files.push(yield* inSlices(RuleSet.inSteps(parsed.rules)))
+    if (parsed.rules.rules.length === 0 && parsed.faults.length === 0) {
+      const effect = parsed.rules.dialect === "mosquitto"
+        ? { effect: "it denies everything" }
+        : { no_match: authorization.noMatch }
+      parts.log.warning("this file has no access rules", { file, ...effect })
+    }
     faults.push(...parsed.faults.map((fault) => formatRuleFault(file, fault)))
   }
   if (faults.length > 0) return yield* new RulesInvalid({ faults })
@@ -96,14 +106,14 @@ const httpRules = Effect.fnUntraced(function* (
   if (http.aclReq === "") {
     return yield* Effect.fail(`auth_http.acl_req: needed by authorization.sources { type = "http" }`)
   }
-  // An HTTP client costs start-up time: only who has such a source pays for it.
+  // An HTTP client costs start-up time, so it is loaded only for this source.
   const { makeHttpRules } = yield* Effect.promise(() => import("./makeHttpRules.ts"))
   return yield* makeHttpRules(http, authorization, parts)
 })
 
 const fetchedRules = (
-  type: FetchedType,
-  settings: FetchedSettings,
+  type: DatabaseType,
+  settings: DatabaseSettings,
   known: KnownRules,
   parts: SourceParts
 ): Effect.Effect<FetchedSource, ReadonlyArray<string>, FileSystem.FileSystem | Scope.Scope> =>

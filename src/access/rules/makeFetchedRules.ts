@@ -1,36 +1,21 @@
-// From the table of a database to the rule source of its name. Invariant: rows with a fault are no rules, not even those without.
+// Makes the rule source of a database from its table of settings.
+// Invariant: if one row has a fault, none of the client's rows count.
 import { Effect, type FileSystem, type Scope } from "effect"
-import type { Settings } from "../../config/Settings.ts"
-import { makeMysql, makePostgres, makeRedis } from "../backends/makeBackend.ts"
+import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"
+import { makeBackend } from "../backends/makeBackend.ts"
 import type { Backend } from "../backends/Backend.ts"
-import { rulesOfRows } from "../backends/rowRules.ts"
+import { rulesOfRows } from "../backends/rulesOfRows.ts"
 import { FetchedSource, type KnownRules } from "./FetchedRules.ts"
 import type { SourceParts } from "./HttpRules.ts"
 import type { RuleFile, Subject } from "./Rule.ts"
 
-export type FetchedType = "postgres" | "mysql" | "redis"
-export type FetchedSettings = Pick<Settings, `auth_${FetchedType}`>
-
-const backendOf = (type: FetchedType, settings: FetchedSettings, parts: SourceParts) => {
-  switch (type) {
-    case "postgres":
-      return makePostgres(settings.auth_postgres, parts)
-    case "mysql":
-      return makeMysql(settings.auth_mysql, parts)
-    case "redis":
-      return makeRedis(settings.auth_redis, parts)
-    default:
-      return type satisfies never
-  }
-}
-
 export const makeFetchedRules = (
-  type: FetchedType,
-  settings: FetchedSettings,
+  type: DatabaseType,
+  settings: DatabaseSettings,
   known: KnownRules,
   parts: SourceParts
 ): Effect.Effect<FetchedSource, ReadonlyArray<string>, Scope.Scope | FileSystem.FileSystem> =>
-  Effect.map(backendOf(type, settings, parts), (backend) => {
+  Effect.map(makeBackend(type, settings[`auth_${type}`], parts), (backend) => {
     const { aclOnFailure: onFailure, aclRefreshMillis: refreshMillis, poolSize: fetches } = settings[`auth_${type}`]
     const find = (subject: Subject) => rulesOf(backend, subject)
     return new FetchedSource({ name: type, find, onFailure, refreshMillis, fetches, known, parts })

@@ -1,34 +1,37 @@
-// The original's acl.config: one Erlang term a rule, each with a full stop. Pure. Invariant: every fault is found, with its line; a rule
-// with a fault is none.
-//
-//   {allow | deny, all}.
-//   {allow | deny, Who, publish | subscribe | pubsub, [Topic, ...]}.
-//   Who   = all | {user, all | "name"} | {client, all | "id"} | {ipaddr, "10.0.0.0/8"} | {'and', [Who]} | {'or', [Who]}
-//   Topic = "filter" | {eq, "text"}; %u and %c (older: $u and $c) as whole levels
+// Parses acl.config of the original emqttd: one Erlang term for each rule, with a full stop at its end. Invariant:
+// every fault is found, with its line, and a rule with a fault is not used.    {allow | deny, all}.   {allow | deny,
+// Who, publish | subscribe | pubsub, [Topic, ...]}.   Who   = all | {user, all | "name"} | {client, all | "id"} |
+// {ipaddr, "10.0.0.0/8"} | {'and', [Who]} | {'or', [Who]}   Topic = "filter" | {eq, "text"}; %u and %c (older: $u and
+// $c) as whole levels  The words of EMQX 4 and 5 work too: username, clientid, {re, "…"}, ipaddrs, the action all,
+// {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
+import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleFault, type TopicSpec, type Who } from "./Rule.ts"
+import type { Steps } from "./steps.ts"
 
-export const parseAclConfig = (file: string, text: string): ParsedRules => {
-  const { faults: syntaxFaults, terms } = readTerms(text)
-  const faults: Array<RuleFault> = [...syntaxFaults]
-  const rules = terms.flatMap((term) => {
+export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> {
+  const faults: Array<RuleFault> = []
+  const rules: Array<Rule> = []
+  for (const term of readTerms(text)) {
+    yield
+    if (term._tag === "Fault") {
+      faults.push(term)
+      continue
+    }
     const reader = new RuleReader()
     const rule = reader.rule(term)
     faults.push(...reader.faults)
-    return rule === undefined || reader.faults.length > 0 ? [] : [rule]
-  })
-  return {
-    rules: { file, rules, dialect: "first_match" },
-    faults: faults.toSorted((a, b) => a.line - b.line)
+    if (rule !== undefined && reader.faults.length === 0) rules.push(rule)
   }
+  return { rules: { file, rules, dialect: "first_match" }, faults: faults.toSorted((a, b) => a.line - b.line) }
 }
 
 const everyone: Who = { _tag: "All" }
 const nobody: Who = { _tag: "Or", any: [] }
 
-/** The term as the file would have it, cut to what a line bears. */
+/** Writes the term as in the file, shortened to fit a line. */
 const show = (term: Term): string => {
   const text = write(term)
   return text.length > 60 ? `${text.slice(0, 57)}...` : text
@@ -53,6 +56,50 @@ const write = (term: Term): string => {
 
 const isAtom = (term: Term | undefined, name: string): boolean => term?._tag === "Atom" && term.name === name
 
+const actions: ReadonlyMap<string, Rule["action"]> = new Map([
+  ["publish", "publish"],
+  ["subscribe", "subscribe"],
+  ["pubsub", "pubsub"],
+  ["all", "pubsub"]
+])
+
+/** Reads `[{qos, 1}, {retain, true}]`. Returns undefined for anything else. */
+const optionsOf = (term: Term): Pick<Rule, "qos" | "retain"> | undefined => {
+  let [qos, retain]: [number, boolean | undefined] = [anyQoS, undefined]
+  if (term._tag !== "List") return undefined
+  for (const item of term.items) {
+    const [key, value] = item._tag === "Tuple" && item.items.length === 2 ? item.items : []
+    if (isAtom(key, "qos") && value !== undefined) {
+      const levels = (value._tag === "List" ? value.items : [value]).map((one) =>
+        one._tag === "Number" ? one.value : -1
+      )
+      if (!levels.every((level) => level >= 0 && level <= 2)) return undefined
+      qos = levels.reduce((bits, level) => bits | 1 << level, 0)
+    } else if (isAtom(key, "retain") && (isAtom(value, "true") || isAtom(value, "false"))) {
+      retain = isAtom(value, "true")
+    } else if (!isAtom(key, "retain") || !isAtom(value, "all")) return undefined
+  }
+  return { qos, retain }
+}
+
+/** EMQX searches for the expression anywhere in the name. Here it has to match the whole name. */
+const wholeNames = (source: string): string => {
+  const alternatives = [""]
+  let depth = 0
+  for (const [part] of source.matchAll(/\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|./gsu)) {
+    if (part === "(") depth++
+    if (part === ")") depth--
+    if (part === "|" && depth === 0) alternatives.push("")
+    else alternatives[alternatives.length - 1] += part
+  }
+  const whole = alternatives.map((text) => {
+    const begins = text.startsWith("^")
+    const ends = /(?:^|[^\\])(?:\\\\)*\$$/.test(text)
+    return `${begins ? "" : ".*"}(?:${text.slice(begins ? 1 : 0, ends ? -1 : undefined)})${ends ? "" : ".*"}`
+  })
+  return whole.join("|")
+}
+
 class RuleReader {
   readonly faults: Array<RuleFault> = []
 
@@ -69,23 +116,26 @@ class RuleReader {
     }
     const common = {
       effect: effect === "allow" ? effect : "deny",
-      qos: anyQoS,
-      retain: undefined,
       line: term.line
     } as const
     if (term.items.length === 2 && isAtom(whoTerm, "all")) {
-      return { ...common, who: everyone, action: "pubsub", topics: undefined }
+      return { ...common, who: everyone, action: "pubsub", qos: anyQoS, retain: undefined, topics: undefined }
     }
     if (whoTerm === undefined || actionTerm === undefined || topicsTerm === undefined || more.length > 0) {
       return this.fault(term, `expected ${shape}, got ${show(term)}`)
     }
     const who = this.who(whoTerm)
-    const action = actionTerm._tag === "Atom" ? actionTerm.name : undefined
-    const topics = this.topics(topicsTerm)
-    if (action !== "publish" && action !== "subscribe" && action !== "pubsub") {
-      return this.fault(actionTerm, `expected publish, subscribe or pubsub, got ${show(actionTerm)}`)
-    }
-    return { ...common, who, action, topics }
+    const about = this.action(actionTerm)
+    return { ...common, ...about, who, topics: this.topics(topicsTerm) }
+  }
+
+  private action(term: Term): Pick<Rule, "action" | "qos" | "retain"> {
+    const [word, options] = term._tag === "Tuple" && term.items.length === 2 ? term.items : [term]
+    const action = word?._tag === "Atom" ? actions.get(word.name) : undefined
+    const read = options === undefined ? { qos: anyQoS, retain: undefined } : optionsOf(options)
+    if (action !== undefined && read !== undefined) return { ...read, action }
+    this.fault(term, `expected publish, subscribe or pubsub, got ${show(term)}`)
+    return { action: "pubsub", qos: anyQoS, retain: undefined }
   }
 
   private who(term: Term): Who {
@@ -94,15 +144,20 @@ class RuleReader {
     if (kind?._tag !== "Atom" || value === undefined) return this.badWho(term)
     switch (kind.name) {
       case "user":
+      case "username":
       case "client":
-        // As in the original, {user, all} is everyone: those without a user name too.
-        if (isAtom(value, "all")) return everyone
-        if (value._tag !== "Text") return this.badWho(term, `expected all or a "name" after ${kind.name}`)
-        return kind.name === "user" ? { _tag: "User", name: value.text } : { _tag: "Client", clientId: value.text }
+      case "clientid":
+        return this.named(term, kind.name.startsWith("user"), value)
       case "ipaddr": {
         const range = value._tag === "Text" ? AddressRange.parse(value.text) : undefined
         if (range === undefined) return this.badWho(term, `expected an address or a range as "10.0.0.0/8"`)
         return { _tag: "Address", range }
+      }
+      case "ipaddrs": {
+        if (value._tag !== "List") return this.badWho(term, "expected a list after ipaddrs")
+        const ranges = value.items.map((item) => item._tag === "Text" ? AddressRange.parse(item.text) : undefined)
+        if (ranges.includes(undefined)) return this.badWho(term, `expected addresses or ranges as "10.0.0.0/8"`)
+        return { _tag: "Or", any: ranges.flatMap((range) => range === undefined ? [] : [{ _tag: "Address", range }]) }
       }
       case "and":
       case "or": {
@@ -113,6 +168,21 @@ class RuleReader {
       default:
         return this.badWho(term)
     }
+  }
+
+  private named(term: Term, isUser: boolean, value: Term): Who {
+    // As in the original emqttd, {user, all} means every client, even without a user name.
+    if (isAtom(value, "all")) return everyone
+    if (value._tag === "Text") {
+      return isUser ? { _tag: "User", name: value.text } : { _tag: "Client", clientId: value.text }
+    }
+    const [re, source] = value._tag === "Tuple" && value.items.length === 2 ? value.items : []
+    if (!isAtom(re, "re") || source?._tag !== "Text") {
+      return this.badWho(term, `expected all, a "name" or {re, "expression"}`)
+    }
+    const pattern = NamePattern.parse(wholeNames(source.text))
+    if (typeof pattern === "string") return this.badWho(term, pattern)
+    return isUser ? { _tag: "UserPattern", pattern } : { _tag: "ClientPattern", pattern }
   }
 
   private badWho(
@@ -135,7 +205,18 @@ class RuleReader {
       const filter = term.text.split("/").map((level) => level === "$u" ? "%u" : level === "$c" ? "%c" : level).join(
         "/"
       )
-      if (validateTopicFilter(filter)) return [{ filter, exact: false, placeholders: "levels" }]
+        .replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
+      const [unknown] = /\$\{\w+\}/.exec(filter) ?? []
+      if (unknown !== undefined) {
+        this.fault(term, `${unknown} is not known here; there are \${username} and \${clientid}`)
+      }
+      // EMQX replaces its own placeholders anywhere, but %u and %c only as whole levels.
+      const isPart = term.text.split("/").some((level) =>
+        /.\$\{(?:username|clientid)\}|\$\{(?:username|clientid)\}./.test(level)
+      )
+      if (validateTopicFilter(filter)) {
+        return [{ filter, exact: false, placeholders: isPart ? "anywhere" : "levels" }]
+      }
       this.fault(term, `${show(term)} is no topic filter`)
       return []
     }

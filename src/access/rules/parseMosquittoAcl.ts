@@ -1,8 +1,10 @@
-// Mosquitto's acl_file: `user NAME`, `topic [read|write|readwrite|deny] FILTER`, `pattern [...] FILTER` with %u and %c. Pure. Its own order
-// holds: denials before grants, a user's topics before the patterns, and what nothing grants is denied. Topics above the first
-// `user` are those of anonymous clients alone. Invariant: every fault is found, with its line.
+// Parses Mosquitto's acl_file: `user NAME`, `topic [read|write|readwrite|deny] FILTER`, `pattern [...] FILTER` with %u
+// and %c. It keeps Mosquitto's order: denials before grants, a user's topics before patterns, and everything else is
+// denied. Topics above the first `user` apply only to clients without a user name.
+// Invariant: every fault is found, with its line.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleFault, type Who } from "./Rule.ts"
+import type { Steps } from "./steps.ts"
 
 const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
   ["read", { effect: "allow", action: "subscribe" }],
@@ -11,12 +13,13 @@ const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
   ["deny", { effect: "deny", action: "pubsub" }]
 ])
 
-export const parseMosquittoAcl = (file: string, text: string): ParsedRules => {
+export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRules> {
   const faults: Array<RuleFault> = []
   const topics: Array<Rule> = []
   const patterns: Array<Rule> = []
   let who: Who = { _tag: "Anonymous" }
   for (const [index, raw] of text.split("\n").entries()) {
+    yield
     const line = index + 1
     const written = raw.trimEnd()
     if (written === "" || written.startsWith("#")) continue
@@ -63,7 +66,10 @@ interface Grant {
 
 const readwrite: Grant["access"] = { effect: "allow", action: "pubsub" }
 
-/** The first word is the access when another one follows; a text without blanks is a filter. The text says what is wrong. */
+/**
+ * The first word is the access if another one follows. A text without white space is a filter. Returns a text that says
+ * what is wrong, if there is a fault.
+ */
 const grantOf = (rest: string): Grant | string => {
   const [, first = "", second = ""] = /^([^ ]*) *(.*)$/s.exec(rest) ?? []
   if (first === "") return "no topic filter"

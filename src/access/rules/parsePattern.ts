@@ -1,6 +1,7 @@
-// The text of a regular expression as a tree: characters, `.`, classes, `\d \w \s` and their opposites, groups, `|`, `* + ? {m,n}`; `^` at the
-// beginning and `$` at the end say what holds anyway. No references, no look-around: those cannot be matched in one pass. Pure.
-// Invariant: what is returned unrolls to at most `maxSize` states.
+// Parses a regular expression into a tree: characters, `.`, classes, `\d \w \s` and their opposites, groups, `|`, `* +
+// ? {m,n}`. `^` at the beginning and `$` at the end are accepted and change nothing. There are no references and no
+// look-around, because they cannot be matched in one pass.
+// Invariant: the tree unrolls to at most `maxSize` states.
 
 export type Accepts = (code: number) => boolean
 
@@ -11,19 +12,19 @@ export type Item =
   | { readonly _tag: "Repeat"; readonly item: Item; readonly least: number; readonly most: number }
 
 export const maxPatternLength = 256
-/** Characters after the counted repetitions are written out. */
+/** The highest number of characters once counted repetitions are written out. */
 export const maxSize = 1000
 
 const maxDepth = 16
 
-/** The tree, or what is wrong. */
+/** Returns the tree, or a text that says what is wrong. */
 export const parsePattern = (source: string): Item | string => {
   if (source.length > maxPatternLength) return `longer than ${maxPatternLength} characters`
   const parser = new PatternParser(source)
   const item = parser.choice(0)
   if (parser.fault !== "") return parser.fault
   if (!parser.atEnd) return `")" without "("`
-  return sizeOf(item) > maxSize ? `its repetitions come to more than ${maxSize} characters` : item
+  return sizeOf(item) > maxSize ? `its repetitions expand to more than ${maxSize} characters` : item
 }
 
 const sizeOf = (item: Item): number => {
@@ -61,7 +62,7 @@ const exactly = (character: string): Accepts => {
 }
 
 class PatternParser {
-  /** The first thing that is wrong. */
+  /** The first fault. */
   fault = ""
   private readonly source: string
   private at = 0

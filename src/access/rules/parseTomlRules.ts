@@ -1,55 +1,109 @@
-// Our own form of the rules: TOML, a list of tables `[[rules]]`. All conditions of a table have to hold; of a list, one. Pure.
-// Invariant: every fault is found, with its line; a key that is not known is a fault, or a condition could be left out by a slip.
+// Parses the broker's own form of rules: TOML with a list of tables `[[rules]]`. All conditions of a table have to
+// hold, and one value of each list.
+// Invariant: every fault is found, with its line. An unknown key is a fault, because a misspelled condition would
+// otherwise be ignored.
 import { Predicate, Result } from "effect"
-import * as Toml from "effect/encoding/Toml"
-import { tomlPositions } from "../../config/tomlPositions.ts"
+import { parseToml } from "../../config/parseToml.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleFault, type TopicSpec, type Who } from "./Rule.ts"
+import type { Steps } from "./steps.ts"
 
 type Table = { readonly [key: string]: unknown }
 
 const isTable = (value: unknown): value is Table =>
   Predicate.isObject(value) && !Array.isArray(value) && !(value instanceof Date)
 
-export const parseTomlRules = (file: string, text: string): ParsedRules => {
-  const give = (rules: ReadonlyArray<Rule>, faults: ReadonlyArray<RuleFault>): ParsedRules => ({
-    rules: { file, rules, dialect: "first_match" },
-    faults: faults.toSorted((a, b) => a.line - b.line)
-  })
-  const parsed = Toml.parse(text)
-  if (Result.isFailure(parsed)) {
-    const [, message = parsed.failure.message, line = "1"] =
-      /^(.*) at line (\d+), column \d+$/s.exec(parsed.failure.message) ?? []
-    return give([], [{ line: Number(line), message: `syntax: ${message.charAt(0).toLowerCase()}${message.slice(1)}` }])
-  }
-  const lines = tomlPositions(text)
-  const faults: Array<RuleFault> = []
+/** Parses one table at a time. The TOML parser takes a text as a whole, and a large one would block all clients. */
+export function* parseTomlRules(file: string, text: string): Steps<ParsedRules> {
   const rules: Array<Rule> = []
-  for (const [key, value] of Object.entries(parsed.success)) {
-    const line = lines.get(key) ?? 1
+  const faults: Array<RuleFault> = []
+  let isFirst = true
+  for (const part of partsOf(text)) {
+    yield
+    const read = readPart(part)
+    // The line [[rules]] may be inside a text of several lines, and `rules = […]` before it is a fault. Only the whole
+    // file shows either.
+    const isDoubtful = read.syntaxFault === undefined ? isFirst && read.rules.length > 0 : /"""|'''/.test(part.text)
+    if (isDoubtful && part.text.length < text.length) {
+      const whole = readPart({ text, linesBefore: 0 })
+      return parsed(file, whole.rules, whole.syntaxFault === undefined ? whole.faults : [whole.syntaxFault])
+    }
+    isFirst = false
+    if (read.syntaxFault !== undefined) return parsed(file, [], [read.syntaxFault])
+    rules.push(...read.rules)
+    faults.push(...read.faults)
+  }
+  return parsed(file, rules, faults)
+}
+
+const parsed = (file: string, rules: ReadonlyArray<Rule>, faults: ReadonlyArray<RuleFault>): ParsedRules => ({
+  rules: { file, rules, dialect: "first_match" },
+  faults: faults.toSorted((a, b) => a.line - b.line)
+})
+
+interface Part {
+  readonly text: string
+  readonly linesBefore: number
+}
+
+/** Yields what stands before the first [[rules]], then each table. */
+function* partsOf(text: string): Generator<Part> {
+  let start = 0
+  let linesBefore = 0
+  const cut = (end: number): Part => {
+    const part = { text: text.slice(start, end), linesBefore }
+    start = end
+    for (const character of part.text) if (character === "\n") linesBefore++
+    return part
+  }
+  for (const { index } of text.matchAll(/^[ \t]*\[\[[ \t]*rules[ \t]*\]\]/gm)) yield cut(index)
+  yield cut(text.length)
+}
+
+const readPart = (
+  { linesBefore, text }: Part
+): {
+  readonly rules: ReadonlyArray<Rule>
+  readonly faults: ReadonlyArray<RuleFault>
+  readonly syntaxFault?: RuleFault
+} => {
+  const rules: Array<Rule> = []
+  const faults: Array<RuleFault> = []
+  const result = parseToml(text)
+  if (Result.isFailure(result)) {
+    const { line = 1, message } = result.failure
+    const words = `syntax: ${message.charAt(0).toLowerCase()}${message.slice(1)}`
+    return { rules, faults, syntaxFault: { line: linesBefore + line, message: words } }
+  }
+  const { positions, tree } = result.success
+  const lineOf = (path: string) => {
+    const line = positions.get(path)
+    return line === undefined ? undefined : linesBefore + line
+  }
+  for (const [key, value] of Object.entries(tree)) {
+    const line = lineOf(key) ?? linesBefore + 1
     if (key !== "rules") faults.push({ line, message: `unknown key ${key}; a file of rules has [[rules]] alone` })
     else if (!Array.isArray(value)) faults.push({ line, message: "expected a list of tables: [[rules]]" })
     else {
       for (const [index, table] of value.entries()) {
         const path = `rules.${index}`
         if (!isTable(table)) {
-          faults.push({ line: lines.get(path) ?? line, message: "expected a table: [[rules]]" })
+          faults.push({ line: lineOf(path) ?? line, message: "expected a table: [[rules]]" })
           continue
         }
-        const reader = new TableReader(table, lines.get(path) ?? line, (key) => lines.get(`${path}.${key}`))
-        const rule = reader.rule()
+        const reader = new TableReader(table, lineOf(path) ?? line, (key) => lineOf(`${path}.${key}`))
+        rules.push(reader.rule())
         faults.push(...reader.faults)
-        rules.push(rule)
       }
     }
   }
-  return give(rules, faults)
+  return { rules, faults }
 }
 
-/** One rule as a table, from wherever it comes. With faults the rule is not to be used. */
+/** Reads one rule from a table of any source. If there are faults, the rule must not be used. */
 export const readRuleTable = (
   table: Table,
   line: number
@@ -156,7 +210,7 @@ class TableReader {
     const { anonymous } = this.table
     if (anonymous === true) all.push({ _tag: "Anonymous" })
     else if (anonymous !== undefined) this.fault("anonymous", `expected true, got ${show(anonymous)}`)
-    // Alone, a name is found by the name (RuleSet).
+    // A single name is found through its table (RuleSet).
     if (all.length === 1 && all[0] !== undefined) return all[0]
     return all.length === 0 ? { _tag: "All" } : { _tag: "And", all }
   }

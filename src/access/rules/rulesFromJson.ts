@@ -1,12 +1,15 @@
-// Rules that come with an answer, for one client: a claim of a JWT, the "acl" of an HTTP answer. Pure. Two forms: lists of topics by action,
-// and a list of rules in our own form (and in EMQX's words). Invariant: what cannot be read whole gives a fault, never fewer rules.
+// Rules for one client that come with an answer: a claim of a JWT, or the "acl" of an HTTP answer. There are two forms:
+// lists of topics by action, and a list of rules in the broker's own form or in EMQX's words.
+// Invariant: if one part cannot be read, the result is a fault, never fewer rules.
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import { anyQoS, type Rule, type RuleFile } from "./Rule.ts"
 
-/** Topics and rules of one client, together. */
+/** The highest number of topics and rules for one client. */
 const atMost = 1_000
+/** More keys than a rule can have. The limit saves time, because each unknown key is compared with the known ones. */
+const keysAtMost = 32
 
 const lists: ReadonlyMap<string, Rule["action"]> = new Map<string, Rule["action"]>([
   ["publish", "publish"],
@@ -17,14 +20,14 @@ const lists: ReadonlyMap<string, Rule["action"]> = new Map<string, Rule["action"
   ["pubsub", "pubsub"]
 ])
 
-/** `file`: what a decision names ("jwt claim acl"). A text: the fault. */
+/** `file` is the name in decisions ("jwt claim acl"). Returns a text that says what is wrong, if there is a fault. */
 export const rulesFromJson = (file: string, value: unknown): RuleFile | string => {
   if (Array.isArray(value)) return fromRules(file, value)
   if (Predicate.isObject(value)) return fromLists(file, value)
   return "expected lists of topics by action, or a list of rules"
 }
 
-/** What none of the lists grants is denied. */
+/** An action that no list grants is denied. */
 const fromLists = (file: string, value: object): RuleFile | string => {
   const rules: Array<Rule> = []
   let topics = 0
@@ -52,6 +55,7 @@ const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | stri
   let topics = 0
   for (const [index, one] of value.entries()) {
     if (!Predicate.isObject(one) || Array.isArray(one)) return `rule ${index + 1}: expected an object, got ${show(one)}`
+    if (Object.keys(one).length > keysAtMost) return `rule ${index + 1}: more than ${keysAtMost} keys`
     const { faults, rule } = readRuleTable(inOurWords(one), index + 1)
     if (faults[0] !== undefined) return `rule ${index + 1}: ${faults[0].message}`
     topics += rule.topics?.length ?? 0
@@ -61,7 +65,7 @@ const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | stri
   return { file, rules, dialect: "first_match" }
 }
 
-/** EMQX says permission, topic, action "all" and "eq a/#". */
+/** EMQX writes permission, topic, action "all" and "eq a/#". */
 const inOurWords = (rule: object): { readonly [key: string]: unknown } =>
   Object.fromEntries(
     Object.entries(rule).map(([key, value]: [string, unknown]) => {
@@ -76,7 +80,7 @@ const inOurWords = (rule: object): { readonly [key: string]: unknown } =>
     })
   )
 
-/** As in the lists of a token: placeholders are whole levels, or the filter is taken for a mistake. */
+/** As in the lists of a token, placeholders have to be whole levels. Otherwise the filter counts as a mistake. */
 const specOf = (filter: string): NonNullable<Rule["topics"]>[number] | undefined => {
   if (filter.startsWith("eq ") && filter.length > 3) {
     return { filter: filter.slice(3), exact: true, placeholders: "none" }

@@ -1,39 +1,50 @@
-// %u and %c of a rule's topic become the names of a client. Pure. Invariant: a name is one level and no wildcard, and opens no topic that
-// begins with "$"; where it cannot be that, the topic is none for the client.
+// Replaces %u and %c in a rule's topic with the names of a client.
+// Invariant: a name becomes one level without a wildcard, and never opens a topic that begins with "$". If that is
+// impossible, the rule has no such topic for the client.
 import type { Subject, TopicSpec } from "./Rule.ts"
-import { isPlainLevel } from "./topicRelations.ts"
+import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 
-/** Whether the topic differs from client to client. */
+/** Says whether the topic differs between clients. */
 export const isPersonal = ({ filter, placeholders }: TopicSpec): boolean =>
   placeholders === "anywhere" ? /%[uc]/.test(filter) : placeholders === "levels" && /(?:^|\/)%[uc](?:\/|$)/.test(filter)
 
-/** Null: the topic is none for this client. `allows`: a rule that allows is the stricter one with names. */
+/** Says whether this level of the topic differs between clients. */
+export const isPersonalLevel = (level: string, placeholders: TopicSpec["placeholders"]): boolean =>
+  placeholders === "anywhere" ? /%[uc]/.test(level) : placeholders === "levels" && (level === "%u" || level === "%c")
+
+/** Returns null if a name is missing, or if it would be more than a part of one level. */
+export const putLevel = (level: string, subject: Subject): string | null => putNames(level, subject, true)
+
+/**
+ * Returns null if the rule has no such topic for this client. `allows` is true for a rule that allows, which is
+ * stricter with names.
+ */
 export const substitute = ({ filter, placeholders }: TopicSpec, subject: Subject, allows: boolean): string | null => {
-  const put = placeholders === "levels" ? putLevels(filter, subject) : putAnywhere(filter, subject, allows)
-  // A name that was put in front must not open what is hidden: %c/# for a client called $SYS.
+  const put = placeholders === "levels"
+    ? putLevels(filter, subject)
+    // Mosquitto treats a name with a slash as several levels. The broker does so only for denials.
+    : putNames(filter, subject, allows)
+  // A name at the beginning must not open hidden topics: %c/# for a client called $SYS.
   return put !== null && allows && put.startsWith("$") && !filter.startsWith("$") ? null : put
 }
 
-const valueOf = (placeholder: string, { clientId, userName }: Subject): string | undefined =>
-  placeholder === "%u" ? userName : clientId
+/**
+ * Says whether both names fit into one level. If not, a denial with `placeholders: "anywhere"` may have other levels
+ * than its text.
+ */
+export const hasPlainNames = ({ clientId, userName }: Subject): boolean =>
+  isPlainLevel(clientId) && (userName === undefined || isPlainLevel(userName))
 
 const putLevels = (filter: string, subject: Subject): string | null => {
-  const levels = filter.split("/")
-  for (const [index, level] of levels.entries()) {
-    if (level !== "%u" && level !== "%c") continue
-    const value = valueOf(level, subject)
-    if (value === undefined || !isPlainLevel(value)) return null
-    levels[index] = value
-  }
-  return levels.join("/")
+  const levels = filter.split("/").map((level) => isPersonalLevel(level, "levels") ? putLevel(level, subject) : level)
+  return levels.includes(null) ? null : levels.join("/")
 }
 
-/** As Mosquitto, which takes a name with a slash for several levels; we do so only where that denies. */
-const putAnywhere = (filter: string, subject: Subject, allows: boolean): string | null => {
+const putNames = (text: string, { clientId, userName }: Subject, plain: boolean): string | null => {
   let missing = false
-  const put = filter.replace(/%[uc]/g, (placeholder) => {
-    const value = valueOf(placeholder, subject)
-    if (value === undefined || (allows && !isPlainLevel(value))) missing = true
+  const put = text.replace(/%[uc]/g, (placeholder) => {
+    const value = placeholder === "%u" ? userName : clientId
+    if (value === undefined || (plain && !isPlainLevel(value))) missing = true
     return value ?? ""
   })
   return missing ? null : put

@@ -1,23 +1,36 @@
-// SCRAM as the node offers it: which mechanisms, whose keys, and what somebody gets who is not there. One for all connections; a reload
-// changes its settings. Invariant: an exchange that has begun goes on with the keys it began with.
+// SCRAM as the node offers it: its mechanisms, the keys of users, and keys for unknown users. All connections share
+// one, and a reload changes its settings. Invariant: a user who is changed or removed during an exchange cannot connect
+// with it.
+import type { Settings } from "../../config/Settings.ts"
 import type { User } from "../users/User.ts"
 import { ScramExchange } from "./ScramExchange.ts"
 import { keysOfNobody, newNonce, type ScramMechanism } from "./ScramKeys.ts"
 
 export interface ScramSettings {
-  /** Offered, and made when a password is set. */
+  /** The mechanisms that are offered, and whose keys are made when a password is set. */
   readonly mechanisms: ReadonlyArray<ScramMechanism>
   readonly iterations: number
 }
 
-/** The kind of the record that has the secret. */
+/** The kind of the store's record with the secret. */
 export const scramKind = "scram"
+
+/**
+ * SCRAM authenticates the users of [auth_users], so a listener with authenticators of its own has to name "users" among
+ * them.
+ */
+export const offersScram = ({ listeners }: Pick<Settings, "listeners">, listener: string): boolean => {
+  const own = listeners.find(({ name }) => name === listener)?.authentication ?? []
+  return own.length === 0 || own.includes("users")
+}
 
 export class Scram {
   private readonly find: (name: string) => User | undefined
-  /** Of now. */
+  /** The settings in force. */
   settings: ScramSettings
-  /** See keysOfNobody: kept, so that their salts stay the same, and the same on all nodes of a cluster. */
+  /**
+   * Used by keysOfNobody. The store keeps it, so the salts of unknown users stay the same, on all nodes of a cluster.
+   */
   secret: Uint8Array
 
   constructor(settings: ScramSettings, find: (name: string) => User | undefined, secret: Uint8Array) {
@@ -26,7 +39,7 @@ export class Scram {
     this.secret = secret
   }
 
-  /** `method`: as CONNECT names it. Undefined: it is not offered. */
+  /** `method` is the name in the CONNECT. Returns undefined if it is not offered. */
   begin(method: string): ScramExchange | undefined {
     const { iterations, mechanisms } = this.settings
     const mechanism = mechanisms.find((one) => one === method)
@@ -39,7 +52,7 @@ export class Scram {
     }, newNonce())
   }
 
-  /** The secret, as another node has it. */
+  /** Takes the secret of another node. */
   take(secret: Uint8Array | null): boolean {
     if (secret !== null) this.secret = secret
     return secret !== null

@@ -1,5 +1,7 @@
-// The server's end of one SCRAM exchange (RFC 5802, RFC 7677): two messages in, two out. A plain state machine; owned by a connection, used
-// once. Invariants: nobody is let in but by a proof over the nonces of this exchange; whether a user is there does not show before it.
+// The server's side of one SCRAM exchange (RFC 5802, RFC 7677): two messages in, two out. A plain state machine that a
+// connection uses once.
+// Invariants: only a proof over the nonces of this exchange lets a client in. Until then the client cannot tell whether
+// the user exists.
 import { timingSafeEqual } from "node:crypto"
 import { digest, hashOf, hmac, type ScramKeys, type ScramMechanism } from "./ScramKeys.ts"
 import { type ClientFirst, readClientFinal, readClientFirst, textOf } from "./scramMessages.ts"
@@ -7,10 +9,10 @@ import { type ClientFirst, readClientFinal, readClientFirst, textOf } from "./sc
 export type ScramStep =
   | { readonly _tag: "Challenge"; readonly data: Uint8Array }
   | { readonly _tag: "Success"; readonly userName: string; readonly data: Uint8Array }
-  /** For the operator's log; the client learns that it failed. */
+  /** `reason` is for the operator's log. The client is told only that the exchange failed. */
   | { readonly _tag: "Failure"; readonly reason: string; readonly userName: string | undefined }
 
-/** Keys for any name, also for one that nobody has; `known` is false then. */
+/** Returns keys for any name. `known` is false if there is no such user. */
 export type FindKeys = (userName: string) => { readonly keys: ScramKeys; readonly known: boolean }
 
 export class ScramExchange {
@@ -32,7 +34,7 @@ export class ScramExchange {
     this.serverNonce = serverNonce
   }
 
-  /** Takes the client's next message. After a success or a failure nothing is taken any more. */
+  /** Takes the client's next message. After a success or a failure it takes no more. */
   take(message: Uint8Array | undefined): ScramStep {
     if (this.over) return failure("the exchange is over")
     const text = message === undefined ? undefined : textOf(message)
@@ -49,7 +51,7 @@ export class ScramExchange {
     const first = readClientFirst(text)
     if (typeof first === "string") return failure(first)
     const { authorizationName, nonce: clientNonce, userName } = first
-    // Nobody acts for somebody else.
+    // A client cannot act for another user.
     if (authorizationName !== undefined && authorizationName !== userName) {
       return failure("it wants to act under another name", userName)
     }
@@ -66,7 +68,7 @@ export class ScramExchange {
     const { first: { bare, gs2Header, userName }, keys, known, nonce, serverFirst } = challenge
     const final = readClientFinal(text)
     if (typeof final === "string") return failure(final, userName)
-    // Somebody between us has changed what the client said first: a downgrade.
+    // The client's first message was changed on the way, to force a weaker mechanism.
     if (final.channelBinding !== gs2Header) return failure("channel-bindings-dont-match", userName)
     if (final.nonce !== nonce) return failure("wrong nonce", userName)
     const { name, size } = hashOf[this.mechanism]
@@ -76,6 +78,10 @@ export class ScramExchange {
     const clientKey = final.proof.map((byte, index) => byte ^ (signature[index] ?? 0))
     const fits = timingSafeEqual(digest(name, clientKey), keys.storedKey)
     if (!fits || !known) return failure(known ? "invalid-proof" : "no such user with keys for this method", userName)
+    const { keys: current, known: isThere } = this.findKeys(userName)
+    if (!isThere || !timingSafeEqual(current.storedKey, keys.storedKey)) {
+      return failure("this user was changed or removed meanwhile", userName)
+    }
     const verifier = Buffer.from(hmac(name, keys.serverKey, message)).toString("base64")
     return { _tag: "Success", userName, data: bytesOf(`v=${verifier}`) }
   }

@@ -1,5 +1,5 @@
-// What a server keeps of a password for SCRAM (RFC 5802 section 3): enough to check a proof, too little to make one.
-// Invariant: the many rounds of the hash run beside the event loop; what runs on it is a handful of them.
+// The keys that a server stores for a password with SCRAM (RFC 5802 section 3). They are enough to check a proof, but
+// not to make one. Invariant: the many iterations run beside the event loop. Only a few hashes are computed on it.
 import { Effect } from "effect"
 import { createHash, createHmac, pbkdf2, randomBytes } from "node:crypto"
 import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"
@@ -8,7 +8,7 @@ import { prepared } from "./saslprep.ts"
 export { type ScramMechanism, scramMechanisms } from "../../config/sections/scramMechanisms.ts"
 
 interface HashOf {
-  /** As node:crypto calls it. */
+  /** The digest's name in node:crypto. */
   readonly name: string
   readonly size: number
 }
@@ -34,7 +34,7 @@ export const hmac = (hash: string, key: Uint8Array, message: string): Uint8Array
 export const digest = (hash: string, bytes: Uint8Array): Uint8Array =>
   new Uint8Array(createHash(hash).update(bytes).digest())
 
-/** `salt`: for tests; else a new one. */
+/** Tests give the `salt`. Otherwise it is new. */
 export const makeScramKeys = (
   mechanism: ScramMechanism,
   password: string,
@@ -58,8 +58,8 @@ export const makeScramKeys = (
 }
 
 /**
- * For a user who is not there: the same salt each time, so that asking twice tells nothing, and keys that no password fits.
- * `secret`: of this node, kept from start to start.
+ * Returns keys for an unknown user that no password fits. The salt is the same each time, so asking twice reveals
+ * nothing. `secret` belongs to this node and stays the same after a restart.
  */
 export const keysOfNobody = (
   mechanism: ScramMechanism,

@@ -1,34 +1,34 @@
-// The two messages that a client of SCRAM sends, read to the letter of RFC 5802 section 7. Pure. Invariant: what does not follow the grammar
-// is none; the fault says in the RFC's words what is wrong.
+// Reads the two messages that a SCRAM client sends, strictly by the grammar of RFC 5802 section 7. A fault names the
+// problem in the RFC's words.
 
 /** client-first-message. */
 export interface ClientFirst {
-  /** "n,,": goes into the second message again. */
+  /** The header, such as "n,,". The second message has to repeat it. */
   readonly gs2Header: string
-  /** The name under which the client wants to act; undefined: its own. */
+  /** The name that the client wants to act under. Undefined means its own. */
   readonly authorizationName: string | undefined
   readonly userName: string
   readonly nonce: string
-  /** client-first-message-bare: goes into the proof. */
+  /** client-first-message-bare, a part of what the proof covers. */
   readonly bare: string
 }
 
 /** client-final-message. */
 export interface ClientFinal {
-  /** The bytes of `c=`. */
+  /** The decoded bytes of `c=`. */
   readonly channelBinding: string
   readonly nonce: string
   readonly proof: Uint8Array
-  /** client-final-message-without-proof: goes into the proof. */
+  /** client-final-message-without-proof, a part of what the proof covers. */
   readonly withoutProof: string
 }
 
-/** Of a SCRAM message that is still read: more is nobody's name and nonce. */
+/** The highest size of a SCRAM message in bytes. No real name and nonce need more. */
 export const maximumMessageSize = 4_096
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
-/** Undefined: too long, or not UTF-8. */
+/** Returns undefined if the message is too long or no UTF-8. */
 export const textOf = (message: Uint8Array): string | undefined => {
   if (message.length > maximumMessageSize) return undefined
   try {
@@ -38,7 +38,7 @@ export const textOf = (message: Uint8Array): string | undefined => {
   }
 }
 
-/** "=2C" is ",", "=3D" is "="; undefined: another "=" (RFC 5802 section 5.1). */
+/** "=2C" is ",", "=3D" is "=". Returns undefined for any other "=" (RFC 5802 section 5.1). */
 const nameOf = (saslName: string): string | undefined => {
   if (saslName === "" || /=(?!2C|3D)/.test(saslName) || saslName.includes("\0")) return undefined
   return saslName.replaceAll("=2C", ",").replaceAll("=3D", "=")
@@ -46,11 +46,12 @@ const nameOf = (saslName: string): string | undefined => {
 
 const isNonce = (text: string): boolean => /^[\x21-\x2b\x2d-\x7e]+$/.test(text)
 
-/** A text: what is wrong. */
+/** Returns a text that says what is wrong, if the message has a fault. */
 export const readClientFirst = (text: string): ClientFirst | string => {
   const [, gs2Header, flag, authorization, bare] = /^(([^,]*),([^,]*),)(.*)$/s.exec(text) ?? []
   if (gs2Header === undefined || flag === undefined || bare === undefined) return "other-error"
-  // We offer no mechanism with channel binding, so "y" is no downgrade, and "p" asks for what is not there.
+  // The broker offers no mechanism with channel binding, so "y" is no downgrade, and "p" asks for a mechanism that does
+  // not exist here.
   if (flag.startsWith("p=")) return "server-does-support-no-channel-binding"
   if (flag !== "n" && flag !== "y") return "other-error"
   const given = authorization === "" ? undefined : /^a=(.*)$/s.exec(authorization ?? "")?.[1]
@@ -78,7 +79,7 @@ export const readClientFinal = (text: string): ClientFinal | string => {
   return { channelBinding: channelBinding.toString("latin1"), nonce: nonce.slice(2), proof, withoutProof }
 }
 
-/** Base64 as the RFC wants it, with its padding and nothing else. */
+/** Decodes base64 as the RFC demands it, with padding and nothing else. */
 const bytesOf = (text: string): Buffer | undefined => {
   const bytes = Buffer.from(text, "base64")
   return bytes.toString("base64") === text ? bytes : undefined

@@ -1,19 +1,20 @@
-// A user of the built-in database, and how one stands in the store: as JSON, so that `emqttd store export` shows what there is.
-// Invariant: a password itself is never in here.
+// A user that the node keeps itself, and its record in the store. The record is JSON, so `emqttd store export` shows
+// it.
+// Invariant: it never contains the password itself.
 import { Result, Schema } from "effect"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 import { type ScramKeys, type ScramMechanism, scramMechanisms } from "../scram/ScramKeys.ts"
 
 export interface User {
-  /** The user name, or the client id where `auth_users.key` says so. */
+  /** The user name, or the client id if `auth_users.key` says so. */
   readonly name: string
   readonly passwordHash: PasswordHash
   readonly superuser: boolean
-  /** By mechanism; those that were in `auth_scram.mechanisms` when the password was set. */
+  /** The keys for each mechanism that `auth_scram.mechanisms` named when the password was set. */
   readonly scram: ReadonlyMap<ScramMechanism, ScramKeys>
 }
 
-/** The kind of their records. */
+/** The kind of these records in the store. */
 export const userKind = "user"
 
 const Keys = Schema.Struct({
@@ -48,7 +49,7 @@ export const storedUser = ({ passwordHash, scram, superuser }: User): Uint8Array
     )
   }))
 
-/** Undefined: it is not what `storedUser` writes. */
+/** Returns undefined if `storedUser` has not written the value. */
 export const userOf = (name: string, value: Uint8Array): User | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found)) return undefined

@@ -1,29 +1,31 @@
-// The users that the node keeps itself: all of them in memory, each a record in the store. Read at the start, changed while it runs by the
-// management API. Invariant: what is asked of it is what was last said, also before the store has it; the group that a change names says when it is on disk.
+// The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
+// start, and the management API changes them.
+// Invariant: a change counts at once, before it is on disk. Each change returns the batch of the journal that says when
+// it is on disk.
 import type { Journal } from "../../store/Journal.ts"
 import { storedUser, type User, userKind, userOf } from "./User.ts"
 
-/** The group of the journal that has the change. */
+/** The batch of the journal that contains the change. */
 export interface Changed {
-  readonly group: number
+  readonly batch: number
 }
 
 export class UserDatabase {
-  /** Called after each change, wherever it came from: what was decided by the users of before is not to be relied on. */
+  /** Called after each change, wherever it came from, because remembered answers may be wrong now. */
   onChange: () => void = () => {}
   private readonly journal: Journal
   private readonly maximum: () => number
   private readonly users = new Map<string, User>()
-  /** Names in their order; made when they are asked for, after a change anew. */
+  /** The names in order. Made when they are needed, and again after a change. */
   private names: ReadonlyArray<string> | undefined
 
-  /** `maximum`: so many users, by the settings of now. */
+  /** `maximum` returns the limit of the settings in force. */
   constructor(journal: Journal, maximum: () => number) {
     this.journal = journal
     this.maximum = maximum
   }
 
-  /** From the store: nothing is written. */
+  /** Takes a user from the store, so nothing is written. */
   load(user: User): void {
     this.users.set(user.name, user)
     this.names = undefined
@@ -33,7 +35,7 @@ export class UserDatabase {
     return this.users.size
   }
 
-  /** Another one is too many. */
+  /** True if there is no room for another user. */
   get isFull(): boolean {
     return this.users.size >= this.maximum()
   }
@@ -42,29 +44,37 @@ export class UserDatabase {
     return this.users.get(name)
   }
 
-  /** By name, above `after` ("" first). */
-  page(after: string, limit: number): ReadonlyArray<User> {
+  /**
+   * Returns users in the order of their names, after the name `after` and the next `skip` names. "" starts at the
+   * beginning.
+   */
+  page(after: string, limit: number, skip = 0): ReadonlyArray<User> {
     const names = this.names ??= [...this.users.keys()].sort()
     const first = names.findIndex((name) => name > after)
-    return first < 0 ? [] : names.slice(first, first + limit).flatMap((name) => this.users.get(name) ?? [])
+    return first < 0
+      ? []
+      : names.slice(first + skip, first + skip + limit).flatMap((name) => this.users.get(name) ?? [])
   }
 
   put(user: User): Changed {
     if (!this.users.has(user.name)) this.names = undefined
     this.users.set(user.name, user)
     this.onChange()
-    return { group: this.journal.putRecord(userKind, user.name, storedUser(user)) }
+    return { batch: this.journal.putRecord(userKind, user.name, storedUser(user)) }
   }
 
-  /** Undefined: there is none of that name. */
+  /** Returns undefined if there is no such user. */
   remove(name: string): Changed | undefined {
     if (!this.users.delete(name)) return undefined
     this.names = undefined
     this.onChange()
-    return { group: this.journal.deleteRecord(userKind, name) }
+    return { batch: this.journal.deleteRecord(userKind, name) }
   }
 
-  /** As another node has it; null: removed there. False: it is none, or one too many. */
+  /**
+   * Takes a user from another node. Null means that it was removed there. Returns false if the value is no user, or one
+   * too many.
+   */
   take(name: string, value: Uint8Array | null): boolean {
     if (value === null) {
       this.remove(name)

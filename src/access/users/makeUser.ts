@@ -1,24 +1,27 @@
-// A user of the built-in database, made of a password: its hash, and the keys for each mechanism of SCRAM that is offered.
-// Invariant: the CPU that it takes is spent beside the event loop; the password goes no further than here.
+// Makes a user from a password: the hash, and the keys for each SCRAM mechanism that is offered.
+// Invariant: the CPU time is spent beside the event loop, and the password goes no further than here.
 import { Effect } from "effect"
-import { type LinkFailure, linkFailure } from "../authentication/AuthLink.ts"
+import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { hashPassword } from "../authentication/passwords/verifyPassword.ts"
 import type { ScramSettings } from "../scram/Scram.ts"
 import { makeScramKeys } from "../scram/ScramKeys.ts"
 import type { User } from "./User.ts"
 
-/** What OWASP asks for of PBKDF2-SHA256 is more; this is what a node can check for thousands of clients that come back at once. */
+/**
+ * OWASP recommends more for PBKDF2-SHA256. A node can check this many for thousands of clients that connect again at
+ * once.
+ */
 export const iterations = 100_000
 
-/** Bytes of UTF-8: what MQTT can say, and what a check may have to go through. */
+/** In bytes of UTF-8. MQTT allows no more, and a check has to process all of it. */
 const longestName = 65_535
 const longestPassword = 1_024
 
-/** What is wrong with them; undefined: nothing. */
+/** Returns what is wrong with them, or undefined. */
 export const userFault = (name: string, password: string): string | undefined => {
   if (name === "") return "an empty name"
   if (Buffer.byteLength(name) > longestName) return "a name has at most 65,535 bytes"
-  // Neither can come in a CONNECT.
+  // A CONNECT cannot contain either.
   if (name.includes("\0") || !name.isWellFormed()) return "a name is text without U+0000"
   if (password === "") return "an empty password"
   return Buffer.byteLength(password) > longestPassword ? "a password has at most 1,024 bytes" : undefined
@@ -29,13 +32,13 @@ export const makeUser = (
   password: string,
   superuser: boolean,
   scram: ScramSettings
-): Effect.Effect<User, LinkFailure> =>
+): Effect.Effect<User, AuthenticatorFailure> =>
   Effect.gen(function* () {
     const passwordHash = yield* hashPassword("pbkdf2-sha256", new TextEncoder().encode(password), iterations)
     const keys = yield* Effect.forEach(
       scram.mechanisms,
       (mechanism) =>
         Effect.map(makeScramKeys(mechanism, password, scram.iterations), (made) => [mechanism, made] as const)
-    ).pipe(Effect.catchDefect((defect) => Effect.fail(linkFailure(String(defect)))))
+    ).pipe(Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(String(defect)))))
     return { name, passwordHash, superuser, scram: new Map(keys) }
   })

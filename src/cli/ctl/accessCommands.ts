@@ -1,106 +1,139 @@
-// `emqttd ctl users` and `emqttd ctl acl`: the users and the rules that the node keeps itself, as commands with their help.
+// Defines the commands `emqttd ctl users` and `emqttd ctl acl` with their help: the users and access rules in the
+// node's store. accessQuestions.ts does the work and is loaded only when a command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import type { ExitWith } from "../Exit.ts"
-import type { Target } from "./session.ts"
+import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
+import { namedArgument } from "./namedArgument.ts"
+import type { Target } from "./askNode.ts"
 
 const condition = (name: string, metavar: string, description: string) =>
   Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
 
 const number = (name: string, description: string) => Argument.Int(name).pipe(Argument.withDescription(description))
 
-const userName = Argument.String("name").pipe(
-  Argument.withDescription("The user name (the client id with auth_users.key)")
-)
+const userName = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
 
 export const usersCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   const questions = Effect.promise(() => import("./accessQuestions.ts"))
-  const whence = "The password is asked for, or is the first line of standard input"
+  const passwordSource = "The command asks for the password, or reads the first line of standard input"
 
   const list = Command.make("list", {
     limit: Flag.Int("limit").pipe(
       Flag.withMetavar("N"),
-      Flag.withDescription("Show at most so many (1,000; 10,000 is the most)"),
+      Flag.withDescription("Show at most this many users (default 1,000, at most 10,000)"),
       Flag.optional
     ),
     after: Flag.String("after").pipe(
       Flag.withMetavar("NAME"),
-      Flag.withDescription("Go on behind this one"),
+      Flag.withDescription("Start after this user name"),
       Flag.optional
     )
   }, ({ after, limit }) =>
     Effect.gen(function* () {
       yield* (yield* questions).usersList(yield* target, Option.getOrUndefined(after), Option.getOrUndefined(limit))
-    })).pipe(Command.withDescription("The users that the node keeps, by name"))
+    })).pipe(Command.withDescription("List the users in the node's store by name"))
 
   const add = Command.make("add", {
     name: userName,
     superuser: Flag.Boolean("superuser").pipe(
-      Flag.withDescription("No access rule holds for this user"),
+      Flag.withDescription("Allow this user everything: no access rule applies"),
       Flag.withDefault(false)
     )
   }, ({ name, superuser }) =>
     Effect.gen(function* () {
       yield* (yield* questions).userAdd(yield* target, name, superuser)
     })).pipe(
-      Command.withDescription(`Add a user. ${whence}`),
+      Command.withDescription(`Add a user. ${passwordSource}.`),
+      Command.withShortDescription("Add a user"),
       Command.withExamples([
         { command: "emqttd ctl users add bob" },
-        { command: "emqttd ctl users add meter-17 < password.txt", description: "From a file" }
+        { command: "emqttd ctl users add meter-17 < password.txt", description: "Read the password from a file" }
       ])
     )
 
   const kick = Flag.Boolean("kick").pipe(
-    Flag.withDescription("Send away who is connected as this user"),
+    Flag.withDescription("Also disconnect the clients of this user"),
     Flag.withDefault(false)
   )
 
   const password = Command.make("password", { name: userName, kick }, ({ kick, name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).userPassword(yield* target, name, kick)
-    })).pipe(Command.withDescription(`Give a user another password. ${whence}`))
+    })).pipe(
+      Command.withDescription(`Change the password of a user. ${passwordSource}.`),
+      Command.withShortDescription("Change the password of a user")
+    )
 
   const remove = Command.make("delete", { name: userName, kick }, ({ kick, name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).userDelete(yield* target, name, kick)
-    })).pipe(Command.withDescription("Take a user away; who is connected stays, unless --kick says otherwise"))
+    })).pipe(
+      Command.withDescription(
+        "Delete a user. Clients that are connected as this user stay connected, unless you add --kick."
+      ),
+      Command.withShortDescription("Delete a user")
+    )
 
   return Command.make("users").pipe(
-    Command.withDescription(`Users that the node keeps: what "users" of authentication.links asks`),
+    Command.withDescription(
+      `Manage the users in the node's store. The broker asks them if authentication.links has "users".`
+    ),
+    Command.withShortDescription("Manage the users in the node's store"),
     Command.withSubcommands([list, add, password, remove])
   )
 }
 
-/** `target`: which node. What asks it is loaded only then. */
+/** `target` finds the node that the command asks. */
 export const aclCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   const questions = Effect.promise(() => import("./accessQuestions.ts"))
 
   const list = Command.make("list", {}, () =>
     Effect.gen(function* () {
       yield* (yield* questions).rulesList(yield* target)
-    })).pipe(Command.withDescription("The rules in the order in which they are asked, each with its number"))
+    })).pipe(
+      Command.withDescription("List the rules in the order in which the broker checks them, each with its number")
+    )
 
   const add = Command.make("add", {
-    effect: Argument.Literals("effect", ["allow", "deny"]).pipe(Argument.withDescription("What the rule says")),
+    effect: Argument.Literals("effect", ["allow", "deny"]).pipe(
+      Argument.withDescription("Whether the rule allows or denies")
+    ),
     action: Argument.Literals("action", ["publish", "subscribe", "pubsub"]).pipe(
-      Argument.withDescription("To whom publishes, subscribes or both")
+      Argument.withDescription("Whether the rule applies to publish, subscribe or both")
     ),
     topics: Argument.String("topic").pipe(
-      Argument.withDescription("Topic filters, with %u and %c; none: every topic"),
+      Argument.withDescription("Topic filters. %u stands for the user name, %c for the client id"),
       Argument.variadic()
     ),
-    user: condition("user", "NAME", "Of this user alone"),
-    client: condition("client", "ID", "Of this client id alone"),
-    address: condition("address", "NETWORK", "From there alone, as 10.0.0.0/8"),
-    listener: condition("listener", "NAME", "Through this listener alone"),
+    everyTopic: Flag.Boolean("every-topic").pipe(
+      Flag.withDescription("Apply the rule to all topics, instead of topic filters"),
+      Flag.withDefault(false)
+    ),
+    user: condition("user", "NAME", "Apply the rule only to this user"),
+    client: condition("client", "ID", "Apply the rule only to this client id"),
+    address: condition(
+      "address",
+      "NETWORK",
+      "Apply the rule only to clients from this address or network, as in 10.0.0.0/8"
+    ),
+    listener: condition("listener", "NAME", "Apply the rule only to clients of this listener"),
     before: Flag.Int("before").pipe(
       Flag.withMetavar("NUMBER"),
-      Flag.withDescription("Before this rule; without it the new one is the last"),
+      Flag.withDescription("Insert the rule before the rule with this number (default: at the end)"),
       Flag.optional
     )
-  }, ({ before, ...rule }) =>
+  }, ({ before, everyTopic, ...rule }) =>
     Effect.gen(function* () {
       const { address, client, listener, user } = rule
+      // `deny publish` with a forgotten topic would stop all publishers at once, so all topics need a flag of their
+      // own.
+      if (everyTopic === rule.topics.length > 0) {
+        return yield* exitWith(ExitCode.Usage, [
+          everyTopic
+            ? "emqttd: --every-topic takes no topic filter. Remove one of the two."
+            : "emqttd: the topics are missing. Add a topic filter, or --every-topic for all topics."
+        ])
+      }
       yield* (yield* questions).ruleAdd(yield* target, {
         effect: rule.effect,
         action: rule.action,
@@ -111,36 +144,39 @@ export const aclCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
         listener: Option.getOrUndefined(listener)
       }, Option.getOrUndefined(before))
     })).pipe(
-      Command.withDescription("Add a rule; it holds from the next packet on and is kept in the store"),
+      Command.withDescription("Add a rule to the node's store. It applies from the next packet on."),
+      Command.withShortDescription("Add a rule"),
       Command.withExamples([
         { command: "emqttd ctl acl add allow pubsub 'home/%u/#' --user bob" },
-        { command: "emqttd ctl acl add deny subscribe '#' --before 1", description: "Asked first" },
-        { command: "emqttd ctl acl add deny pubsub", description: "Whatever no rule before it allows" }
+        { command: "emqttd ctl acl add deny subscribe '#' --before 1", description: "Check this rule first" },
+        { command: "emqttd ctl acl add deny pubsub --every-topic", description: "Deny all that no earlier rule allows" }
       ])
     )
 
   const remove = Command.make(
     "remove",
-    { number: number("number", "As `acl list` gives it") },
+    { number: number("number", "The number that `emqttd ctl acl list` shows") },
     ({ number }) =>
       Effect.gen(function* () {
         yield* (yield* questions).ruleRemove(yield* target, number)
       })
-  ).pipe(Command.withDescription("Take a rule away"))
+  ).pipe(Command.withDescription("Remove a rule"))
 
   const reload = Command.make("reload", {}, () =>
     Effect.gen(function* () {
       yield* (yield* questions).rulesReload(yield* target)
     })).pipe(
       Command.withDescription(
-        "Read the files of authorization.sources again; with a fault in them the rules from before stay"
-      )
+        "Read the files of authorization.sources again. If one has a fault, all former rules stay in force."
+      ),
+      Command.withShortDescription("Read the rule files again")
     )
 
   return Command.make("acl").pipe(
     Command.withDescription(
-      `Access rules: the files read again; the rules that the node keeps, which { type = "built_in" } of authorization.sources asks`
+      `Manage the access rules in the node's store, and reload rule files. The broker checks the stored rules if authorization.sources has { type = "built_in" }.`
     ),
+    Command.withShortDescription("Manage the access rules in the node's store, and reload rule files"),
     Command.withSubcommands([reload, list, add, remove])
   )
 }

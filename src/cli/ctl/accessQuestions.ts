@@ -1,17 +1,18 @@
-// What `emqttd ctl users` and `emqttd ctl acl` ask a node, and how its answers are told.
+// Carries out `emqttd ctl users` and `emqttd ctl acl`: each function sends a request to the node and prints the answer.
+// Invariant: a password is never printed.
 import type { KeptRule, UsersPage } from "../../admin/accessApi.ts"
-import { Effect } from "effect"
+import { Console, Effect } from "effect"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { askPassword } from "../passwd/askPassword.ts"
 import { print, type Told, toldToAll } from "./questions.ts"
 import { aligned, plain } from "./render.ts"
-import { ask, askEach, type NodeClient, type Target } from "./session.ts"
+import { ask, askEach, type NodeClient, type Target } from "./askNode.ts"
 
 type Json = KeptRule["rule"][string]
 
 const shown = (value: Json): string => plain(typeof value === "string" ? value : JSON.stringify(value))
 
-/** The conditions of a rule, but for its effect, its action and its topics. */
+/** The conditions that a client has to meet, such as its user name. */
 const conditions = (rule: KeptRule["rule"]): string =>
   Object.entries(rule)
     .filter(([key]) => key !== "effect" && key !== "action" && key !== "topics")
@@ -19,11 +20,11 @@ const conditions = (rule: KeptRule["rule"]): string =>
     .join(" ") || "all"
 
 const topicsOf = (topics: Json | undefined): string =>
-  topics === undefined ? "every topic" : (Array.isArray(topics) ? topics : [topics]).map(shown).join(" ")
+  topics === undefined ? "all topics" : (Array.isArray(topics) ? topics : [topics]).map(shown).join(" ")
 
 const ruleLines = (rules: ReadonlyArray<KeptRule>): ReadonlyArray<string> =>
   rules.length === 0 ? ["no rules"] : aligned([
-    ["RULE", "EFFECT", "ACTION", "WHO", "TOPICS"],
+    ["RULE", "EFFECT", "ACTION", "CLIENTS", "TOPICS"],
     ...rules.map(({ number, rule }) => [
       String(number),
       shown(rule["effect"] ?? ""),
@@ -39,7 +40,6 @@ export const rulesList = (target: Target): Told =>
     yield* print(target, answer, ruleLines)
   })
 
-/** A key whose value is undefined is left out. */
 export const ruleAdd = (
   target: Target,
   rule: { readonly [key: string]: Json | undefined },
@@ -51,7 +51,9 @@ export const ruleAdd = (
     )
     const answer = yield* ask(target, (node) => node.rules.add({ payload: { rule: table, before } }))
     yield* print(target, answer, ({ asked, number }) => [
-      `added: rule ${number}${asked ? "" : `, not asked: authorization.sources has no { type = "built_in" }`}`
+      `added: rule ${number}${
+        asked ? "" : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
+      }`
     ])
   })
 
@@ -89,15 +91,30 @@ export const userAdd = (target: Target, name: string, superuser: boolean): Told 
     const password = yield* passwordFor(name)
     yield* ask(target, (node) => node.users.add({ payload: { name, password, superuser } }))
     yield* print(target, { added: name }, () => [`added: ${plain(name)}`])
+    yield* tellUnasked(target)
   })
+
+/** Without this line, people would look for the fault in the password. */
+const tellUnasked = (target: Target) =>
+  Effect.gen(function* () {
+    const settings = yield* ask(target, (node) => node.support.settings())
+    const isAsked = settings.some(({ key, value }) =>
+      /^(authentication\.links|listeners\..+\.authentication)$/.test(key) && Array.isArray(value) &&
+      value.includes("users")
+    )
+    if (isAsked) return
+    yield* Console.error(
+      'emqttd: the password has no effect yet, because authentication.links does not contain "users"'
+    )
+  }).pipe(Effect.ignore)
 
 export const userPassword = (target: Target, name: string, kick: boolean): Told =>
   Effect.gen(function* () {
     const password = yield* passwordFor(name)
     const change = (node: NodeClient) => node.users.password({ params: { name }, payload: { password, kick } })
-    // Each worker sends its own clients away.
+    // With --kick all workers get the request, because each disconnects its own clients.
     yield* kick ? toldToAll(target, change) : ask(target, change)
-    yield* print(target, { changed: name }, () => [`new password: ${plain(name)}`])
+    yield* print(target, { changed: name }, () => [`password changed: ${plain(name)}`])
   })
 
 export const userDelete = (target: Target, name: string, kick: boolean): Told =>

@@ -1,11 +1,11 @@
-// The questions of `emqttd ctl bans`.
+// Carries out `emqttd ctl bans`: each function sends a request to the node and prints the answer.
 import { Effect } from "effect"
 import type { Ban, BansPage } from "../../admin/Api.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { print } from "./questions.ts"
 import { aligned, plain } from "./render.ts"
-import { ask, type Target } from "./session.ts"
+import { ask, type Target } from "./askNode.ts"
 
 type Told = Effect.Effect<void, ExitWith>
 
@@ -49,5 +49,5 @@ export const banRemove = (target: Target, word: Word, value: string): Told =>
   Effect.gen(function* () {
     const kind = kindOf[word]
     yield* ask(target, (node) => node.bans.remove({ query: { kind, value } }))
-    yield* print(target, { removed: { kind, value } }, () => [`no longer banned: ${word} ${plain(value)}`])
+    yield* print(target, { removed: { kind, value } }, () => [`ban removed: ${word} ${plain(value)}`])
   })

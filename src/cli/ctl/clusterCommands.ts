@@ -1,10 +1,12 @@
-// `emqttd ctl cluster`: who is in the cluster, and what this node is told to do about it, as commands with their help.
+// Defines the command `emqttd ctl cluster` with its help. clusterQuestions.ts does the work and is loaded only when a
+// command runs.
 import { Effect } from "effect"
-import { Argument, Command } from "effect/cli"
+import { Command } from "effect/cli"
 import type { ExitWith } from "../Exit.ts"
-import type { Target } from "./session.ts"
+import { namedArgument } from "./namedArgument.ts"
+import type { Target } from "./askNode.ts"
 
-/** `target`: which node. What asks it is loaded only then. */
+/** `target` finds the node that the command asks. */
 export const clusterCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   const questions = Effect.promise(() => import("./clusterQuestions.ts"))
 
@@ -12,39 +14,47 @@ export const clusterCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
     Effect.gen(function* () {
       yield* (yield* questions).clusterStatus(yield* target)
     })).pipe(
-      Command.withDescription("The members as this node sees them: exit 0 when it sees more than half of them, else 1")
+      Command.withDescription(
+        "List the members as this node sees them. Exit code 0 if it sees more than half of them, else 1."
+      ),
+      Command.withShortDescription("List the members")
     )
 
   const join = Command.make("join", {
-    address: Argument.String("host:port").pipe(Argument.withDescription("Of any member"))
+    address: namedArgument("host:port", "The cluster address of any member")
   }, ({ address }) =>
     Effect.gen(function* () {
       yield* (yield* questions).clusterJoin(yield* target, address)
     })).pipe(
       Command.withDescription(
-        "Connect to a member; it tells of the others. Until the next start: cluster.peers is for ever"
+        "Join the cluster of a member. This lasts until the next start: to join at every start, set cluster.peers."
       ),
+      Command.withShortDescription("Join the cluster of a member"),
       Command.withExamples([{ command: "emqttd ctl cluster join 10.0.0.1:4370" }])
     )
 
   const leave = Command.make("leave", {}, () =>
     Effect.gen(function* () {
       yield* (yield* questions).clusterLeave(yield* target)
-    })).pipe(Command.withDescription("Take this node out of the cluster: the others do not count with it any more"))
+    })).pipe(
+      Command.withDescription("Leave the cluster. The other nodes stop counting this node as a member."),
+      Command.withShortDescription("Leave the cluster")
+    )
 
   const remove = Command.make("remove", {
-    node: Argument.String("node").pipe(Argument.withDescription("Name of a member that is dead and will not come back"))
+    node: namedArgument("node", "The name of a dead member that will not come back")
   }, ({ node }) =>
     Effect.gen(function* () {
       yield* (yield* questions).clusterRemove(yield* target, node)
     })).pipe(
-      Command.withDescription("Forget a dead member on all nodes, and what was kept for it"),
+      Command.withDescription("Remove a dead member on all nodes, with all messages that they keep for it"),
+      Command.withShortDescription("Remove a dead member"),
       Command.withExamples([{ command: "emqttd ctl cluster remove emqttd@10.0.0.3" }])
     )
 
   return Command.make("cluster").pipe(
-    Command.withDescription("The nodes that are one broker with this one"),
-    Command.withExamples([{ command: "emqttd ctl cluster status", description: "Who is there" }]),
+    Command.withDescription("Show and change the cluster of this node"),
+    Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
     Command.withSubcommands([status, join, leave, remove])
   )
 }

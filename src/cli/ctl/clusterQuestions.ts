@@ -1,29 +1,26 @@
-// The questions of `emqttd ctl cluster`: each asks the node once and prints its answer, for people or as JSON.
+// Carries out `emqttd ctl cluster`: each function sends requests to the node and prints the answer, as text or JSON.
 import { Effect } from "effect"
 import type { ClusterStatus } from "../../admin/clusterApi.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { combinedCluster } from "./combine.ts"
+import { combinedCluster } from "../../admin/allNodes/combine.ts"
 import { print, tellMissing, type Told } from "./questions.ts"
-import { aligned, plain } from "./render.ts"
-import { ask, askEach, askThere, type Target } from "./session.ts"
+import { aligned, plain, timeText } from "./render.ts"
+import { ask, askEach, askThere, type Target } from "./askNode.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
   member: "a member",
   leaving: "leaving",
-  left: "not a member any more: emqttd ctl cluster join"
+  left: "no longer a member; rejoin with emqttd ctl cluster join"
 }
 
-const minority = { serve: "goes on serving", refuse: "takes no new client" }
-const secretText = ["none: nodes of this machine alone", "one holds"]
+const minority = { serve: "still serves clients", refuse: "refuses new clients" }
+const secretText = ["none: only nodes of this user on this machine can join", "set"]
 
 const protocolText = ({ highest, lowest }: ClusterStatus["protocol"]): string =>
   lowest === highest ? String(highest) : `${lowest} to ${highest}`
 
-/** Seconds are enough, and fit beside each other. */
-const timeText = (millis: number): string => new Date(millis).toISOString().replace(/\.\d+Z$/, "Z")
-
-/** `workers`: of the node, or itself. */
+/** `workers` are the answers of the node's workers, or only `status` if it has none. */
 const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus>): ReadonlyArray<string> => [
   ...aligned([
     ["cluster", plain(status.cluster)],
@@ -32,26 +29,26 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       `${plain(node)} at ${plain(address)}, ${states[state]}`
     ]),
     ["program", `emqttd ${status.program}, protocol ${protocolText(status.protocol)}`],
-    ["secret", secretText[status.secrets] ?? "two hold: it is being changed"],
+    ["secret", secretText[status.secrets] ?? "two are valid: it is being changed"],
     [
       "majority",
       status.majority
         ? "seen"
-        : `NOT seen: this node sees no more than half of the members, and ${minority[status.minority]}`
+        : `NOT seen: this node sees half of the members or fewer, and ${minority[status.minority]}`
     ],
     [
       "sessions",
-      `${status.sessions.held} here, ${status.sessions.known} looked after, ${status.sessions.moving} on their way`
+      `${status.sessions.held} on this node, ${status.sessions.known} in its part of the directory, ${status.sessions.moving} moving`
     ],
     ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
       "no link",
-      `${plain(name)}: ${link_fault === "" ? "not called yet" : plain(link_fault)}`
+      `${plain(name)}: ${link_fault === "" ? "not tried yet" : plain(link_fault)}`
     ]),
     ...status.unreachable.map(({ address, reason }) => ["unreachable", `${address}: ${plain(reason)}`])
   ]),
   "",
   ...aligned([
-    ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "OWED", "QUEUED"],
+    ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "UNACKNOWLEDGED", "QUEUED"],
     ...status.members.map((member) => [
       plain(member.name),
       member.status,
@@ -77,14 +74,17 @@ export const clusterStatus = (target: Target): Told =>
     if (!answer.majority) return yield* exitWith(ExitCode.Refused, [])
   })
 
-/** Every worker becomes a member of it; a worker of this node itself is no way into another cluster. */
+/** Every worker joins, because each is a member of its own. */
 export const clusterJoin = (target: Target, address: string): Told =>
   Effect.gen(function* () {
     const [{ node }] = yield* askEach(target, (node) => node.cluster.join({ payload: { address } }))
     yield* print(target, { node }, () => [`joined: ${plain(node)}`])
   })
 
-/** All workers of the node at the same time, and none gives its sessions to another one of them. Nothing is done unless all answer. */
+/**
+ * All workers leave at the same time, and none moves its sessions to another worker of this node. If a worker does not
+ * answer, none leaves.
+ */
 export const clusterLeave = (target: Target): Told =>
   Effect.gen(function* () {
     const names = (yield* askEach(target, (node) => node.cluster.status())).map(({ node }) => node)
@@ -92,7 +92,7 @@ export const clusterLeave = (target: Target): Told =>
     yield* print(target, { left: true }, () => ["left the cluster"])
   })
 
-/** One member, or all workers of a node that has several: `n@host` are `n-1@host`, `n-2@host` and so on. */
+/** Removes one member, or all workers of a node: `n@host` stands for `n-1@host`, `n-2@host` and so on. */
 export const clusterRemove = (target: Target, name: string): Told =>
   Effect.gen(function* () {
     const { members } = yield* ask(target, (node) => node.cluster.status())

@@ -1,37 +1,82 @@
-// `emqttd ctl`: which questions there are and what their help says. The client and HTTP are loaded only when one is asked.
-// Invariant: exit 0 when the node did or is what was asked, 1 when it says no, 69 when it cannot be reached.
+// Defines the command `emqttd ctl` with its help. questions.ts and the HTTP client are loaded only when a command runs.
+// Invariant: exit code 0 if the node carried out the command or is well, 1 if it refused or reports a problem, 69 if it
+// cannot be reached.
 import { Effect, Option } from "effect"
-import { Argument, Command, Flag } from "effect/cli"
+import { Command, Flag } from "effect/cli"
+import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
+import { bridgesCommand } from "./bridgesCommand.ts"
+import { messageRulesCommand } from "./messageRulesCommand.ts"
+import { pluginsCommand } from "./pluginsCommand.ts"
+import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { clusterCommand } from "./clusterCommands.ts"
+import { dashboardCommand } from "./dashboardCommand.ts"
+import { eventsCommand } from "./eventsCommand.ts"
+import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
+import { traceCommand } from "./traceCommand.ts"
+import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
+import { keysCommand } from "./keysCommand.ts"
 import { bansCommand } from "./bansCommand.ts"
+import { publishCommand } from "./publishCommand.ts"
+import { namedArgument } from "./namedArgument.ts"
+
+const text = (name: string, metavar: string, description: string) =>
+  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
 
 const shared = Command.make("ctl").pipe(
   Command.withSharedFlags({
     socket: Flag.String("socket").pipe(
       Flag.withMetavar("FILE"),
-      Flag.withDescription("Socket of the node (admin.socket in the data directory: --data, --config)"),
+      Flag.withDescription(
+        "Ask the node on this socket file (default: admin.socket in the data directory, see --data and --config)"
+      ),
       Flag.optional
     ),
-    json: Flag.Boolean("json").pipe(Flag.withDescription("JSON, for programs"), Flag.withDefault(false))
+    url: text("url", "URL", "Ask a remote node over HTTP, as in https://host:18083 (default: $EMQTTD_CTL_URL)"),
+    key: text(
+      "key",
+      "NAME:SECRET",
+      "Use this API key with --url. Other users of this machine can see it, so prefer $EMQTTD_CTL_KEY or --key-file"
+    ),
+    keyFile: text("key-file", "FILE", "Read the API key from the first line of this file"),
+    cacert: text("cacert", "FILE", "Trust the authority in this PEM file with --url"),
+    json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON, for programs"), Flag.withDefault(false))
   })
 )
 
 const limit = Flag.Int("limit").pipe(
   Flag.withMetavar("N"),
-  Flag.withDescription("Show at most so many (10,000 is the most)"),
+  Flag.withDescription("Show at most this many entries (up to 10,000)"),
   Flag.optional
 )
 
-/** `settings` reads what the flags of `emqttd` itself say; it is asked only when --socket does not say all. */
-export const ctlCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
+/**
+ * `settings` reads the settings that lead to the node's socket. It runs only without --socket and --url. `namesNode`
+ * returns true if a flag says where these settings are. Then EMQTTD_CTL_URL does not count.
+ */
+export const ctlCommand = <R>(
+  settings: Effect.Effect<LoadedSettings, ExitWith, R>,
+  namesNode: Effect.Effect<boolean, never, R>
+) => {
   const target = Effect.gen(function* () {
-    const { json, socket } = yield* shared
+    const { cacert, json, key, keyFile, socket, url } = yield* shared
+    const isRemote = Option.isSome(url) ||
+      (Option.isNone(socket) && remoteEnvironment().url !== undefined && !(yield* namesNode))
+    if (isRemote) {
+      const { remoteNode } = yield* Effect.promise(() => import("./remoteNode.ts"))
+      const remote = yield* remoteNode({
+        url: Option.getOrUndefined(url),
+        key: Option.getOrUndefined(key),
+        keyFile: Option.getOrUndefined(keyFile),
+        cacert: Option.getOrUndefined(cacert)
+      })
+      return { json, socket: remote.url, remote }
+    }
     if (Option.isSome(socket)) return { json, socket: socket.value }
     const loaded = yield* settings
-    const { otherSockets, socketOf } = yield* Effect.promise(() => import("./session.ts"))
+    const { otherSockets, socketOf } = yield* Effect.promise(() => import("./askNode.ts"))
     return { json, socket: yield* socketOf(loaded.settings), others: otherSockets(loaded.settings) }
   })
   const questions = Effect.promise(() => import("./questions.ts"))
@@ -40,10 +85,16 @@ export const ctlCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, 
     Effect.gen(function* () {
       yield* (yield* questions).status(yield* target)
     })).pipe(
-      Command.withDescription("How the node is: exit 0 when it is well, 1 when it is not, 69 when it does not answer"),
+      Command.withDescription(
+        "Show the state of the node. Exit code 0 if it is healthy, 1 if it is not, 69 if it does not answer."
+      ),
+      Command.withShortDescription("Show the state of the node"),
       Command.withExamples([
-        { command: "emqttd ctl status", description: "The node of ./emqttd.toml, or of ./data" },
-        { command: "emqttd ctl status --socket /var/lib/emqttd/emqttd.sock --json", description: "For a health check" }
+        { command: "emqttd ctl status", description: "Ask the node of ./emqttd.toml or ./data" },
+        {
+          command: "emqttd ctl status --socket /var/lib/emqttd/emqttd.sock --json",
+          description: "Use it as a health check"
+        }
       ])
     )
 
@@ -51,10 +102,10 @@ export const ctlCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, 
     Effect.gen(function* () {
       yield* (yield* questions).tree(yield* target, Option.getOrUndefined(limit))
     })).pipe(
-      Command.withDescription("The supervision tree: what runs, what was restarted and how often"),
+      Command.withDescription("Show the supervision tree: the running parts and how often each was restarted"),
       Command.withExamples([
-        { command: "emqttd ctl tree", description: "Of many sessions and connections the first ten" },
-        { command: "emqttd ctl tree --limit 0", description: "The parts alone" }
+        { command: "emqttd ctl tree", description: "Show the first ten sessions and connections" },
+        { command: "emqttd ctl tree --limit 0", description: "Show no sessions and connections" }
       ])
     )
 
@@ -62,8 +113,11 @@ export const ctlCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, 
     Effect.gen(function* () {
       yield* (yield* questions).counters(yield* target)
     })).pipe(
-      Command.withDescription("What was counted since the start, one a line"),
-      Command.withExamples([{ command: "emqttd ctl counters | grep dropped", description: "What was lost, and why" }])
+      Command.withDescription("Show all counters since the start, one a line"),
+      Command.withExamples([{
+        command: "emqttd ctl counters | grep dropped",
+        description: "Show dropped messages by reason"
+      }])
     )
 
   const reload = Command.make("reload", {}, () =>
@@ -71,83 +125,79 @@ export const ctlCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, 
       yield* (yield* questions).reload(yield* target)
     })).pipe(
       Command.withDescription(
-        "Read the settings, rules and certificates again, as SIGHUP does: faults are printed, exit 1"
+        "Read settings, access rules and certificates again, like SIGHUP. The command prints all faults, and then exits with 1."
       ),
-      Command.withExamples([{ command: "emqttd ctl reload", description: "After a change of the file" }])
+      Command.withShortDescription("Read settings, access rules and certificates again, like SIGHUP"),
+      Command.withExamples([{ command: "emqttd ctl reload", description: "Apply changes of the configuration file" }])
     )
 
   const listenersList = Command.make("list", {}, () =>
     Effect.gen(function* () {
       yield* (yield* questions).listenersList(yield* target)
-    })).pipe(Command.withDescription("Every listener with its address and its clients"))
+    })).pipe(Command.withDescription("List the listeners with address, state and number of clients"))
 
-  const name = Argument.String("name").pipe(Argument.withDescription("As in [listeners.<name>]"))
+  const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")
 
   const listenersStart = Command.make("start", { name }, ({ name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).listenerStart(yield* target, name)
-    })).pipe(Command.withDescription("Open a listener, also one that the settings leave closed"))
+    })).pipe(Command.withDescription("Open a listener, even if it is disabled in the settings"))
 
   const listenersStop = Command.make("stop", { name }, ({ name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).listenerStop(yield* target, name)
     })).pipe(
-      Command.withDescription("Close a listener until it is started again: MQTT 5 clients get DISCONNECT 0x98")
+      Command.withDescription(
+        "Close a listener until you start it again, and disconnect its clients. MQTT 5 clients get DISCONNECT 0x98."
+      ),
+      Command.withShortDescription("Close a listener and disconnect its clients")
     )
 
   const listeners = Command.make("listeners").pipe(
-    Command.withDescription("Where clients come in"),
-    Command.withExamples([{ command: "emqttd ctl listeners stop tcp", description: "Nobody without TLS any more" }]),
+    Command.withDescription("List, open and close the listeners"),
+    Command.withExamples([{
+      command: "emqttd ctl listeners stop tcp",
+      description: "Stop accepting clients without TLS"
+    }]),
     Command.withSubcommands([listenersList, listenersStart, listenersStop])
-  )
-
-  const clientsList = Command.make("list", { limit }, ({ limit }) =>
-    Effect.gen(function* () {
-      yield* (yield* questions).clientsList(yield* target, Option.getOrUndefined(limit))
-    })).pipe(
-      Command.withDescription("The connected clients: who, from where, and how many messages they are owed"),
-      Command.withExamples([
-        { command: "emqttd ctl clients list", description: "The first thousand" },
-        { command: "emqttd ctl clients list --limit 10000 --json", description: "For a program" }
-      ])
-    )
-
-  const clientsKick = Command.make("kick", {
-    clientId: Argument.String("client-id").pipe(Argument.withDescription("Whose connection is to end"))
-  }, ({ clientId }) =>
-    Effect.gen(function* () {
-      yield* (yield* questions).kick(yield* target, clientId)
-    })).pipe(
-      Command.withDescription("Send a client away: MQTT 5 clients get DISCONNECT 0x98. Its session stays"),
-      Command.withExamples([{ command: "emqttd ctl clients kick meter-17" }])
-    )
-
-  const clients = Command.make("clients").pipe(
-    Command.withDescription("Who is connected"),
-    Command.withSubcommands([clientsList, clientsKick])
   )
 
   const bans = bansCommand(target, limit)
 
   return shared.pipe(
-    Command.withDescription("Ask a running node, or tell it what to do"),
+    Command.withDescription("Show the state of a running node, and change it"),
     Command.withExamples([
-      { command: "emqttd ctl status", description: "Is it well, and how many are connected" },
-      { command: "emqttd ctl status --data /var/lib/emqttd", description: "The node with that data directory" },
-      { command: "emqttd ctl clients list --limit 20 --json", description: "For a program" },
-      { command: "emqttd ctl clients kick meter-17", description: "End one client's connection" },
-      { command: "emqttd ctl listeners stop ws", description: "Close a door until it is opened again" }
+      { command: "emqttd ctl status", description: "Show health and number of clients" },
+      { command: "emqttd ctl status --data /var/lib/emqttd", description: "Ask the node with this data directory" },
+      { command: "emqttd ctl clients list --limit 20 --json", description: "List 20 clients as JSON" },
+      { command: "emqttd ctl clients kick meter-17", description: "Disconnect a client" },
+      { command: "emqttd ctl listeners stop ws", description: "Close a listener" }
     ]),
     Command.withSubcommands([
       status,
       reload,
       tree,
       listeners,
-      clients,
+      clientsCommand(target),
+      sessionsCommand(target),
+      subscriptionsCommand(target),
+      topicsCommand(target),
+      retainedCommand(target),
+      eventsCommand(target),
+      traceCommand(target),
+      logCommand(target),
+      settingsCommand(target),
+      diagnosticsCommand(target),
       bans,
       usersCommand(target),
       aclCommand(target),
+      keysCommand(target),
+      publishCommand(target),
       clusterCommand(target),
+      bridgesCommand(target),
+      messageRulesCommand(target),
+      pluginsCommand(target),
+      dashboardCommand(target),
       counters
     ])
   )

@@ -1,10 +1,17 @@
-// The questions of `emqttd ctl`: each asks the node once and prints its answer, for people or as JSON.
+// Carries out the commands of `emqttd ctl`: each function sends a request to the node and prints the answer, as text or
+// JSON.
 import { Console, Effect } from "effect"
 import { NotFound } from "../../admin/Api.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { combinedClients, combinedCounts, combinedListeners, combinedStatus, combinedTree } from "./combine.ts"
-import { clientLines, counterLines, listenerLines, statusLines, treeLines, workerLines } from "./render.ts"
-import { askEach, askThere, type Missing, type NodeClient, type Target } from "./session.ts"
+import {
+  combinedCounts,
+  combinedListeners,
+  combinedReloads,
+  combinedStatus,
+  combinedTree
+} from "../../admin/allNodes/combine.ts"
+import { counterLines, listenerLines, nodeLines, plain, statusLines, treeLines, workerLines } from "./render.ts"
+import { askEach, askThere, type Missing, type NodeClient, type Target } from "./askNode.ts"
 
 export type Told = Effect.Effect<void, ExitWith>
 
@@ -15,12 +22,12 @@ export const print = <A>(target: Target, answer: A, lines: (answer: A) => Readon
     return text === "" ? Effect.void : Console.log(text)
   })
 
-/** One line each, beside the answer of the others. */
+/** Prints a line on stderr for each worker that did not answer. */
 export const tellMissing = (missing: ReadonlyArray<Missing>): Effect.Effect<void> =>
   Effect.forEach(missing, ({ reason }) => Console.error(`emqttd: ${reason}`), { discard: true })
 
-/** Of all workers that are there. */
-const gathered = <A, E>(target: Target, question: (client: NodeClient) => Effect.Effect<A, E>) =>
+/** Returns the answers of all workers that answer. At least one has to. */
+export const gathered = <A, E>(target: Target, question: (client: NodeClient) => Effect.Effect<A, E>) =>
   Effect.gen(function* () {
     const { missing, there: [first, ...rest] } = yield* askThere(target, question)
     yield* tellMissing(missing)
@@ -30,6 +37,11 @@ const gathered = <A, E>(target: Target, question: (client: NodeClient) => Effect
 export const status = (target: Target): Told =>
   Effect.gen(function* () {
     const { missing, there: [first, ...rest] } = yield* askThere(target, (node) => node.node.status())
+    const { nodes } = first.answer
+    if (nodes !== undefined) {
+      yield* print(target, first.answer, (joint) => [...statusLines(joint), "", ...nodeLines(nodes)])
+      return first.answer.health.ok ? undefined : yield* exitWith(ExitCode.Refused, [])
+    }
     const answer = combinedStatus([first.answer, ...rest.map(({ answer }) => answer)])
     const workers = [first, ...rest].map(({ answer, worker }) => ({ worker, ...answer }))
     if (workers.length + missing.length === 1) yield* print(target, answer, statusLines)
@@ -45,17 +57,12 @@ export const status = (target: Target): Told =>
     if (!answer.health.ok) return yield* exitWith(ExitCode.Refused, [])
   })
 
-/** All workers read the same files: a fault is told once. */
 export const reload = (target: Target): Told =>
   Effect.gen(function* () {
-    const all = yield* askEach(target, (node) => node.node.reload())
-    const answer = {
-      faults: [...new Set(all.flatMap(({ faults }) => faults))],
-      need_restart: [...new Set(all.flatMap(({ need_restart }) => need_restart))]
-    }
+    const answer = combinedReloads(yield* askEach(target, (node) => node.node.reload()))
     yield* print(target, answer, ({ need_restart }) => [
       ...(answer.faults.length === 0 ? ["settings read again"] : []),
-      ...need_restart.map((key) => `changed, from the next start on: ${key}`)
+      ...need_restart.map((key) => `changed, but needs a restart: ${key}`)
     ])
     if (answer.faults.length === 0) return
     return yield* exitWith(ExitCode.Refused, answer.faults.map((fault) => `emqttd: ${fault}`))
@@ -94,13 +101,7 @@ export const listenerStop = (target: Target, name: string): Told =>
     yield* print(target, { stopped: name }, () => [`stopped: ${name}`])
   })
 
-export const clientsList = (target: Target, limit: number | undefined): Told =>
-  Effect.gen(function* () {
-    const all = yield* gathered(target, (node) => node.clients.list({ query: { limit } }))
-    yield* print(target, combinedClients(all), clientLines)
-  })
-
-/** All workers are told; it is done when one of them had it to do. */
+/** Sends the request to all workers. It succeeds if one of them has the client or user; the others answer NotFound. */
 export const toldToAll = <E>(target: Target, order: (client: NodeClient) => Effect.Effect<void, E | NotFound>): Told =>
   Effect.gen(function* () {
     const { missing, there } = yield* askThere(target, (node) =>
@@ -117,5 +118,5 @@ export const toldToAll = <E>(target: Target, order: (client: NodeClient) => Effe
 export const kick = (target: Target, clientId: string): Told =>
   Effect.gen(function* () {
     yield* toldToAll(target, (node) => node.clients.kick({ params: { clientId } }))
-    yield* print(target, { kicked: clientId }, () => [`sent away: ${clientId}`])
+    yield* print(target, { kicked: clientId }, () => [`disconnected: ${plain(clientId)}`])
   })

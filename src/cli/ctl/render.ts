@@ -1,25 +1,27 @@
-// The answers of a node as lines for people. Pure. Invariant: what a client chose (its id) cannot steer the terminal.
-import type { Client, ClientsPage, Counts, ListenerStatus, Status, TreePart } from "../../admin/Api.ts"
+// Formats the answers of a node as lines of text. Plain functions, used by the commands of `emqttd ctl`.
+// Invariant: text from clients, such as a client id, cannot control the terminal.
+import type { Client } from "../../admin/clientsApi.ts"
+import type { Counts, ListenerStatus, Status, TreePart } from "../../admin/Api.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 
-/** Control characters as escapes. */
+/** Escapes control characters. */
 export const plain = (text: string): string =>
   text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
 
-/** Columns as wide as their widest cell; the last one is left ragged. */
+/** Pads each column to its widest cell. */
 export const aligned = (rows: ReadonlyArray<ReadonlyArray<string>>): ReadonlyArray<string> => {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
   return rows.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  ").trimEnd())
 }
 
-const bytes = (count: number): string => {
+export const bytesText = (count: number): string => {
   const units = ["bytes", "KiB", "MiB", "GiB", "TiB"]
   const power = Math.min(units.length - 1, count < 1 ? 0 : Math.floor(Math.log2(count) / 10))
   const value = count / 1024 ** power
   return `${power > 0 && value < 10 ? value.toFixed(1) : Math.round(value)} ${units[power] ?? ""}`
 }
 
-const span = (seconds: number): string => {
+export const spanText = (seconds: number): string => {
   const parts = [[86_400, "d"], [3_600, "h"], [60, "min"], [1, "s"]] as const
   const at = parts.findIndex(([size]) => seconds >= size)
   if (at < 0) return "0 s"
@@ -48,18 +50,18 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
     ...aligned([
       ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
       ["health", status.health.ok ? "ok" : `not ok: ${status.health.reasons.join("; ")}`],
-      ["up", span(status.uptime_seconds)],
-      ["connections", `${status.connections}, ${status.handshakes} not accepted yet`],
+      ["up", spanText(status.uptime_seconds)],
+      ["connections", `${status.connections} connected, ${status.handshakes} connecting`],
       ["sessions", String(status.sessions)],
       ["subscriptions", String(status.subscriptions)],
-      ["retained", `${retained.messages} messages, ${bytes(retained.bytes)}`],
-      ["memory", `${bytes(memory.resident_bytes)} of ${bytes(memory.limit_bytes)}`],
+      ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
+      ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
       ["event loop", `${status.event_loop_lag_ms} ms late`],
-      ["store", store.failure === "" ? "ok" : `takes no changes: ${store.failure}`],
-      ["overload", overload.length === 0 ? "none" : "new clients are being refused:"],
+      ["store", store.failure === "" ? "ok" : `cannot write: ${store.failure}`],
+      ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
       ...overload.map(({ refused, setting, since }) => [
         "",
-        `${setting} reached, since ${new Date(since).toISOString()}, ${refused} refused`
+        `${setting} reached since ${new Date(since).toISOString()}, ${refused} clients refused`
       ])
     ]),
     "",
@@ -67,7 +69,7 @@ export const statusLines = (status: Status): ReadonlyArray<string> => {
   ]
 }
 
-/** `missing`: numbers of those that have not answered. */
+/** `missing` has the numbers of the workers that did not answer. */
 export const workerLines = (
   workers: ReadonlyArray<Status & { readonly worker: number }>,
   missing: ReadonlyArray<number>
@@ -78,12 +80,26 @@ export const workerLines = (
       String(one.worker),
       one.node,
       String(one.process),
-      span(one.uptime_seconds),
+      spanText(one.uptime_seconds),
       String(one.connections),
       String(one.sessions),
-      bytes(one.memory.resident_bytes)
+      bytesText(one.memory.resident_bytes)
     ]),
     ...missing.map((worker) => [String(worker), "does not answer", "-", "-", "-", "-", "-"])
+  ])
+
+/** Lists the nodes whose figures are added up in the status. */
+export const nodeLines = (nodes: ReadonlyArray<Status>): ReadonlyArray<string> =>
+  aligned([
+    ["NODE", "HEALTH", "UP", "CONNECTIONS", "SESSIONS", "MEMORY"],
+    ...nodes.map((one) => [
+      plain(one.node),
+      one.health.ok ? "ok" : "not ok",
+      spanText(one.uptime_seconds),
+      String(one.connections),
+      String(one.sessions),
+      bytesText(one.memory.resident_bytes)
+    ])
   ])
 
 export const treeLines = (root: TreePart): ReadonlyArray<string> => {
@@ -101,24 +117,26 @@ export const treeLines = (root: TreePart): ReadonlyArray<string> => {
   return aligned(rows)
 }
 
-const clientRow = (
+export const clientRow = (
   { client_id, listener, owed, peer, protocol, subscriptions, user_name }: Client
 ): ReadonlyArray<string> => [
   plain(client_id),
   user_name === null ? "-" : plain(user_name),
   peer,
   listener,
-  protocols.get(protocol) ?? String(protocol),
+  protocolName(protocol),
   String(subscriptions),
   String(owed)
 ]
 
 const protocols: ReadonlyMap<number, string> = new Map([[3, "3.1"], [4, "3.1.1"], [5, "5"]])
 
-export const clientLines = ({ clients, total }: ClientsPage): ReadonlyArray<string> => [
-  ...aligned([["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "OWED"], ...clients.map(clientRow)]),
-  ...(total > clients.length ? [`${clients.length} of ${total} connections`] : [])
-]
+export const protocolName = (level: number): string => protocols.get(level) ?? String(level)
+
+export const clientHeadings = ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"]
+
+/** Without milliseconds, so that two times fit in a row. */
+export const timeText = (millis: number): string => new Date(millis).toISOString().replace(/\.\d+Z$/, "Z")
 
 export const counterLines = (counts: Counts): ReadonlyArray<string> =>
   aligned(Object.entries(counts).map(([name, count]) => [name, String(count)]))

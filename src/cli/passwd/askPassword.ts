@@ -1,12 +1,13 @@
-// A password from a person, twice and without echo, or from a program: the first line of standard input. Invariant: the terminal is as it was
-// when this returns, however it returns.
+// Asks for a password for `emqttd passwd` and `emqttd ctl users`: twice and without echo on a terminal, else from the
+// first line of standard input.
+// Invariant: at the end the terminal is in its former state, after a failure too.
 import { Data, Effect } from "effect"
 
 export class PasswordNotGiven extends Data.TaggedError("PasswordNotGiven")<{ readonly message: string }> {}
 
 const longest = 65_535
 
-/** Up to the end of the line; for a terminal in raw mode also what the keys say. */
+/** Reads one line. A terminal is in raw mode, so this also handles the keys for erase, interrupt and end of input. */
 const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, PasswordNotGiven> =>
   Effect.callback<string, PasswordNotGiven>((resume) => {
     const { stdin } = process
@@ -27,7 +28,10 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
       resume(answer)
     }
     const notGiven = (message: string) => leave(Effect.fail(new PasswordNotGiven({ message })))
-    const onEnd = () => line === "" ? notGiven("no password given") : leave(Effect.succeed(line))
+    const onEnd = () =>
+      line === ""
+        ? notGiven("the password is missing. Type it, or send it to standard input.")
+        : leave(Effect.succeed(line))
     const onData = (chunk: Uint8Array) => {
       for (const character of decoder.decode(chunk, { stream: true })) {
         if (character === "\n" || character === "\r") return leave(Effect.succeed(line))
@@ -47,7 +51,9 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
 export const askPassword = Effect.fnUntraced(function* (user: string) {
   if (process.stdin.isTTY !== true) return yield* readLine("", false)
   const first = yield* readLine(`Password for ${user}: `, true)
-  const second = yield* readLine("Once more: ", true)
-  if (first !== second) return yield* new PasswordNotGiven({ message: "the two are not the same" })
+  const second = yield* readLine("Repeat the password: ", true)
+  if (first !== second) {
+    return yield* new PasswordNotGiven({ message: "the two passwords differ. Nothing was changed." })
+  }
   return first
 })

@@ -1,7 +1,8 @@
-// `emqttd passwd`: changes one user of a password file. Invariants: the file is always whole, the old one or the new one, and can be read by
-// its owner alone; what else stands in it stays as it is; the password is shown to nobody and kept nowhere.
-import { Console, Effect, FileSystem, Result } from "effect"
-import { userNameFault, userOnLine } from "../../access/authentication/parsePasswordFile.ts"
+// `emqttd passwd`: sets the password of one user in a password file, or deletes the user.
+// Invariants: a reader always finds a complete file, the old one or the new one. All other lines keep their text. The
+// password itself is neither printed nor stored, only its hash.
+import { Console, Effect, Result } from "effect"
+import { userNameFault, userOnLine } from "../../access/authentication/authenticators/parsePasswordFile.ts"
 import {
   type Algorithm,
   formatPasswordHash,
@@ -9,6 +10,7 @@ import {
   parsePasswordHash
 } from "../../access/authentication/passwords/PasswordHash.ts"
 import { hasArgon2id, hashPassword } from "../../access/authentication/passwords/verifyPassword.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { askPassword } from "./askPassword.ts"
 import { replaceFile } from "./replaceFile.ts"
@@ -29,18 +31,24 @@ const minIterations = 1_000
 const usageFault = ({ algorithm, batch, iterations, password, remove, superuser, user }: PasswdAsked) => {
   const named = userNameFault(user)
   if (named !== undefined) return named
-  if (remove && (batch || superuser)) return "-D takes a file and a user, and nothing else"
+  if (remove && (batch || superuser)) return "-D deletes a user. It takes only a file and a user."
   if (batch !== (password !== undefined)) {
-    return batch ? "-b needs a password after the user" : "a password in the command line needs -b"
+    return batch
+      ? "-b needs a password after the user"
+      : "a password on the command line needs -b. Other users of this machine can see it there."
   }
-  if (iterations < minIterations || iterations > maxIterations) return "--iterations: from 1,000 to 10,000,000"
-  if (algorithm === "argon2id" && !hasArgon2id) return "argon2id is not known to this runtime"
+  if (iterations < minIterations || iterations > maxIterations) {
+    return "--iterations: expected a number from 1,000 to 10,000,000"
+  }
+  if (algorithm === "argon2id" && !hasArgon2id) {
+    return "this runtime does not support argon2id. Choose another --algorithm."
+  }
   return undefined
 }
 
 const said = (message: string) => `emqttd: ${message}`
 
-/** Lines of a file, without the end that the last one has. */
+/** Splits a text into lines. The line break at the end of the file does not begin another line. */
 const linesOf = (text: string): Array<string> => {
   const lines = text.split("\n")
   if (lines.at(-1) === "") lines.pop()
@@ -48,23 +56,24 @@ const linesOf = (text: string): Array<string> => {
 }
 
 const readLines = Effect.fnUntraced(function* (file: string) {
-  const fs = yield* FileSystem.FileSystem
-  const read = yield* Effect.result(fs.readFileString(file))
+  const read = yield* Effect.result(readTextFile(file))
   if (Result.isSuccess(read)) return linesOf(read.success)
-  const { reason } = read.failure
-  if (reason._tag === "NotFound") return undefined
-  const why = reason._tag === "PermissionDenied" ? "permission denied" : "cannot be read"
-  return yield* exitWith(ExitCode.InputOutput, [said(`${file}: ${why}`)])
+  const { message, why } = read.failure
+  if (why === "missing") return undefined
+  return yield* exitWith(why === "encoding" ? ExitCode.Configuration : ExitCode.InputOutput, [said(message)])
 })
 
-/** Also what another tool wrote stays, but a line that is no user's would be lost to nobody's knowledge. */
+/**
+ * Finds lines that are neither a user, a comment nor empty. The broker would refuse such a file, so this command does
+ * not change it.
+ */
 const faultIn = (file: string, lines: ReadonlyArray<string>): string | undefined => {
   for (const [index, line] of lines.entries()) {
     if (line.trim() === "" || line.startsWith("#")) continue
     const name = userOnLine(line)
-    const [hash = ""] = line.slice((name?.length ?? 0) + 1).replace(/\r$/, "").split(":")
+    const [hash = ""] = line.slice((name?.length ?? 0) + 1).split(":")
     if (name === undefined || parsePasswordHash(hash.trim()) === undefined) {
-      return `${file}:${index + 1}: not a line of a password file`
+      return `${file}:${index + 1}: expected a line USER:HASH, as emqttd passwd writes it`
     }
   }
   return undefined
@@ -80,14 +89,14 @@ export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
   const lines = before ?? []
   const at = lines.findIndex((line) => userOnLine(line) === user)
   if (remove) {
-    if (at === -1) return yield* exitWith(ExitCode.Refused, [said(`${file}: no user ${JSON.stringify(user)}`)])
+    if (at === -1) return yield* exitWith(ExitCode.Refused, [said(`${file} has no user ${JSON.stringify(user)}`)])
     yield* write(file, lines.filter((line) => userOnLine(line) !== user))
-    return yield* Console.log(`${user} is out of ${file}`)
+    return yield* Console.log(`deleted ${user} from ${file}`)
   }
   const password = asked.password ?? (yield* askPassword(user).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Usage, [said(message)]))
   ))
-  if (password === "") return yield* exitWith(ExitCode.Usage, [said("an empty password")])
+  if (password === "") return yield* exitWith(ExitCode.Usage, [said("the password is empty")])
   const hash = yield* hashPassword(algorithm, new TextEncoder().encode(password), iterations).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Crash, [said(message)]))
   )
@@ -95,8 +104,8 @@ export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
   yield* write(file, at === -1 ? [...lines, line] : lines.map((other, index) => index === at ? line : other))
   yield* Console.log(
     at === -1
-      ? `${user} is new in ${file}${before === undefined ? ", which is new" : ""}`
-      : `${user} has a new password in ${file}`
+      ? `added ${user} to ${before === undefined ? "the new file " : ""}${file}`
+      : `changed the password of ${user} in ${file}`
   )
 })
 

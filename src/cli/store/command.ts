@@ -1,5 +1,7 @@
-// `emqttd store`: looks at the durable state, copies it, moves it between engines. What does the work is loaded only when it is asked for.
-// Invariant: exit 0 when all is well, 74 when the store is not, 2 for what an engine cannot do.
+// Defines the command `emqttd store` with its help: check, copy and move the data of a node. jobs.ts does the work and
+// is loaded only when a command runs.
+// Invariant: exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the engine does not support the
+// command.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
@@ -7,7 +9,7 @@ import type { ExitWith } from "../Exit.ts"
 
 const file = (name: string, description: string) => Argument.String(name).pipe(Argument.withDescription(description))
 
-/** `settings`: which engine, and where. */
+/** `settings` names the engine and its place. */
 export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const jobs = Effect.promise(() => import("./jobs.ts"))
   const place = Effect.map(settings, (loaded) => loaded.settings)
@@ -17,68 +19,80 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
       yield* (yield* jobs).check(yield* place)
     })).pipe(
       Command.withDescription(
-        "Read every row: exit 0 when all is whole, 74 with what is damaged. Also while the broker runs"
-      )
+        "Read all stored rows. Exit code 0 if they are valid; else 74, with each damaged row. The broker may be running."
+      ),
+      Command.withShortDescription("Check all stored data")
     )
 
   const stats = Command.make("stats", {
-    json: Flag.Boolean("json").pipe(Flag.withDescription("JSON, for programs"), Flag.withDefault(false))
+    json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON, for programs"), Flag.withDefault(false))
   }, ({ json }) =>
     Effect.gen(function* () {
       yield* (yield* jobs).stats(yield* place, json)
-    })).pipe(Command.withDescription("How much is stored. Also while the broker runs"))
+    })).pipe(
+      Command.withDescription("Show how much is stored. The broker may be running."),
+      Command.withShortDescription("Show how much is stored")
+    )
 
   const backup = Command.make(
     "backup",
-    { file: file("file", "Where the copy goes; it must not be there yet") },
+    { file: file("file", "The file to create. It must not exist yet.") },
     ({ file }) =>
       Effect.gen(function* () {
         yield* (yield* jobs).backup(yield* place, file)
       })
   ).pipe(
-    Command.withDescription("Copy the database as of one moment, also while the broker runs (sqlite)"),
+    Command.withDescription("Copy the SQLite database in one consistent state. The broker may be running."),
+    Command.withShortDescription("Copy the SQLite database to a file"),
     Command.withExamples([{ command: "emqttd store backup /backup/emqttd.sqlite" }])
   )
 
   const restore = Command.make(
     "restore",
-    { file: file("file", "What `backup` made") },
+    { file: file("file", "A file that `backup` created") },
     ({ file }) =>
       Effect.gen(function* () {
         yield* (yield* jobs).restore(yield* place, file)
       })
   ).pipe(
     Command.withDescription(
-      "Put a backup in the place of the database, which is kept beside it; the broker must be stopped (sqlite)"
-    )
+      "Replace the SQLite database with a backup. Stop the broker first. The replaced database stays next to the new one."
+    ),
+    Command.withShortDescription("Replace the SQLite database with a backup")
   )
 
   const exportTo = Command.make(
     "export",
-    { file: file("file", "Where it goes (stdout)").pipe(Argument.optional) },
+    { file: file("file", "The file to create (default: standard output)").pipe(Argument.optional) },
     ({ file }) =>
       Effect.gen(function* () {
         yield* (yield* jobs).exportTo(yield* place, Option.getOrUndefined(file))
       })
   ).pipe(
-    Command.withDescription("Write everything as lines of JSON, the same for every engine. Also while the broker runs"),
+    Command.withDescription(
+      "Write all data as lines of JSON, in the same format for every engine. The broker may be running."
+    ),
+    Command.withShortDescription("Write all data as lines of JSON"),
     Command.withExamples([
-      { command: "emqttd store export > store.ndjson", description: "From SQLite" },
-      { command: "emqttd store import store.ndjson --config postgres.toml", description: "into PostgreSQL" }
+      { command: "emqttd store export > store.ndjson", description: "Export from SQLite" },
+      { command: "emqttd store import store.ndjson --config postgres.toml", description: "Import into PostgreSQL" }
     ])
   )
 
   const importFrom = Command.make(
     "import",
-    { file: file("file", "What `export` wrote") },
+    { file: file("file", "A file that `export` wrote") },
     ({ file }) =>
       Effect.gen(function* () {
         yield* (yield* jobs).importFrom(yield* place, file)
       })
-  ).pipe(Command.withDescription("Fill an empty store from an export; the broker must be stopped"))
+  ).pipe(
+    Command.withDescription("Fill an empty store from an export. Stop the broker first."),
+    Command.withShortDescription("Fill an empty store from an export")
+  )
 
   return Command.make("store").pipe(
-    Command.withDescription("Look at the durable state, copy it, move it to another engine"),
+    Command.withDescription("Check, copy and move the stored data"),
     Command.withSubcommands([check, stats, backup, restore, exportTo, importFrom])
   )
 }

@@ -1,5 +1,5 @@
-// What `emqttd store` does: opens what the settings name, does one thing, says in a line what came of it.
-import { Clock, Console, Effect } from "effect"
+// Carries out `emqttd store`: each function opens the store that the settings name, does one job and prints the result.
+import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
@@ -13,6 +13,7 @@ import { type ImportRefused, importStore } from "../../store/transfer/importStor
 import type { Line } from "../../store/transfer/lines.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
+import { fileErrorReason } from "../fileErrorReason.ts"
 import { linesOf } from "./linesOf.ts"
 
 const told = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
@@ -20,10 +21,12 @@ const told = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
 
 const keepsNothing = ({ store }: Settings) => store.engine === "memory" || store.durability === "memory"
 
-const nothingKept = exitWith(ExitCode.Usage, ["emqttd: these settings keep nothing (store.engine, store.durability)"])
+const nothingKept = exitWith(ExitCode.Usage, [
+  "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"
+])
 
 const openReader = ({ node, store }: Settings): OpenReader =>
-  store.engine === "postgres" ? openPostgresReader(store.url) : openSqliteReader(storeFile(node.dataDir))
+  store.engine === "postgres" ? openPostgresReader(store.url, store.ca) : openSqliteReader(storeFile(node.dataDir))
 
 /** "2026-01-31T12-00-00.000Z", for the name of a file. */
 const stamp = Effect.map(
@@ -63,10 +66,10 @@ export const stats = Effect.fnUntraced(function* (settings: Settings, json: bool
 })
 
 const onlySqlite = (settings: Settings, instead: string) =>
-  keepsNothing(settings)
-    ? nothingKept
-    : settings.store.engine === "postgres"
-    ? exitWith(ExitCode.Usage, [`emqttd: store.engine = "postgres": use ${instead}, or emqttd store export and import`])
+  keepsNothing(settings) ? nothingKept : settings.store.engine === "postgres"
+    ? exitWith(ExitCode.Usage, [
+      `emqttd: this command needs SQLite. For PostgreSQL use ${instead}, or emqttd store export and import`
+    ])
     : Effect.void
 
 export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
@@ -80,7 +83,7 @@ export const restore = Effect.fnUntraced(function* (settings: Settings, file: st
   yield* prepared(settings)
   const to = storeFile(settings.node.dataDir)
   const kept = yield* told(restoreSqlite(file, to, yield* stamp))
-  yield* Console.log(`${to}: restored${kept === undefined ? "" : `; what was there is ${kept}`}`)
+  yield* Console.log(`${to}: restored${kept === undefined ? "" : `. The replaced database is now ${kept}`}`)
 })
 
 const prepared = (settings: Settings) =>
@@ -94,15 +97,8 @@ const writeAll = (handle: number, text: string, file: string) =>
       const bytes = Buffer.from(text)
       for (let at = 0; at < bytes.length;) at += fs.writeSync(handle, bytes, at)
     },
-    catch: (error) => storeFailure("other", `${file}: ${error instanceof Error ? error.message : String(error)}`)
+    catch: (error) => storeFailure("other", `cannot write ${file}: ${fileErrorReason(error)}`)
   })
-
-const whyNotMade = (error: unknown): string =>
-  error instanceof Error && "code" in error && error.code === "EEXIST"
-    ? "it is there already"
-    : error instanceof Error
-    ? error.message
-    : String(error)
 
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
   if (keepsNothing(settings)) return yield* nothingKept
@@ -112,9 +108,14 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "wx", 0o600),
-        catch: (error) => storeFailure("other", `${file}: ${whyNotMade(error)}`)
+        catch: (error) => storeFailure("other", `cannot create ${file}: ${fileErrorReason(error)}`)
       }),
-      (opened) => Effect.sync(() => fs.closeSync(opened))
+      (opened, exit) =>
+        Effect.sync(() => {
+          fs.closeSync(opened)
+          // An incomplete export looks like a complete one, and it may fill the disk.
+          if (Exit.isFailure(exit)) fs.rmSync(file, { force: true })
+        })
     )
     yield* exportStore(
       reader,
@@ -123,7 +124,10 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
     return reader.damaged
   })))
   if (damaged.length === 0) return
-  return yield* exitWith(ExitCode.InputOutput, damaged.map((row) => `emqttd: left out, damaged: ${row}`))
+  return yield* exitWith(
+    ExitCode.InputOutput,
+    damaged.map((row) => `emqttd: not exported, because it is damaged: ${row}`)
+  )
 })
 
 export const importFrom = Effect.fnUntraced(function* (settings: Settings, file: string) {
@@ -134,12 +138,12 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
     const handle = yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "r"),
-        catch: (error) => storeFailure("other", `${file}: ${error instanceof Error ? error.message : String(error)}`)
+        catch: (error) => storeFailure("other", `cannot read ${file}: ${fileErrorReason(error)}`)
       }),
       (opened) => Effect.sync(() => fs.closeSync(opened))
     )
     const engine = yield* openEngine(settings.store, settings.node.dataDir, (_, message) => console.error(message))
     return { description: engine.description, lines: yield* importStore(engine, linesOf(handle), now) }
   })))
-  yield* Console.log(`${description}: ${lines} lines read`)
+  yield* Console.log(`${description}: ${lines} lines imported`)
 })

@@ -1,4 +1,4 @@
-// The lines of an open file, one after the other, without all of it in memory.
+// Reads an open file line by line, for `emqttd store import`. It never holds the whole file in memory.
 import * as fs from "node:fs"
 import { StringDecoder } from "node:string_decoder"
 

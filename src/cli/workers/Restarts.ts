@@ -1,17 +1,18 @@
-// When a worker that has ended is started again, and when that has become pointless. Pure; runWorkers asks it. Invariant: one worker that cannot be kept
-// alive is tried for ever, with pauses, since the others serve; a node of which no worker can be kept alive ends.
+// Decides when a crashed worker restarts, and when the node has to stop. Plain code without I/O, used by runWorkers.ts.
+// Invariant: a worker that crashes again and again restarts for ever, with pauses, because the other workers still
+// serve clients. The node stops only if all its workers crash like that.
 
 const firstPauseMillis = 500
 const longestPauseMillis = 30_000
-/** One that has run for so long begins with the shortest pause again. */
+/** After a run of this length, the next pause is the shortest one again. */
 const soundAfterMillis = 60_000
-/** All of them, so often in a row: about a minute of attempts. */
+/** The node stops when every worker has crashed this many times in a row. That takes about a minute. */
 const mostInARow = 8
 
 interface Course {
-  /** Ends in a row, none after a sound run. */
+  /** Crashes in a row. A long run resets it. */
   times: number
-  /** Undefined: it does not run. */
+  /** Start of the present run, in milliseconds. Undefined while the worker does not run. */
   runsSince: number | undefined
 }
 
@@ -23,7 +24,7 @@ export class Restarts {
     this.courses.set(worker, { times, runsSince: now })
   }
 
-  /** How often in a row it has ended by now, and how long it is waited before the next start. */
+  /** Returns the number of crashes in a row, and the pause before the next start. */
   ended(worker: number, now: number): { readonly times: number; readonly pauseMillis: number } {
     const course = this.courses.get(worker) ?? { times: 0, runsSince: undefined }
     const times = isSound(course, now) ? 1 : course.times + 1

@@ -1,11 +1,15 @@
-// One worker of a node: a process of the same program, started again by runWorkers when it has ended. It says over its channel when it listens, and stops when the
-// channel closes, also while it starts, so that none is left behind when the parent is killed. Invariant: `ended` is told once.
+// One worker process of a node, as its parent (runWorkers.ts) sees it, and the worker's side of the channel between the
+// two. The worker reports over this channel that it listens. When the channel closes, the worker stops, even during its
+// start, so a killed parent leaves no workers running.
+// Invariant: `ended` is called exactly once.
 import { type ChildProcess, spawn } from "node:child_process"
 import { workerEnvironment } from "../../config/environment.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
-/** What a worker says once it listens. */
+/** The message that a worker sends when it listens. */
 export const readyMessage = "emqttd: ready"
+/** The answer of the parent once all workers have sent that. */
+const allReadyMessage = "emqttd: all workers are ready"
 
 export interface WorkerEvents {
   readonly ready: () => void
@@ -15,12 +19,12 @@ export interface WorkerEvents {
 export class WorkerProcess {
   readonly worker: number
   isReady = false
-  /** A SIGHUP that came before it could take one. */
+  /** True if a SIGHUP arrived before the worker could handle one. */
   private isOwedHangUp = false
   private isOver = false
   private readonly child: ChildProcess
 
-  /** `worker`: its number, from 1 on; `args`: of the command line. */
+  /** `worker` is its number and starts at 1. `args` are the parent's command line arguments. */
   constructor(worker: number, args: ReadonlyArray<string>, events: WorkerEvents) {
     this.worker = worker
     const self = selfCommand()
@@ -51,32 +55,50 @@ export class WorkerProcess {
     this.send(signal)
   }
 
-  /** Its settings anew. One that starts is told when it listens: before, the signal could end it, and it may have read them already. */
+  /**
+   * Makes the worker reload its settings. During its start, SIGHUP could end it, so the signal waits until the worker
+   * listens.
+   */
   hangUp(): void {
     if (this.isReady) this.send("SIGHUP")
     else this.isOwedHangUp = true
   }
 
-  /** Not by child.kill: on Deno that one closes the channel as well, which is the worker's end. */
+  /** Tells the worker that all workers have started. */
+  tellAllReady(): void {
+    // Without a function, an error would look like the end of the worker, which follows anyway.
+    if (!this.isOver) this.child.send(allReadyMessage, () => {})
+  }
+
+  /** Does not use child.kill: on Deno that also closes the channel, and then the worker stops. */
   private send(signal: "SIGTERM" | "SIGHUP" | "SIGKILL"): void {
     const { pid } = this.child
     if (pid === undefined || this.isOver) return
     try {
       process.kill(pid, signal)
     } catch {
-      // It has ended a moment ago: that is told next.
+      // The worker has just ended. Its exit event follows.
     }
   }
 }
 
-/** In a worker, from its first moment on: it stops when the parent has gone. */
+/** Runs in the worker. Stops it when its parent has ended. */
 export const endWithParent = (): void => {
   const end = () => process.kill(process.pid, "SIGTERM")
   process.once("disconnect", end)
   if (process.send !== undefined && !process.connected) end()
 }
 
-/** In a worker: says that it listens. */
+/** Runs in the worker. Returns a function that says whether the parent has reported the start of all workers. */
+export const hearOfAllWorkers = (): () => boolean => {
+  let areReady = false
+  process.on("message", (message) => {
+    if (message === allReadyMessage) areReady = true
+  })
+  return () => areReady
+}
+
+/** Runs in the worker. Reports that it listens. */
 export const tellParent = (): void => {
   process.send?.(readyMessage)
 }

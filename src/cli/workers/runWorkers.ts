@@ -1,21 +1,23 @@
-// `emqttd --workers N`: the parent of N processes behind the same ports, which are members of one cluster. It starts them, starts those again that have ended,
-// passes signals on, and ends when they have. It holds no client and no state. Invariant: a worker that cannot start at the beginning ends
-// the node with its exit code; one that ends later costs its own clients alone.
+// `emqttd --workers N`: the parent process of N workers, which share the same ports and form a cluster. It starts and
+// restarts them, forwards signals, and ends after them. It has no clients and no state.
+// Invariant: if a worker fails during the first start, the node ends with that worker's exit code. A later crash only
+// disconnects the clients of that worker.
 import { Deferred, Effect, Queue } from "effect"
 import * as fs from "node:fs"
 import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { workersFault, workersFile } from "../../config/workerSettings.ts"
+import { replaceDataFile } from "../../platform/dataFiles.ts"
 import { onSignals } from "../../platform/Signals.ts"
-import { prepareDataDirectory } from "../dataDirectory.ts"
+import { claimDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import { layerLogging } from "../logging.ts"
+import { logLayer } from "../logLayer.ts"
 import { systemd } from "../systemd.ts"
-import { warnOfLeftBehind } from "./leftBehind.ts"
+import { warnOfUnreadData } from "./warnOfUnreadData.ts"
 import { Restarts } from "./Restarts.ts"
 import { WorkerProcess } from "./WorkerProcess.ts"
 
-/** Workers get so much longer than node.shutdown_timeout before they are ended. */
+/** The parent kills workers that still run this long after node.shutdown_timeout. */
 const graceMillis = 2_000
 
 interface Ending {
@@ -26,26 +28,30 @@ interface Ending {
 
 export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<string>) =>
   Effect.gen(function* () {
-    const { dataDir, shutdownTimeoutMillis, workers } = settings.node
+    const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
     const fault = workersFault(settings)
     if (fault !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${fault}`])
-    yield* prepareDataDirectory(dataDir).pipe(
-      Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
-    )
-    yield* warnOfLeftBehind(dataDir, workers)
+    yield* claimDataDirectory(dataDir)
+    yield* warnOfUnreadData(dataDir, workers)
     const manager = yield* systemd(serviceEnvironment())
     const pool = new Map<number, WorkerProcess>()
     const endings = yield* Queue.unbounded<Ending>()
     const allReady = yield* Deferred.make<void>()
     const restarts = new Restarts()
     let isStopping = false
+    /** All workers have been ready at the same time. A later crash does not change this. */
+    let isComplete = false
 
     const start = (worker: number) => {
       restarts.started(worker, performance.now())
       const one = new WorkerProcess(worker, args, {
         ready: () => {
           const all = [...pool.values()]
-          if (all.length === workers && all.every(({ isReady }) => isReady)) Deferred.doneUnsafe(allReady, Effect.void)
+          if (all.length === workers && all.every(({ isReady }) => isReady)) {
+            isComplete = true
+            Deferred.doneUnsafe(allReady, Effect.void)
+          }
+          if (isComplete) { for (const each of all) each.tellAllReady() }
         },
         ended: (how) => {
           if (pool.get(worker) === one) pool.delete(worker)
@@ -55,7 +61,7 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       pool.set(worker, one)
     }
 
-    /** Fails when none of them can be kept alive. */
+    /** Restarts the worker after a pause. Ends the node if all workers crash again and again. */
     const onEnding = Effect.fnUntraced(function* ({ code, signal, worker }: Ending) {
       const now = performance.now()
       const { pauseMillis, times } = restarts.ended(worker, now)
@@ -66,18 +72,18 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
         ...(times === 1 ? {} : { times_in_a_row: times })
       }
       if (restarts.isPointless(now)) {
-        yield* Effect.logFatal("worker ended, and none of them stays: the node ends", fields)
+        yield* Effect.logFatal("worker ended; all workers crash again and again, so the node stops", fields)
         yield* stop
         return yield* exitWith(code === undefined || code === 0 ? ExitCode.Crash : code, [])
       }
-      yield* Effect.logError("worker ended, it is started again", { ...fields, in_milliseconds: pauseMillis })
+      yield* Effect.logError("worker ended and will be restarted", { ...fields, in_milliseconds: pauseMillis })
       const startAgain = Effect.sync(() => {
         if (!isStopping) start(worker)
       })
       yield* Effect.forkScoped(Effect.andThen(Effect.sleep(pauseMillis), startAgain))
     })
 
-    /** Every one is told, and waited for. */
+    /** Stops all workers and waits for their end. */
     const stop = Effect.gen(function* () {
       isStopping = true
       yield* manager.stopping
@@ -85,10 +91,11 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       const gone = Effect.gen(function* () {
         while (pool.size > 0) yield* Queue.take(endings)
       })
-      const done = yield* Effect.interruptible(gone).pipe(Effect.timeoutOption(shutdownTimeoutMillis + graceMillis))
+      const patience = shutdownDelayMillis + shutdownTimeoutMillis + graceMillis
+      const done = yield* Effect.interruptible(gone).pipe(Effect.timeoutOption(patience))
       if (done._tag === "None") {
         const late = [...pool.keys()].join(", ")
-        yield* Effect.logWarning("workers have not stopped within node.shutdown_timeout, they are killed", {
+        yield* Effect.logWarning("killing workers that did not stop within node.shutdown_timeout", {
           workers: late
         })
         for (const one of pool.values()) one.signal("SIGKILL")
@@ -101,7 +108,7 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       (stopListening) => Effect.sync(stopListening)
     )
     return yield* Effect.gen(function* () {
-      fs.writeFileSync(workersFile(dataDir), `${workers}\n`)
+      replaceDataFile(workersFile(dataDir), `${workers}\n`)
       for (let worker = 1; worker <= workers; worker++) start(worker)
       const failed = yield* Effect.raceFirst(
         Effect.as(Deferred.await(allReady), undefined),
@@ -115,4 +122,4 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       yield* Effect.logInfo("all workers are ready", { workers, milliseconds: Math.round(performance.now()) })
       return yield* Effect.forever(Effect.flatMap(Queue.take(endings), onEnding))
     }).pipe(Effect.onInterrupt(() => stop))
-  }).pipe(Effect.scoped, Effect.provide(layerLogging(settings.log)))
+  }).pipe(Effect.scoped, Effect.provide(logLayer(settings.log)))

@@ -1,6 +1,7 @@
-// What goes from one node to another: runs of PUBLISH packets of one publisher that came in back to back, as they came. One that has a place in
-// the stream (QoS 1 and 2) is an Entry: it is acknowledged, sent again and taken as one. Plain data, owned by a PeerStream. Invariant: the
-// packets of a run lie one behind the other in its buffer, and only the last one of a stream grows, before it is sent.
+// The messages that one node sends to another, in runs. A run has PUBLISH packets of one publisher that arrived
+// directly after each other, with unchanged bytes. An Entry is a run with QoS 1 or 2. It has a position in the stream,
+// and it is acknowledged and repeated as a whole. Plain data, owned by a PeerStream. Invariant: the packets of a run
+// are neighbours in its buffer, and only the last run of a stream grows, before it is sent.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
@@ -8,13 +9,13 @@ import type { Forward } from "../../router/Forward.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 
-/** To whom on the peer a message goes. */
+/** The subscribers that get a message on the peer. */
 export interface Target {
-  /** To all normal subscriptions that match. */
+  /** All matching subscriptions, except for shared ones. */
   readonly routes: boolean
-  /** Keys of the shared groups of which one member there gets it. */
+  /** The keys of shared groups. One member of each group on the peer gets the message. */
   readonly groups: ReadonlyArray<string>
-  /** Nodes that have handed the groups on already: 0 for the publisher's own. */
+  /** How many nodes have passed the message on to another node; 0 for the publisher's node. */
   readonly hops: number
 }
 
@@ -22,12 +23,13 @@ export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 export const mostHops = 3
 
-/** Instead of the key of a group: those sessions alone that have this gap (gapFrames.ts). */
+/** Stands in place of a group's key, and means the sessions that have this gap (gapFrames.ts). */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 
 /**
- * Place in the stream from one node to another: `epoch` of the sender's start, then `sequence`, which counts what the sender has published and kept: a
- * message that goes to several nodes has the same place in each stream, and streams have gaps.
+ * Position in the stream from one node to another. `epoch` stands for the start of the sender. `sequence` counts the
+ * messages that the sender has published and kept: a message for several nodes has the same position in each stream, so
+ * streams have gaps.
  */
 export interface Position {
   readonly epoch: number
@@ -39,9 +41,12 @@ export const nowhere: Position = { epoch: 0, sequence: 0 }
 export const isAfter = (one: Position, other: Position): boolean =>
   one.epoch > other.epoch || (one.epoch === other.epoch && one.sequence > other.sequence)
 
-/** A run does not grow beyond this. */
+/** The largest size of a run. */
 const mostRunBytes = 32 * 1024
-/** An alias ends with its connection, an expiry is written anew by each hop. */
+/**
+ * Packets with a topic alias or an expiry are runs of their own, as are those with a mark of bridges. An alias ends with
+ * its connection, each node writes a new expiry, and a mark is written among the properties.
+ */
 const alone = Shape.TopicAlias | Shape.Expiry
 
 export class Run {
@@ -49,7 +54,7 @@ export class Run {
   start: number
   end: number
   count = 1
-  /** Of each packet but for what its first byte says. */
+  /** The shape of each packet, without the flags in its first byte. */
   readonly shape: number
   readonly publisher: string
   readonly receivedAt: number
@@ -57,18 +62,19 @@ export class Run {
   readonly target: Target
 
   constructor(message: Message, target: Target) {
-    const { expiresAt, publisher, receivedAt, shape } = message
+    const { expiresAt, mark, publisher, receivedAt, shape } = message
     this.publisher = publisher
     this.receivedAt = receivedAt
     this.expiresAt = expiresAt
     this.target = target
-    this.shape = shape & (Shape.Version5 | Shape.Expiry)
-    if ((shape & Shape.TopicAlias) === 0) {
+    if ((shape & Shape.TopicAlias) === 0 && mark === undefined) {
+      this.shape = shape & (Shape.Version5 | Shape.Expiry)
       this.buffer = message.buffer
       this.start = message.start
       this.end = message.end
     } else {
-      const { packet } = contentOf(message)
+      const { packet, shape: written } = contentOf(message)
+      this.shape = written & (Shape.Version5 | Shape.Expiry)
       this.buffer = Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
       this.start = 0
       this.end = packet.length
@@ -79,19 +85,19 @@ export class Run {
     return this.end - this.start
   }
 
-  /** True: the message lies behind the last one and has become part of it. */
+  /** Appends the message if it is the neighbour of the last one. Returns false if it is not. */
   extend(message: Message, target: Target): boolean {
     if (
       message.start !== this.end || message.buffer !== this.buffer || target !== this.target ||
       (message.shape & (alone | Shape.Version5)) !== this.shape || message.receivedAt !== this.receivedAt ||
-      message.publisher !== this.publisher || message.end - this.start > mostRunBytes
+      message.publisher !== this.publisher || message.end - this.start > mostRunBytes || message.mark !== undefined
     ) return false
     this.end = message.end
     this.count++
     return true
   }
 
-  /** Takes its bytes out of a chunk that is much larger: before it is kept for long. */
+  /** Copies the bytes out of a much larger chunk, before they are kept for long. */
   detach(): void {
     const { size } = this
     if (this.buffer.length <= 4096 || size * 2 >= this.buffer.length) return
@@ -103,22 +109,38 @@ export class Run {
   }
 }
 
-/** What an entry costs in memory beside its bytes. */
+/** A message with QoS 1 or 2 for one peer. */
+export interface PeerMessage {
+  readonly message: Message
+  /** The subscribers that get it on the peer. */
+  readonly target: Target
+  readonly level: RouteLevel
+  /** The place of the message in the streams of all peers. */
+  readonly sequence: number
+  /** The numbers of all nodes that get the message because they have a matching filter; undefined: not known. */
+  readonly given: ReadonlyArray<number> | undefined
+  /** Set if the publisher already waits for another peer. Null: it waits for none. */
+  readonly forward: Forward | null
+  /** The message is stored with what its publisher's turn records, and is sent to the peer afterwards. */
+  readonly storeFirst: boolean
+}
+
+/** The memory of an entry without its bytes. */
 export const entryBytes = 200
 
 export class Entry extends Run implements Position {
   epoch: number
   sequence: number
-  /** The first one. */
+  /** The first message of the run. */
   readonly message: Message
-  /** The nodes that it was given to when it was published, by number; undefined: not known. */
+  /** The numbers of the nodes that got the message when it was published; undefined: not known. */
   readonly given: ReadonlyArray<number> | undefined
   readonly level: RouteLevel
-  /** When it was queued, ms. */
+  /** When the entry was queued, ms. */
   readonly at: number
-  /** Null: nobody waits for it (any more). */
+  /** Null if no publisher waits, or none waits any more. */
   forward: Forward | null
-  /** The journal's group in which the outbox has it; 0: it is in memory only; -1: the outbox had it at the start. */
+  /** The batch of the journal that has the entry; 0: it is in memory only; -1: it was on disk at the start. */
   storedIn = 0
 
   constructor(
@@ -140,14 +162,14 @@ export class Entry extends Run implements Position {
     this.given = given
   }
 
-  /** As `extend`, where it is also the next one that was kept, and was given to the same nodes. */
+  /** As `extend`, but only for the next position, and only if the message goes to the same nodes. */
   follows(message: Message, target: Target, sequence: number, given: ReadonlyArray<number> | undefined): boolean {
     return sequence === this.sequence + this.count && given === this.given && this.extend(message, target)
   }
 
-  /** Owed: kept for the peer while it is down. */
+  /** The entry is kept for the peer while the peer is down. */
   get isOwed(): boolean {
-    return this.level === RouteLevel.Owed
+    return this.level === RouteLevel.Durable
   }
 
   get isStored(): boolean {

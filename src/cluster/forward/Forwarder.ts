@@ -1,6 +1,8 @@
-// Messages between nodes: for each peer a stream out (PeerStream) and how far its own has come here (Reception). Plain code over Bus, called in
-// turns of the cluster's actor; `forward` alone is called in the publisher's turn and only queues. Invariants: a message with QoS 1 or 2 is kept
-// until the peer has it in its sessions, and on its disk where they are durable; the peer takes it once; the order of one publisher is kept.
+// Sends messages to other nodes and receives theirs: a PeerStream for each node that gets messages, a Reception for
+// each that sends them. Plain code that runs in turns of the cluster's actor; only `keep` and `loose` run in the
+// publisher's turn, and they only queue. Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have
+// it, and on disk if a session is durable. The peer takes each message once. The messages of one publisher stay in
+// order.
 import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -8,17 +10,17 @@ import type { Forward } from "../../router/Forward.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
-import { isAfter, nowhere, type Position, type Target } from "./Entry.ts"
+import { isAfter, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
 import { readMessages, readPosition, writePosition } from "./forwardFrames.ts"
 import { type NodeNames, outboxEntry, outboxPlace, positionKind, positionOf } from "./outboxRecords.ts"
 import { PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
-import type { Place, RouteLevel } from "../../router/RemoteRoutes.ts"
+import type { Place } from "../../router/RemoteRoutes.ts"
 
 export interface ForwardCounts extends StreamCounts {
   forward_received_total: number
   forward_duplicates_total: number
-  /** A message of a shared group whose last member has gone. */
+  /** Messages of shared groups that have no member any more. */
   forward_nobody_total: number
 }
 
@@ -29,29 +31,35 @@ export interface ForwarderOptions {
   readonly now: () => number
   readonly limits: StreamLimits
   readonly counts: ForwardCounts
-  /** A message of a peer, for the sessions of this node; returns what the peer has to wait for where it was handed on. */
+  /**
+   * Delivers a peer's message to the sessions of this node. Returns what the peer has to wait for if another node gets
+   * it.
+   */
   readonly deliver: (message: Message, target: Target) => Forward | null
-  /** A message of shared groups that a peer was to serve, which has gone: as `deliver`, to others. */
+  /** A peer is gone that was to serve these shared groups. Delivers the message to other members, as `deliver` does. */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
-  /** `flush` is wanted, in a turn of the cluster. */
+  /** Asks for a call of `flush` in a turn of the cluster. */
   readonly wake: () => void
-  /** A message could not be delivered to this node's sessions: it is given up. */
+  /** A message could not be delivered to this node's sessions, and is dropped. */
   readonly onDefect: (message: Message, defect: unknown) => void
   readonly onFull?: (peer: string, full: boolean) => void
   readonly onDropped?: (peer: string, messages: number) => void
-  /** Numbers of nodes, as `keep` is given them. */
+  /** The numbers of the nodes, which `keep` uses. */
   readonly names?: NodeNames
-  /** Asked until it is so: what has a place may go to a peer whose link has been up for so many ms. Not given: at once. */
+  /**
+   * Whether messages with a position may go to a peer whose link is `upMillis` old. Asked until it returns true. If it
+   * is not given, they may go at once.
+   */
   readonly mayOpen?: (peer: string, upMillis: number) => boolean
-  /** What peers are to be sent is still being worked out. */
+  /** This node is still working out what it has to send. */
   readonly isBusy?: () => boolean
-  /** All that waited may go. */
+  /** All peers may be sent everything from now on. */
   readonly onOpen?: () => void
 }
 
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
-/** Streams of names never seen again are bounded by what membership remembers; positions of peers that are gone by this. */
+/** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
 const mostPositions = 10_000
 
 export class Forwarder implements BusPart, MembersListener, Waiter {
@@ -62,24 +70,24 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private readonly writer = new BodyWriter(80 * 1024)
   private readonly streams = new Map<string, PeerStream>()
   private readonly receptions = new Map<string, Reception>()
-  /** Peers that are still to be told how far their stream has come: the link had no room. */
+  /** Peers that do not know yet how far their stream has arrived, because the link had no room. */
   private readonly positionsDue = new Set<string>()
   private readonly acksDue = new Set<string>()
-  /** As membership says. */
+  /** The nodes that count as dead. */
   private readonly dead = new Set<string>()
-  /** Peers to which nothing that has a place goes yet, and since when they have a link. */
+  /** Peers that get no messages with a position yet, and since when they have a link. */
   private readonly closed = new Map<string, number>()
-  /** What waits for all of them. */
+  /** Calls that wait until all peers are open. */
   private held: Array<{ readonly peer: string; readonly run: () => void }> = []
-  /** A link was closed since all were open. */
+  /** A peer has been closed since all were open. */
   private opening = false
   private readonly dropsDue = new Set<string>()
-  /** Of the message that was kept last: its place in all streams. */
+  /** The position of the last message that was kept, the same in all streams. */
   private sequence = 0
   private flushDue = false
-  /** Whose messages are being taken in. */
+  /** The node whose messages are being delivered. */
   origin: string | null = null
-  /** The one that is being taken in may not be lost. */
+  /** The message that is being delivered has a position: it must not get lost. */
   hasPlace = false
 
   constructor(options: ForwarderOptions) {
@@ -90,37 +98,27 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   // --- messages out ------------------------------------------------------------------------------------------------
 
-  /** The place of a message that is to be kept: one for all peers that it goes to, but for those that get it a second time by way of groups. */
+  /**
+   * Returns the position of the next message that is kept. It is the same for all peers. A peer that gets the message a
+   * second time, for a shared group, has another position for that.
+   */
   nextSequence(): number {
     return ++this.sequence
   }
 
-  /** Sent with the next flush, or dropped and counted. */
+  /** Queues a message that is sent with the next flush, or dropped and counted. */
   loose(stream: PeerStream, message: Message, target: Target): void {
     this.wake()
     stream.pushLoose(message, target)
   }
 
-  /**
-   * QoS 1 and 2: kept until the peer has it. Returns what to wait for, `forward` where one is given and the message does not follow others that
-   * another one is for; null where it is not kept. `storeNow`: it is on disk with what its publisher's turn records, and goes no earlier.
-   * `given`: all nodes that it goes to as one that matches their routes, by number.
-   */
-  keep(
-    stream: PeerStream,
-    message: Message,
-    target: Target,
-    level: RouteLevel,
-    forward: Forward | null,
-    storeNow: boolean,
-    sequence = ++this.sequence,
-    given?: ReadonlyArray<number>
-  ): Forward | null {
+  /** Keeps a message until the peer has it. Returns what to wait for, or null if the message is not kept. */
+  keep(stream: PeerStream, message: PeerMessage): Forward | null {
     this.wake()
-    return stream.push(message, target, level, this.options.now(), forward, storeNow, sequence, given)
+    return stream.push(message, this.options.now())
   }
 
-  /** The same object for ever. */
+  /** Returns the stream of a peer, always the same object. */
   stream(peer: string): PeerStream {
     let stream = this.streams.get(peer)
     if (stream === undefined) {
@@ -132,19 +130,22 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return stream
   }
 
-  /** In a turn of the cluster: once all that this peer is owed now has been sent on its link, and this node knows the routes of all others. */
+  /**
+   * Calls `run` when all current messages for this peer have been sent, and this node knows the routes of all others.
+   * To be called in a turn of the cluster.
+   */
   whenSent(peer: string, run: () => void): void {
     this.flush()
     if (this.isClosed) this.held.push({ peer, run })
     else this.stream(peer).whenSent(run)
   }
 
-  /** A message of this peer, and all before it, have been taken here. */
+  /** The last position of this peer that has arrived here. */
   reached(peer: string): Position {
     return this.receptions.get(peer)?.reached ?? nowhere
   }
 
-  /** How far the messages of all peers have come here, and this node's own. */
+  /** The last positions of all peers that have arrived here, and the last one of this node. */
   places(): ReadonlyArray<Place> {
     const { epoch, name } = this.bus.self
     const places = [{ node: name, epoch, sequence: this.sequence }]
@@ -152,12 +153,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return places
   }
 
-  /** Those that have not been reached here. */
+  /** Returns the positions that have not arrived here yet. */
   behind(places: ReadonlyArray<Place>): ReadonlyArray<Place> {
     return places.filter((place) => place.node !== this.bus.self.name && isAfter(place, this.reached(place.node)))
   }
 
-  /** Whether the message that is being taken in lies before one of these. */
+  /** Whether the message that is being delivered stands before one of these positions. */
   wasSeen(places: ReadonlyArray<Place>): boolean {
     const { hasPlace, origin } = this
     if (origin === null || !hasPlace) return false
@@ -165,12 +166,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return seen !== undefined && !isAfter(this.reached(origin), seen)
   }
 
-  /** What is owed to a peer, as far as there is anything. */
+  /** Returns the stream of a peer if there is one. */
   known(peer: string): PeerStream | undefined {
     return this.streams.get(peer)
   }
 
-  /** Something waits until more is known of all nodes. */
+  /** True while some messages wait until this node knows more about the other nodes. */
   get isClosed(): boolean {
     return this.closed.size > 0 || this.options.isBusy?.() === true
   }
@@ -193,13 +194,13 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (dropped > 0) this.options.onDropped?.(name, dropped)
   }
 
-  /** What this node keeps for a peer. */
+  /** The messages that this node keeps for a peer. */
   owedTo(peer: string): { readonly messages: number; readonly bytes: number } {
     const stream = this.streams.get(peer)
     return { messages: stream?.size ?? 0, bytes: stream?.byteSize ?? 0 }
   }
 
-  /** In a turn of the cluster. */
+  /** To be called in a turn of the cluster. */
   flush(): void {
     this.flushDue = false
     const now = this.options.now()
@@ -217,7 +218,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (waits) this.journal.wait(this)
   }
 
-  /** A group was committed, or another node has what was handed on to it. */
+  /** The journal has committed a batch, or another node has answered. */
   wake(): void {
     if (this.flushDue) return
     this.flushDue = true
@@ -226,7 +227,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   // --- the disk ----------------------------------------------------------------------------------------------------
 
-  /** Rows of kind "cluster_outbox", in the order of their keys; returns how many are of no use. */
+  /** Takes the rows of kind "cluster_outbox", in the order of their keys. Returns how many are damaged. */
   restoreOutbox(rows: Iterable<{ readonly key: string; readonly value: Uint8Array }>): number {
     let damaged = 0
     for (const { key, value } of rows) {
@@ -240,7 +241,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return damaged
   }
 
-  /** False: of no use. */
+  /** Returns false if the record is damaged. */
   restorePosition(peer: string, value: Uint8Array): boolean {
     const position = positionOf(value)
     if (position !== undefined) this.receptions.set(peer, new Reception(peer, this.journal, position))
@@ -266,7 +267,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.acksDue.delete(name)
     this.closed.delete(name)
     this.held = this.held.filter(({ peer }) => peer !== name)
-    this.streams.get(name)?.linkDown()
+    this.streams.get(name)?.linkDown(this.options.now())
     if (this.dead.has(name)) this.stream(name).down(this.options.now())
   }
 
@@ -295,15 +296,16 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (status === "alive") {
       if (stream !== undefined) stream.isDown = false
     } else if (status === "dead") {
-      // While there is a link its clients may get what is sent: news of its death that came late must cost them nothing.
+      // While its link is up, the node is alive. The report that it is dead came late, and its clients still get
+      // messages.
       this.dead.add(name)
       if (!this.bus.peers.has(name)) this.stream(name).down(this.options.now())
     } else if (status === "left" || status === "forgotten") {
-      // Of a node that has left sessions may be elsewhere, which have not been heard of yet.
+      // Sessions of a node that has left may have moved to a node that this node does not know yet.
       if (this.isClosed) this.dropsDue.add(name)
       else this.drop(name)
       if (stream !== undefined) stream.isDown = false
-      // One that was forgotten may come back with what it has not sent: what it has sent must not be taken twice.
+      // A forgotten node may come back and repeat messages, which must not be taken twice.
       if (status === "left") {
         this.receptions.delete(name)
         this.journal.deleteRecordLazily(positionKind, name)
@@ -335,7 +337,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
           try {
             forward = deliver(message, target)
           } catch (defect) {
-            // One that no table can answer costs neither the others nor the link.
+            // If a message causes a defect, the other messages and the link must still work.
             this.options.onDefect(message, defect)
           }
           if (forward === null) return
@@ -371,7 +373,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     }
   }
 
-  /** Where its stream goes on, and what it need not keep. */
+  /** Tells a peer from which position to continue its stream, and which messages it may forget. */
   private tell(name: string): void {
     if (!this.positionsDue.has(name)) return
     const { position } = this.reception(name)

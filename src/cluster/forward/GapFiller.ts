@@ -1,6 +1,8 @@
-// Fills the gaps that nodes tell of (SessionGaps.ts): what this node still keeps for the node where a session was, and the session has not seen there nor
-// anywhere since, is copied into the stream of the node where it is now, for that session alone. A part of the cluster, in its turns. Invariants: a
-// gap is filled once; the copies are kept, and on disk, as what they are copies of; nothing is sent to a peer before the gaps of all have been filled.
+// Fills the gaps that other nodes report (SessionGaps.ts). After a session has moved, this node may still keep messages
+// for its former node. If the session has not got them anywhere, they are copied into the stream of its present node,
+// for this session only. A part of the cluster that runs in its turns. Invariants: a gap is filled once. A copy is
+// stored on disk if its original is. Nothing is sent to a peer before the gaps of all peers are filled.
+import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
@@ -19,16 +21,16 @@ export interface GapFillerOptions {
   readonly now: () => number
   readonly forwarder: Forwarder
   readonly names: NodeNames
-  /** The routes of this peer are known as they are. */
+  /** Returns true if this node knows the current routes of the peer. */
   readonly isCurrent: (peer: string) => boolean
-  /** It has a subscription that this message matches. */
+  /** Returns true if the peer has a subscription that matches this message. */
   readonly matches: (peer: string, message: Message) => boolean
-  /** To sessions of this node, where they match. */
+  /** Delivers a message to these sessions of this node, if they have a matching subscription. */
   readonly deliverTo: (message: Message, clientIds: ReadonlySet<string>) => void
   readonly counts: { forward_filled_total: number }
 }
 
-/** Sessions that have been at the same places at the same times. */
+/** Sessions that have been on the same nodes between the same positions. */
 interface Group {
   readonly key: string
   readonly stays: ReadonlyArray<Stay & { readonly number: number }>
@@ -47,9 +49,9 @@ interface Job {
   readonly targets: Map<string, ReadonlyArray<Target>>
 }
 
-/** Looked at in one turn. */
+/** How many entries are checked in one turn. */
 const entriesATime = 2_048
-/** With one message; others go with a copy of it. */
+/** The largest number of keys for one message. If there are more, the message is copied. */
 const mostKeys = 1_000
 const idsATime = 500
 const busyAtMost = 3_000
@@ -60,27 +62,30 @@ export class GapFiller implements BusPart, MembersListener {
   private readonly pending = new Map<string, Array<Gap>>()
   private readonly jobs = new Map<string, Job>()
   private busySince = 0
-  /** Peers that have told all since their link came up. */
+  /** Peers that have reported all their gaps since their link came up. */
   private readonly told = new Set<string>()
-  /** Gaps that were filled, and those of them that are told of again, by peer. */
+  /** The gaps that were filled, by peer and id. The value is true if the peer has reported the gap on this link. */
   private readonly filled = new Map<string, Map<string, boolean>>()
 
   constructor(options: GapFillerOptions) {
     this.options = options
   }
 
-  /** A row of the store: before the first link. */
+  /** Takes a row of the store, before the first link. */
   restore(key: string): void {
     const [node = "", id = ""] = key.split("\n")
     this.filledBy(node).set(id, false)
   }
 
-  /** Nothing of it is missing, as far as this peer knows. */
+  /** Returns true if the peer has reported all its gaps and they are filled. */
   isDone(peer: string): boolean {
     return this.told.has(peer) && !this.isFilling(peer)
   }
 
-  /** Others wait for it, but no longer than for a link: a peer of which all gaps are known, and not the routes, holds up nobody else. */
+  /**
+   * True while other peers have to wait for the gaps. The time is limited, so that a peer with known gaps but unknown
+   * routes does not block the others.
+   */
   get isBusy(): boolean {
     return (this.pending.size > 0 || this.jobs.size > 0) && this.options.now() - this.busySince < busyAtMost
   }
@@ -89,7 +94,7 @@ export class GapFiller implements BusPart, MembersListener {
     return this.pending.has(peer) || this.jobs.has(peer)
   }
 
-  /** Also of a session of this node. */
+  /** The gaps may also belong to sessions of this node. */
   fill(node: string, gaps: ReadonlyArray<Gap>): void {
     const filled = this.filledBy(node)
     const again: Array<string> = []
@@ -110,7 +115,7 @@ export class GapFiller implements BusPart, MembersListener {
     this.options.forwarder.wake()
   }
 
-  /** In a turn of the cluster. */
+  /** Called in a turn of the cluster. */
   work(): void {
     for (const [node, gaps] of this.pending) {
       if (this.jobs.has(node) || !this.isReady(node)) continue
@@ -157,7 +162,7 @@ export class GapFiller implements BusPart, MembersListener {
     }
   }
 
-  /** True: all has been looked at. */
+  /** Returns true when all entries were checked. */
   private step(job: Job): boolean {
     const { forwarder } = this.options
     job.source ??= job.sources.pop()
@@ -183,7 +188,7 @@ export class GapFiller implements BusPart, MembersListener {
       at = message.end
       if (owed.length === 0) continue
       if (job.node === bus.self.name) {
-        for (const { clientIds } of owed) deliverTo(message, clientIds)
+        for (const { clientIds } of owed) deliverTo(markApart(message), clientIds)
         continue
       }
       if (!matches(job.node, message)) continue
@@ -197,13 +202,13 @@ export class GapFiller implements BusPart, MembersListener {
         const { forward } = entry
         if (forward !== null) forward.open++
         const position = { epoch, sequence: index === 0 ? place : forwarder.nextSequence() }
-        const copy = new Entry(position, message, target, RouteLevel.Owed, this.options.now(), forward, given)
+        const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, given)
         job.copies.push({ entry: copy, isStored })
       }
     }
   }
 
-  /** One object for the same sessions, so that runs join. */
+  /** Returns the same object for the same sessions, so that their messages can form runs. */
   private targetsOf(job: Job, groups: ReadonlyArray<Group>): ReadonlyArray<Target> {
     const key = groups.map((group) => group.key).join()
     const known = job.targets.get(key)
@@ -233,12 +238,15 @@ export class GapFiller implements BusPart, MembersListener {
     forwarder.wake()
   }
 
-  /** Behind the copies: until then the other node needs to know whom they are for. */
+  /**
+   * Reports filled gaps after the copies were sent. Until then the other node needs the gaps to find the sessions for
+   * the copies.
+   */
   private say(node: string, ids: ReadonlyArray<string>): void {
     const { bus, forwarder } = this.options
     if (ids.length === 0 || node === bus.self.name) return
     forwarder.whenSent(node, () => {
-      // What cannot be said is told of again at the next link.
+      // If the link has no room, the peer reports the gap again on the next link.
       for (let at = 0; at < ids.length; at += idsATime) {
         bus.send(node, FrameKind.GapsFilled, writeIds(ids.slice(at, at + idsATime)))
       }
@@ -268,7 +276,7 @@ export class GapFiller implements BusPart, MembersListener {
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
     if (kind === FrameKind.Gaps) return this.fill(name, readGaps(bytes, this.options.bus.self.name))
     this.told.add(name)
-    // The others it has heard of.
+    // The peer knows that the other gaps are filled, because it has not reported them again.
     for (const [id, again] of this.filledBy(name)) if (!again) this.forget(name, id)
     this.options.forwarder.wake()
   }
@@ -285,7 +293,7 @@ export class GapFiller implements BusPart, MembersListener {
   }
 }
 
-/** What is kept for `source`: whether these sessions should have had it there and have seen it nowhere. */
+/** Returns true if these sessions should have got the message on the node `source`, and have not got it on any node. */
 const isMissing = (
   { stays }: Group,
   source: number,
@@ -294,7 +302,7 @@ const isMissing = (
   place: Position
 ): boolean => {
   const now = stays[stays.length - 1]?.number
-  // Where several were to have it for them, the last of these.
+  // If several of their nodes were to get the message, the last one counts.
   const from = stays.findLast(({ number, until }) => number !== now && given.includes(number) && isAfter(entry, until))
   if (from?.number !== source) return false
   return !stays.some(({ after, number, until }) =>

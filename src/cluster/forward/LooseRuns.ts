@@ -1,5 +1,6 @@
-// Messages for one peer that may be lost on their way (QoS 0 there): sent with the next flush or dropped and counted. Plain code, part of a
-// PeerStream. Invariant: nothing stays here beyond a flush.
+// The messages for one peer that may get lost, because no subscriber there needs more than QoS 0. They are sent with
+// the next flush, or dropped and counted. Plain code, part of a PeerStream. Invariant: the list is empty after each
+// flush.
 import type { Message } from "../../mqtt/Message.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import { Run, type Target } from "./Entry.ts"
@@ -23,7 +24,7 @@ export class LooseRuns {
     return this.runs.length === 0
   }
 
-  /** True: it has become part of a run that waits to be sent. */
+  /** Appends the message to the last run. Returns false if it is not its neighbour. */
   extend(message: Message, target: Target): boolean {
     const { last } = this
     return last !== undefined && last.extend(message, target)
@@ -33,7 +34,7 @@ export class LooseRuns {
     this.runs.push(this.last = new Run(message, target))
   }
 
-  /** As many as fill it up to `most` bytes; at least one. */
+  /** Writes runs until the frame has `most` bytes, but at least one. */
   write(writer: BodyWriter, now: number, most: number): void {
     const { runs } = this
     let count = 0

@@ -1,13 +1,24 @@
-// The messages that one peer is owed: sent in order, kept until the peer acknowledges them, sent again after a reconnect. Plain code, owned by
-// the Forwarder. Invariants: one queue in the order of publishing, in memory and on disk alike, so that no switch between them reorders
-// anything; what the outbox has is deleted there only when the peer has it or it was given up and counted.
+// The messages for one peer. They are sent in order, kept until the peer acknowledges them, and sent again after a
+// reconnect. Plain code, owned by the Forwarder. Invariants: memory and disk share one queue in the order of
+// publishing, so nothing changes its order; a message leaves the disk only when the peer has it, or when it is dropped
+// and counted.
 import type { Message } from "../../mqtt/Message.ts"
 import { Forward } from "../../router/Forward.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
-import { Entry, entryBytes, isAfter, isGapKey, nowhere, type Position, type Target, toRoutes } from "./Entry.ts"
+import {
+  Entry,
+  entryBytes,
+  isAfter,
+  isGapKey,
+  nowhere,
+  type PeerMessage,
+  type Position,
+  type Target,
+  toRoutes
+} from "./Entry.ts"
 import { beginMessages, writeRun } from "./forwardFrames.ts"
 import { LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
@@ -17,9 +28,9 @@ export interface StreamLimits {
   readonly outboxMessages: number
   readonly outboxBytes: number
   readonly outboxWhenFull: "drop_oldest" | "drop_newest"
-  /** A message that no peer has acknowledged for so long is kept on disk, and its publisher is answered. */
+  /** After this time without an answer of the peer, a message goes to disk and its publisher is answered. */
   readonly forwardTimeoutMillis: number
-  /** A longer message than a frame can carry goes to no peer. */
+  /** A longer message does not fit into a frame and goes to no peer. */
   readonly mostMessageBytes: number
 }
 
@@ -34,42 +45,46 @@ export interface StreamCounts {
 }
 
 export interface StreamOwner {
-  /** A message of shared groups goes to members elsewhere; what it returns is to be waited for. */
+  /** Gives a message of shared groups to members on other nodes. Returns what to wait for. */
   giveBack(message: Message, groups: ReadonlyArray<string>, peer: string): Forward | null
   onFull(peer: string, full: boolean): void
   readonly names: NodeNames
 }
 
-/** So much is put into one frame of messages; a longer message is a frame of its own. */
+/** The size of a frame with several messages. A longer message has a frame of its own. */
 const frameBytes = 64 * 1024
 const closeGapFrom = 1_024
+/** Many broken links are up again within this time. After it, messages go to disk at once, so that no publisher waits. */
+const brokenLinkMillis = 200
 
 export class PeerStream {
   readonly peer: string
-  /** Of the entries that are made now. */
+  /** The epoch of new entries. */
   epoch: number
-  /** True: its member counts as dead. What is not owed to a durable session is not kept for it. */
+  /** The peer counts as dead: only messages for durable sessions are kept for it. */
   isDown = false
-  /** The last place that was given to a message. */
+  /** The last position that a message got. */
   private sequence = 0
   private entries: Array<Entry | undefined> = []
-  /** entries[first..): not acknowledged; [first..next): sent on this link; [first..secured): nobody waits for them. */
+  /** [first..) are not acknowledged, [first..next) sent on this link; nobody waits for [first..secured). */
   private first = 0
   private next = 0
   private secured = 0
-  /** The highest place ever sent: what lies below is sent again. */
+  /** The highest position that was ever sent. Entries up to it are repetitions. */
   private sentTo: Position = nowhere
-  /** The peer has it, or it was sent on this link: what is put in comes after it. */
+  /** The peer has everything up to here, or it was sent on this link. */
   private reached: Position = nowhere
-  /** entries[first..kept): their bytes have been taken out of larger chunks. */
+  /** The bytes of entries[first..kept) are no longer parts of larger chunks. */
   private kept = 0
   private messages = 0
   private bytes = 0
   private readonly loose: LooseRuns
-  /** The peer has said how far it has come: on a new link nothing goes before that. */
+  /** The peer has told its position on this link. Nothing is sent before that. */
   private ready = false
+  /** Since when the peer has no link. Infinity: it has one, or has never had one. */
+  private brokenSince = Infinity
   private full = false
-  /** What is to be done once everything up to a place has been sent on this link. */
+  /** Calls that wait until everything up to a position has been sent on this link. */
   private fences: Array<{ readonly after: Position; readonly run: () => void }> = []
   private readonly journal: Journal
   private readonly limits: StreamLimits
@@ -93,7 +108,7 @@ export class PeerStream {
     this.loose = new LooseRuns(counts)
   }
 
-  /** Messages that it is owed. */
+  /** How many messages are kept for the peer. */
   get size(): number {
     return this.messages
   }
@@ -104,34 +119,25 @@ export class PeerStream {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** True: it has become part of a run that waits to be sent; to be tried before `pushLoose`. */
+  /** Appends a QoS 0 message to the last run. If it returns false, call `pushLoose`. */
   follow(message: Message): boolean {
     return this.loose.extend(message, toRoutes)
   }
 
-  /** QoS 0 there: sent with the next flush or never. */
+  /** Takes a message that needs only QoS 0 on the peer. It is sent with the next flush or dropped. */
   pushLoose(message: Message, target: Target): void {
     if (this.loose.extend(message, target) || this.isTooLong(message)) return
     this.loose.push(message, target)
   }
 
-  /** Returns what to wait for: `forward`, or the one of the messages before it; null where it is not kept, and counted. */
-  push(
-    message: Message,
-    target: Target,
-    level: RouteLevel,
-    now: number,
-    forward: Forward | null,
-    storeNow: boolean,
-    sequence: number,
-    given: ReadonlyArray<number> | undefined
-  ): Forward | null {
-    if (this.isDown && level < RouteLevel.Owed) {
+  /** Returns the Forward to wait for, or null if the message is dropped and counted. */
+  push({ forward, given, level, message, sequence, storeFirst, target }: PeerMessage, now: number): Forward | null {
+    if (this.isDown && level < RouteLevel.Durable) {
       this.counts.forward_dropped_dead_total++
       return null
     }
     const size = message.end - message.start
-    const isStored = storeNow && this.journal.enabled
+    const isStored = storeFirst && this.journal.enabled
     if (!isStored && this.next < this.entries.length && this.fits(size)) {
       const last = this.entries[this.entries.length - 1]
       if (
@@ -151,17 +157,17 @@ export class PeerStream {
     this.sequence = sequence
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, given)
     this.add(entry)
-    // QoS 2: a crash of this node must neither lose it nor send it a second time, once its publisher's packet identifier is on disk.
+    // A crash of this node must neither lose a QoS 2 message nor repeat it, once the publisher's identifier is on disk.
     if (isStored) this.store(entry)
-    if (this.isDown) this.tick(now)
+    if (this.isAway(now)) this.tick(now)
     return waited
   }
 
-  /** From the disk, at the start, in order. */
+  /** Takes an entry from the disk at the start, in order. */
   restore(entry: Entry): void {
     this.add(entry)
     this.kept = this.secured = this.entries.length
-    // Whatever the clock says: what is made from now on comes after it.
+    // New entries come after this one, even if the clock was set back.
     if (entry.epoch >= this.epoch) this.epoch = entry.epoch + 1
   }
 
@@ -171,7 +177,7 @@ export class PeerStream {
     this.bytes += entry.bytes
   }
 
-  /** Up to so many of what the peer has not acknowledged, from behind this place on. */
+  /** Returns at most `most` entries after this position. */
   entriesAfter(position: Position, most: number): ReadonlyArray<Entry> {
     let low = this.first
     for (let high = this.entries.length; low < high;) {
@@ -184,8 +190,9 @@ export class PeerStream {
   }
 
   /**
-   * Copies of what another peer is owed, in the order of their places: each in its place, or, where the peer has come beyond that, at the end with
-   * the next one. `isStored`: they are to be on disk in the group that is being formed.
+   * Inserts copies of entries that are kept for another peer, in the order of their positions. If this peer is already
+   * past a position, the entry goes to the end with a new one. Entries with `isStored` are written to disk in the
+   * current batch.
    */
   insert(
     copies: ReadonlyArray<{ readonly entry: Entry; readonly isStored: boolean }>,
@@ -252,7 +259,7 @@ export class PeerStream {
     this.owner.onFull(this.peer, full)
   }
 
-  /** In a flush, once all that is here now has been sent; at once, where it has. A link that breaks before forgets it. */
+  /** Calls `run` when all current entries have been sent, but not if the link breaks before. */
   whenSent(run: () => void): void {
     const last = this.entries[this.entries.length - 1]
     if (last === undefined || (this.ready && this.next >= this.entries.length)) return run()
@@ -270,19 +277,21 @@ export class PeerStream {
 
   // --- the peer ----------------------------------------------------------------------------------------------------
 
-  linkDown(): void {
+  linkDown(now: number): void {
     this.fences = []
     this.ready = false
+    this.brokenSince = Math.min(this.brokenSince, now)
     this.next = this.first
   }
 
-  /** The peer has come so far: what it has is not sent again, but stays until it is acknowledged. */
+  /** The peer has everything up to this position. The entries stay until they are acknowledged. */
   onPosition(position: Position): void {
-    // A clock that was set back: what is made here must come after what the peer has seen of us.
+    // The clock was set back. New entries must come after all that the peer has seen of this node.
     if (position.epoch > this.epoch || (position.epoch === this.epoch && position.sequence > this.sequence)) {
       this.restamp(position.epoch + 1)
     }
     this.ready = true
+    this.brokenSince = Infinity
     this.reached = position
     this.next = this.first
     while (this.next < this.entries.length) {
@@ -317,7 +326,9 @@ export class PeerStream {
     return this.ready
   }
 
-  /** Sends what can go; `closed`: only what has no place. True: something waits for the journal's commit. */
+  /**
+   * Sends all messages that may be sent now; if `closed`, only QoS 0. Returns true if an entry waits for the journal.
+   */
   pump(bus: Bus, writer: BodyWriter, now: number, closed: boolean): boolean {
     let waits = false
     if (this.ready && !closed) {
@@ -337,7 +348,7 @@ export class PeerStream {
     return waits
   }
 
-  /** One frame that begins with this entry; loose messages fill it up. */
+  /** Sends one frame that begins with this entry. QoS 0 messages fill it up. */
   private sendFrom(bus: Bus, writer: BodyWriter, now: number, first: Entry): boolean {
     const { epoch } = first
     const base = first.sequence
@@ -373,7 +384,7 @@ export class PeerStream {
       const { forward_sent_total } = this.counts
       loose.write(writer, now, frameBytes)
       if (bus.send(this.peer, FrameKind.Messages, writer.written())) continue
-      // It has not gone.
+      // The frame was not sent.
       this.counts.forward_dropped_qos0_total += this.counts.forward_sent_total - forward_sent_total
       this.counts.forward_sent_total = forward_sent_total
       return loose.drop()
@@ -382,20 +393,26 @@ export class PeerStream {
 
   // --- the outbox --------------------------------------------------------------------------------------------------
 
-  /** Time passes: who has waited too long for the peer is answered, once the message is on disk. */
+  /** The peer cannot answer, so its messages go to disk without a wait. */
+  private isAway(now: number): boolean {
+    return this.isDown || now - this.brokenSince >= brokenLinkMillis
+  }
+
+  /** Answers publishers that have waited too long, after their messages are on disk. */
   tick(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
     const deadline = now - this.limits.forwardTimeoutMillis
+    const isAway = this.isAway(now)
     for (; this.secured < this.entries.length; this.secured++) {
       const entry = this.entries[this.secured]
-      if (entry === undefined || (entry.at > deadline && !this.isDown)) return
-      // The store takes nothing: the publisher waits with it.
+      if (entry === undefined || (entry.at > deadline && !isAway)) return
+      // The store accepts no changes, so the publisher has to wait.
       if (entry.isOwed && this.journal.failing !== null) return
       this.secure(entry)
     }
   }
 
-  /** Its member counts as dead: what a session is owed goes to disk now, the rest is given up. */
+  /** The peer counts as dead. Messages for durable sessions go to disk now, all others are dropped. */
   down(now: number): void {
     this.isDown = true
     const lost = this.entries.slice(this.first).filter((entry) => entry !== undefined)
@@ -406,7 +423,7 @@ export class PeerStream {
       this.secured =
       this.kept =
         0
-    // All in one group: a crash must not keep the later ones alone.
+    // All go into one batch, so that a crash cannot keep the later ones and lose the earlier ones.
     this.tick(now)
     for (const entry of lost) {
       if (this.returns(entry)) this.giveBack(entry)
@@ -417,7 +434,7 @@ export class PeerStream {
     }
   }
 
-  /** Nobody will ask for it any more; returns how many messages are given up. */
+  /** The peer will never come back. Returns how many messages were dropped. */
   drop(): number {
     const lost = this.entries.slice(this.first).filter((entry) => entry !== undefined)
     this.entries = []
@@ -434,7 +451,7 @@ export class PeerStream {
     return lost.reduce((sum, entry) => this.returns(entry) ? sum : sum + entry.count, 0)
   }
 
-  // [MQTT5-4.8.2-5] QoS 2 that was sent stays where it is
+  // [MQTT5-4.8.2-5] A QoS 2 message that was sent to one member must not go to another.
   private returns(entry: Entry): boolean {
     const [key] = entry.target.groups
     return key !== undefined && !isGapKey(key) &&
@@ -446,11 +463,11 @@ export class PeerStream {
     entry.forward = null
     const { changes } = this.journal
     const next = this.owner.giveBack(message, target.groups, this.peer)
-    const group = this.journal.changes === changes ? 0 : this.journal.group
+    const batch = this.journal.changes === changes ? 0 : this.journal.batch
     this.release(entry)
     if (forward === null) return
-    if (next === null || next.settled) forward.settle(Math.max(group, next?.group ?? 0))
-    else next.wait({ wake: () => forward.settle(Math.max(group, next.group)) })
+    if (next === null || next.settled) forward.settle(Math.max(batch, next?.batch ?? 0))
+    else next.wait({ wake: () => forward.settle(Math.max(batch, next.batch)) })
   }
 
   private secure(entry: Entry): void {

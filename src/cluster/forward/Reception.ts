@@ -1,5 +1,6 @@
-// How far the stream of one peer has come here, and which part of it may be acknowledged. Plain state of the Forwarder. Invariants: a message
-// is taken once; none is acknowledged before the group that its deliveries are in is committed, and its place with them.
+// How far the stream of one peer has arrived here, and up to which position this node may acknowledge it. Plain state
+// of the Forwarder. Invariants: each message is taken once; it is acknowledged only after the batch with its deliveries
+// and its position is committed.
 import type { Forward } from "../../router/Forward.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"
@@ -7,8 +8,8 @@ import { positionKind, positionValue } from "./outboxRecords.ts"
 
 interface Unacknowledged {
   position: Position
-  readonly group: number
-  /** Messages of shared groups that were handed on to another node. */
+  readonly batch: number
+  /** Messages of shared groups that this node has passed on to other nodes. */
   readonly forwards: ReadonlyArray<Forward>
 }
 
@@ -16,10 +17,10 @@ const noForwards: ReadonlyArray<Forward> = []
 
 export class Reception {
   readonly peer: string
-  /** Of what was taken last. */
+  /** The position of the last run. */
   epoch: number
   sequence: number
-  /** Messages of that run. */
+  /** How many messages of that run were taken. */
   private taken = 0
   private acknowledged: Position
   private readonly waiting: Array<Unacknowledged> = []
@@ -38,17 +39,17 @@ export class Reception {
     return { epoch: this.epoch, sequence: this.sequence }
   }
 
-  /** Of the last message. */
+  /** The position of the last message. */
   get reached(): Position {
     return { epoch: this.epoch, sequence: this.sequence + Math.max(0, this.taken - 1) }
   }
 
-  /** What the peer need not keep any more. */
+  /** The peer may forget everything up to this position. */
   get done(): Position {
     return this.acknowledged
   }
 
-  /** False: it was here before. */
+  /** Returns false if this node has taken the run before. */
   take(epoch: number, sequence: number): boolean {
     if (epoch < this.epoch || (epoch === this.epoch && sequence <= this.sequence)) return false
     this.epoch = epoch
@@ -66,28 +67,28 @@ export class Reception {
     this.forwards.push(forward)
   }
 
-  /** After the messages of a frame; `changes`: of the journal, before them. */
+  /** Called after all messages of a frame. `changes` is the count of the journal before them. */
   frameTaken(changes: number): void {
     const { journal } = this
     const position = this.position
-    let group = 0
-    // With nothing recorded, a crash here forgets the sessions that got it too.
-    if (journal.changes !== changes) group = journal.putRecord(positionKind, this.peer, positionValue(position))
+    let batch = 0
+    // If nothing was recorded, no durable session got a message, and a crash ends the others anyway.
+    if (journal.changes !== changes) batch = journal.putRecord(positionKind, this.peer, positionValue(position))
     const forwards = this.forwards ?? noForwards
     this.forwards = undefined
     const last = this.waiting[this.waiting.length - 1]
-    if (last !== undefined && last.forwards.length === 0 && forwards.length === 0 && group <= last.group) {
+    if (last !== undefined && last.forwards.length === 0 && forwards.length === 0 && batch <= last.batch) {
       last.position = position
-    } else this.waiting.push({ position, group, forwards })
+    } else this.waiting.push({ position, batch, forwards })
   }
 
-  /** What may be acknowledged now and was not: undefined, nothing new. */
+  /** Returns the position to acknowledge, or undefined if it has not changed. */
   advance(): Position | undefined {
     const { committed } = this.journal
     let count = 0
-    for (const { forwards, group, position } of this.waiting) {
-      if (group > committed) break
-      if (forwards.some((forward) => !forward.settled || forward.group > committed)) break
+    for (const { forwards, batch, position } of this.waiting) {
+      if (batch > committed) break
+      if (forwards.some((forward) => !forward.settled || forward.batch > committed)) break
       if (isAfter(position, this.acknowledged)) this.acknowledged = position
       count++
     }

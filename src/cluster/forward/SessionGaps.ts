@@ -1,6 +1,8 @@
-// The gaps of the sessions that are here: what members that could not be asked when a session moved may keep for the node where it was. Such a member is told
-// when it is reached, and sends what is missing (GapFiller.ts). A part of the cluster, in its turns; the take-over says who comes and goes.
-// Invariants: a gap stays here, and on disk, until its origin has said that it is filled or will never come; when the session moves on it goes along.
+// The gaps of the sessions on this node. When a session moved, some member may have been out of reach and may still
+// keep messages for the session's former node. This node reports the gap when it reaches that member, the origin, which
+// then sends the missing messages (GapFiller.ts). A part of the cluster that runs in its turns. Takeover.ts reports
+// sessions that arrive and leave. Invariants: a gap is kept, also on disk, until its origin has filled it or has left
+// for ever. It moves with its session.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -25,18 +27,18 @@ export interface SessionGapsOptions {
   readonly bus: Bus
   readonly journal: Journal
   readonly now: () => number
-  /** How far the messages of a peer have come here. */
+  /** The last position of a peer that has arrived here. */
   readonly reached: (peer: string) => Position
-  /** All nodes that may keep something for this one. */
+  /** All nodes that may keep messages for this one. */
   readonly others: () => Iterable<string>
-  /** Of this node's own messages. */
+  /** Fills a gap with messages that this node itself keeps. */
   readonly fill: (gap: Gap) => void
   readonly counts: { cluster_gaps_dropped_total: number }
 }
 
-/** For one origin; the oldest go first. */
+/** The largest number of gaps for one origin. Above it, the oldest gap is dropped. */
 const mostGaps = 100_000
-/** So long after a session has come its node may still hear from the former one what was missing there, ms. */
+/** For this time after the arrival of a session, its former node may still report gaps, in ms. */
 const enteredMillis = 60_000
 const mostEntered = 10_000
 
@@ -49,18 +51,26 @@ interface Entered {
 export class SessionGaps implements BusPart, MembersListener {
   readonly kinds = [FrameKind.SessionGaps, FrameKind.GapsFilled]
   private readonly options: SessionGapsOptions
-  /** By origin and client id. */
+  /** The gaps, by origin and client id. */
   private readonly gaps = new Map<string, Map<string, Gap>>()
-  /** By what messages for them name. Of different origins there may be some, but what they are sent says which. */
+  /**
+   * The client ids by the key of their gap (`gapKey`), which messages for them carry. Gaps of different origins may
+   * have the same key, but each message comes from one origin.
+   */
   private readonly clients = new Map<string, Set<string>>()
   private readonly entered = new Map<string, Entered>()
-  /** Of sessions that leave: what the next node is to be told once it is over. */
+  /** For sessions that are leaving: what the next node will be told when the move has ended. */
   private readonly leaving = new Map<string, ReadonlyMap<string, ReadonlyArray<Stay>>>()
-  /** Of those that are elsewhere: what the next node was told already, while what comes here still follows. */
+  /**
+   * For sessions that have left: the origins that the next node knows already. Late messages for the session still
+   * follow it.
+   */
   private readonly told = new Map<string, ReadonlySet<string>>()
   /** Frames for nodes that sessions have gone to. */
   private seen: Array<{ readonly to: string; readonly bytes: Uint8Array }> = []
-  /** Origins with a link that are still to be told of these; then that this is all. */
+  /**
+   * The gaps that still have to be reported to each origin with a link. `ends`: a frame then says that these were all.
+   */
   private readonly telling = new Map<string, { list: Array<Gap>; at: number; ends: boolean }>()
   private serial = 0
 
@@ -74,14 +84,14 @@ export class SessionGaps implements BusPart, MembersListener {
     return size
   }
 
-  /** The sessions that these keys stand for. */
+  /** Returns the client ids that belong to these keys. */
   clientsOf(keys: ReadonlyArray<string>): ReadonlySet<string> {
     const [first = ""] = keys
     if (keys.length === 1) return this.clients.get(first) ?? new Set()
     return new Set(keys.flatMap((key) => [...this.clients.get(key) ?? []]))
   }
 
-  /** False: of no use. */
+  /** Returns false if the record is damaged. */
   restore(id: string, value: Uint8Array): boolean {
     const gap = gapOf(id, value)
     if (gap !== undefined) this.add(gap)
@@ -90,7 +100,10 @@ export class SessionGaps implements BusPart, MembersListener {
 
   // --- sessions come and go ----------------------------------------------------------------------------------------
 
-  /** It has come, and what comes from here on is for it. `merges`: one was here before, since `subscribedAt` where that is known. */
+  /**
+   * The session has arrived, and gets the messages that arrive from now on. `merges`: it is merged into a session that
+   * was here before. `subscribedAt` says from which positions on that session got messages, if this is known.
+   */
   cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<Place> | null): void {
     const { now, others, reached } = this.options
     this.entered.delete(clientId)
@@ -109,7 +122,10 @@ export class SessionGaps implements BusPart, MembersListener {
     this.entered.set(clientId, { at: now(), reached: positions })
   }
 
-  /** What comes from here on does not go with it. `fenced`: nodes whose messages it has all seen, or gets at its next node. */
+  /**
+   * The session is leaving. Messages that arrive from now on do not move with it. `fenced` has the nodes whose messages
+   * it has all got, or will get on its next node.
+   */
   leaves(clientId: string, fenced: ReadonlySet<string>, to: string): void {
     const { bus, others, reached } = this.options
     const origins = new Map<string, ReadonlyArray<Stay>>()
@@ -132,7 +148,7 @@ export class SessionGaps implements BusPart, MembersListener {
     this.leaving.delete(clientId)
   }
 
-  /** It has ended here, and is there. */
+  /** The session has ended here and is on the node `to`. */
   hasLeft(clientId: string, to: string): void {
     const origins = this.leaving.get(clientId)
     if (origins === undefined) return
@@ -157,7 +173,8 @@ export class SessionGaps implements BusPart, MembersListener {
     const entered = this.entered.get(clientId)
     for (const [origin, before] of origins) {
       const known = this.gaps.get(origin)?.get(clientId)
-      // Of one without a link nothing has come since; of others all that has is taken to have been for it.
+      // An origin without a link has sent nothing since. For an origin with a link, all messages that have arrived
+      // count as seen by the session.
       const unheard = bus.peers.has(origin) ? nowhere : reached(origin)
       const after = entered === undefined ? unheard : entered.reached?.get(origin) ?? nowhere
       const here = known?.stays.filter(({ until }) => until === forever) ??

@@ -1,6 +1,9 @@
-// The bodies of the frames of Forwarder.ts: runs of messages with their places in the stream, and places. Plain code. Times travel as spans: the
-// clocks of two nodes may be minutes apart. Invariant: a message arrives with the bytes of the PUBLISH that its client has sent.
+// The bodies of the frames of Forwarder.ts: runs of messages with their positions in the stream, and single positions.
+// Plain code. Times are sent as durations, because the clocks of two nodes may differ by minutes. Invariant: a message
+// arrives with the bytes of the PUBLISH that its client has sent; a mark of bridges (mqtt/bridgeMark.ts) is among the
+// properties on the way.
 import { Buffer } from "node:buffer"
+import { markApart } from "../../mqtt/markApart.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -18,12 +21,12 @@ const hopsShift = 5
 
 const mostAge = 0xffff_ffff
 
-/** Begins a body: the places in it count from `base`. */
+/** Begins a body. The positions in it count from `base`. */
 export const beginMessages = (writer: BodyWriter, base: Position): void => {
   writer.reset().uint64(base.epoch).uint64(base.sequence)
 }
 
-/** `offset`: from the base's sequence; -1 for a run that has no place: it may be lost. */
+/** `offset` counts from the sequence of the base. It is -1 for a run without a position, which may get lost. */
 export const writeRun = (writer: BodyWriter, run: Run, offset: number, now: number): void => {
   const { buffer, end, expiresAt, shape, start } = run
   const { groups, hops, routes } = run.target
@@ -42,14 +45,14 @@ export const writeRun = (writer: BodyWriter, run: Run, offset: number, now: numb
 }
 
 export interface TakeMessages {
-  /** A run comes; false: it is passed over. `sequence` -1: it has no place. */
+  /** Called for each run. If it returns false, the run is skipped. `sequence` is -1 if the run has no position. */
   run(epoch: number, sequence: number): boolean
   message(message: Message, target: Target): void
 }
 
 /**
- * The body is copied. A run that has a place is kept by sessions until it is acknowledged, and has a copy of its own; the others share one, which is
- * gone in a moment.
+ * Copies the bytes of the body. A run with a position gets a copy of its own, because sessions keep it until it is
+ * acknowledged. Runs without a position share one copy, which is needed only for a short time.
  */
 export const readMessages = (body: Buffer, topics: TopicTable, now: number, take: TakeMessages): void => {
   const reader = new BodyReader(body)
@@ -75,7 +78,7 @@ export const readMessages = (body: Buffer, topics: TopicTable, now: number, take
     for (let at = first; at < end;) {
       const message = packetAt(run, at, end, shape, publisher, receivedAt, expiresAt, topics)
       at = message.end
-      take.message(message, target)
+      take.message(markApart(message), target)
     }
   }
 }
@@ -86,7 +89,7 @@ const copyOf = (body: Buffer, start: number, size: number): Buffer => {
   return copy
 }
 
-/** Throws FrameMalformed, or ProtocolError where its topic name is none. */
+/** Throws FrameMalformed, or ProtocolError if the topic name is not valid. */
 export const packetAt = (
   buffer: Buffer,
   start: number,

@@ -1,12 +1,13 @@
-// What a session that has moved was not given: between its leaving one node and its coming to the next, by a node that neither of them could ask. And the
-// frames and records of it. Plain functions. Invariant: a gap says for each place where the session has been what of that origin it has seen there.
+// The frames and records of gaps. A gap stands for messages that a session may have missed while it moved, because
+// neither its former node nor its next one could reach their origin. Plain functions. Invariant: for each node where
+// the session has been, a gap says which messages of the origin the session got there.
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Position } from "./Entry.ts"
 
-/** What `node` took of the origin behind `after` and up to `until` the session has seen there. */
+/** On `node`, the session got the messages of the origin after position `after`, up to and including `until`. */
 export interface Stay {
   readonly node: string
   readonly after: Position
@@ -14,28 +15,28 @@ export interface Stay {
 }
 
 export interface Gap {
-  /** Given by the node where the session is: another one each time it learns more. */
+  /** The node with the session chooses the id. The gap gets a new one when it changes. */
   readonly id: string
   /** The node whose messages are missing. */
   readonly origin: string
   readonly clientId: string
-  /** The last is where it is now. */
+  /** The last one is the present node. */
   readonly stays: ReadonlyArray<Stay>
 }
 
-/** Of one session, from the node that it leaves: for each origin what it has seen so far. */
+/** Sent by the node that a session leaves. It says for each origin which messages the session has got so far. */
 export interface SeenBefore {
   readonly clientId: string
   readonly origins: ReadonlyMap<string, ReadonlyArray<Stay>>
 }
 
-/** The same for all sessions that were in the same places: what a message names that is for them. */
+/** Returns a key that is the same for all sessions with the same stays. Messages for these sessions carry it. */
 export const gapKey = (stays: ReadonlyArray<Stay>): string =>
   `$gap/${createHash("sha256").update(JSON.stringify(stays)).digest("base64url").slice(0, 20)}`
 
 export const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
 
-/** Where a session has been longest ago is forgotten beyond this. */
+/** A gap has at most this many stays. The oldest ones are dropped. */
 export const mostStays = 16
 
 const body = new BodyWriter(4096)
@@ -73,7 +74,7 @@ export const readSeen = (bytes: Buffer): SeenBefore => {
 
 const framesOf = 32 * 1024
 
-/** As many as one frame takes, from this one on; returns where the next frame begins. */
+/** Writes as many gaps as fit into one frame, beginning at `from`. Returns the start of the next frame. */
 export const writeGaps = (
   gaps: ReadonlyArray<Gap>,
   from: number
@@ -100,9 +101,12 @@ export const writeIds = (ids: ReadonlyArray<string>) => body.reset().texts(ids).
 
 export const readIds = (bytes: Buffer) => new BodyReader(bytes).texts()
 
-/** Kept by the node where the session is, by its id. */
+/** Records of the node that has the session. The key is the id of the gap. */
 export const gapKind = "cluster_gap"
-/** Kept by the origin, by the node that has told of it and its id: it has been filled, and must not be a second time. */
+/**
+ * Records of the origin for gaps that are filled, so that they are not filled again. The key is the node that has
+ * reported the gap, and its id.
+ */
 export const filledKind = "cluster_gap_filled"
 
 export const gapValue = ({ clientId, origin, stays }: Gap): Uint8Array => {
@@ -111,7 +115,7 @@ export const gapValue = ({ clientId, origin, stays }: Gap): Uint8Array => {
   return body.written().slice()
 }
 
-/** Undefined: damaged. */
+/** Returns undefined if the record is damaged. */
 export const gapOf = (id: string, value: Uint8Array): Gap | undefined => {
   try {
     const reader = new BodyReader(Buffer.from(value.buffer, value.byteOffset, value.byteLength))

@@ -1,13 +1,17 @@
-// Puts copies of what one peer is owed among what another one is owed. Pure. Invariant: the result is in the order of places, each place once.
+// Merges copies of entries for one peer into the entries for another peer. A plain function. Invariant: the result is
+// in the order of positions, and has each position once.
 import { type Entry, isAfter, type Position } from "./Entry.ts"
 
 export interface Merged {
   readonly entries: Array<Entry | undefined>
-  /** Whose place is behind the peer, or taken: they need new ones. */
+  /** Copies that need a new position, because the peer has passed theirs or another entry has it. */
   readonly late: Array<Entry>
 }
 
-/** Both in the order of their places. `reached`: the peer takes nothing that is not after it; `epoch`: of the places that are given from now on. */
+/**
+ * Both lists are in the order of positions. The peer takes only entries after `reached`. `epoch` is the epoch of new
+ * positions.
+ */
 export const mergeCopies = (
   copies: ReadonlyArray<Entry>,
   among: ReadonlyArray<Entry | undefined>,

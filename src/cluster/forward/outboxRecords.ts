@@ -1,5 +1,6 @@
-// What the forwarder keeps on disk: messages that a peer is owed (kind "cluster_outbox", key: peer, epoch and sequence) and how far each peer's
-// stream has come here (kind "cluster_position", key: peer). Plain functions. Invariant: the keys of one peer sort in the order of its stream.
+// The records that the forwarder keeps on disk. Kind "cluster_outbox" has the messages that wait for a peer; the key is
+// peer, epoch and sequence. Kind "cluster_position" has the last position that has arrived from each peer; the key is
+// the peer. Plain functions. Invariant: the keys of one peer sort in the order of its stream.
 import { Buffer } from "node:buffer"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
@@ -13,7 +14,7 @@ export const positionKind = "cluster_position"
 
 const digits = 14
 
-/** The name may hold any character: the rest has a fixed length. */
+/** The name may have any character, because the rest of the key has a fixed length. */
 export const outboxKey = (peer: string, { epoch, sequence }: Position): string =>
   `${peer} ${epoch.toString(16).padStart(digits, "0")} ${sequence.toString(16).padStart(digits, "0")}`
 
@@ -24,7 +25,7 @@ export const outboxPlace = (key: string): { readonly peer: string; readonly posi
   return { peer, position: { epoch: Number.parseInt(epoch, 16), sequence: Number.parseInt(sequence, 16) } }
 }
 
-/** Numbers of nodes are of one process: on disk they have names. */
+/** The numbers of nodes are valid only in one process. On disk, nodes have names. */
 export interface NodeNames {
   nameOf(number: number): string
   numberOf(name: string): number
@@ -54,7 +55,7 @@ export const outboxValue = (entry: Entry, names: NodeNames): Uint8Array => {
   return writer.finish()
 }
 
-/** Undefined: damaged, or of a later version. */
+/** Returns undefined if the record is damaged or from a later version. */
 export const outboxEntry = (
   position: Position,
   value: Uint8Array,

@@ -1,22 +1,25 @@
-// Whom this node connects to, and when: the addresses of the settings and of discovery, and every member. Pure but for the dialling,
-// which it is given. Invariant: at most one attempt a target at a time, none while there is a link to it, and never two closer together
-// than their back-off.
+// Decides which nodes to connect to, and when: the addresses of the settings and of discovery, and every member. Pure
+// except for `dial`, which its owner provides.
+// Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
+// closer together than the back-off.
 import { backoffDelay } from "../../otp/RestartLimit.ts"
 import type { NodeAddress } from "../../config/sections/cluster.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 
 export interface Target {
   readonly address: NodeAddress
-  /** Whose address it is: of a member always, of another one once it has said so. */
+  /**
+   * The node at this address. Always known for a member, and for another address after the node has introduced itself.
+   */
   name: string | undefined
   readonly isMember: boolean
   failures: number
   nextAt: number
-  /** Ends the attempt that is under way. */
+  /** Cancels the current attempt. */
   attempt: (() => void) | undefined
-  /** That was told last, so that each reason is told once. */
+  /** The last reported reason, so that each reason is reported once. */
   lastReason: string
-  /** When the link that there was has gone, and why; 0: there was none. */
+  /** When the last link was lost, and why. 0 if there was none. */
   lostAt: number
   lostBecause: string
 }
@@ -24,21 +27,24 @@ export interface Target {
 export interface DialerOptions {
   readonly self: string
   readonly maxBackoffMillis: number
-  /** Addresses that are this node's own, or a member's, are tried again after this. */
+  /** An address that belongs to this node or to a member is tried again after this time. */
   readonly recheckMillis: number
-  /** 0 to 1. */
+  /** Returns a number from 0 to 1. */
   readonly random: () => number
-  /** Begins an attempt. */
+  /** Begins an attempt and returns a function that cancels it. */
   readonly dial: (target: Target) => () => void
   readonly isUp: (name: string) => boolean
-  /** A member that is not forgotten; its own target looks after it. */
+  /** True for a member that is not forgotten. Such a node has a target of its own. */
   readonly isMember: (name: string) => boolean
 }
 
 const mostAttempts = 32
 const firstMillis = 100
-/** Of two members the one whose name comes later waits, so that they seldom meet halfway. */
-const courtesyMillis = 250
+/**
+ * If two members can connect to each other, the one with the later name waits for this time. So they rarely connect at
+ * the same moment.
+ */
+const laterNameMillis = 250
 
 export class Dialer {
   private readonly options: DialerOptions
@@ -54,7 +60,7 @@ export class Dialer {
     return [...this.addresses.values(), ...this.members.values()]
   }
 
-  /** Addresses of the settings, of `ctl cluster join` and of discovery: those that are there already stay as they are. */
+  /** Adds addresses of the settings, of `ctl cluster join` or of discovery. Known addresses are not changed. */
   add(addresses: ReadonlyArray<NodeAddress>, now: number): void {
     for (const address of addresses) {
       const key = keyOf(address)
@@ -62,7 +68,7 @@ export class Dialer {
     }
   }
 
-  /** To be called at once, whatever was before. */
+  /** Tries this address at once, even after failures. */
   callNow(address: NodeAddress, now: number): Target {
     this.add([address], now)
     const found = this.addresses.get(keyOf(address)) ?? target(address, undefined, false, now)
@@ -71,7 +77,7 @@ export class Dialer {
     return found
   }
 
-  /** Addresses that discovery does not name any more. */
+  /** Removes addresses that discovery no longer returns. */
   remove(addresses: ReadonlyArray<NodeAddress>): void {
     for (const address of addresses) {
       const key = keyOf(address)
@@ -80,42 +86,42 @@ export class Dialer {
     }
   }
 
-  /** A member and where it is; undefined: it is none any more. */
+  /** Sets the address of a member. Undefined if the node is no longer a member. */
   member(name: string, address: NodeAddress | undefined, now: number): void {
     const known = this.members.get(name)
     if (known !== undefined && address !== undefined && keyOf(known.address) === keyOf(address)) return
     known?.attempt?.()
     if (address === undefined) this.members.delete(name)
-    else this.members.set(name, target(address, name, true, now + this.courtesy(name)))
+    else this.members.set(name, target(address, name, true, now + this.delayFor(name)))
   }
 
   ofMember(name: string): Target | undefined {
     return this.members.get(name)
   }
 
-  /** The link to it was up and is not any more. */
+  /** Call this when the link to a node went down. */
   lost(name: string, now: number, because: string): void {
     for (const target of this.targets) {
       if (target.name !== name) continue
       target.lostAt = now
       target.lostBecause = because
       target.failures = 0
-      target.nextAt = now + Math.round(this.options.random() * firstMillis) + this.courtesy(name)
+      target.nextAt = now + Math.round(this.options.random() * firstMillis) + this.delayFor(name)
     }
   }
 
-  /** An attempt is over: it came to nothing. True: its reason is another one than before. */
+  /** Call this when an attempt failed. Returns true if the reason differs from the last one. */
   failed(target: Target, reason: string, now: number): boolean {
     this.over(target)
     target.failures++
     const backoff = { firstMillis, maxMillis: this.options.maxBackoffMillis, jitter: 0.2 }
     target.nextAt = now + backoffDelay(backoff, Math.min(target.failures, 30), this.options.random())
-    const isNews = target.lastReason !== reason
+    const isNewReason = target.lastReason !== reason
     target.lastReason = reason
-    return isNews
+    return isNewReason
   }
 
-  /** An attempt is over: there is a link, or there has been one, or it is this node itself. */
+  /** Call this when an attempt has ended without a failure: there is a link, or the address belongs to this node. */
   reached(target: Target, now: number): void {
     this.over(target)
     target.failures = 0
@@ -128,7 +134,7 @@ export class Dialer {
     for (const target of this.members.values()) this.consider(target, now)
   }
 
-  /** Ends all attempts. */
+  /** Cancels all attempts. */
   close(): void {
     for (const target of this.targets) target.attempt?.()
   }
@@ -154,8 +160,8 @@ export class Dialer {
     this.attempts--
   }
 
-  private courtesy(name: string): number {
-    return this.options.self < name ? 0 : courtesyMillis
+  private delayFor(name: string): number {
+    return this.options.self < name ? 0 : laterNameMillis
   }
 }
 

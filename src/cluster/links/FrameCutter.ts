@@ -1,19 +1,19 @@
-// Cuts frames out of the chunks that a link's socket has read: u32 length of what follows, u8 kind, body. Invariant: a frame longer than
-// the maximum is refused on its header, before a byte of its body is kept.
+// Cuts the bytes of a link into frames: length (32 bits), kind (8 bits) and body.
+// Invariant: a frame above the maximum is rejected by its header, before any byte of its body is stored.
 
 export const frameHeaderBytes = 5
 
 export class FrameTooLong extends Error {
   constructor(length: number, maximum: number) {
-    super(`a frame of ${length} bytes; at most ${maximum} are taken`)
+    super(`a frame of ${length} bytes, above the limit of ${maximum}`)
   }
 }
 
 export class FrameCutter {
-  /** Of the frame that `next` has found. The body is a view, good until the next call. */
+  /** The frame that `next` has found. `body` is a view and only valid until the next call. */
   kind = 0
   body: Buffer = Buffer.alloc(0)
-  /** Of the kind and the body, in bytes. */
+  /** Limit for kind and body together, in bytes. */
   maximum: number
 
   private chunks: Array<Buffer> = []
@@ -30,12 +30,12 @@ export class FrameCutter {
     this.bytes += chunk.length
   }
 
-  /** Bytes that are no whole frame yet. */
+  /** Bytes of incomplete frames. */
   get waiting(): number {
     return this.bytes
   }
 
-  /** False: there has to be more. Throws FrameTooLong. */
+  /** Returns false if there is no complete frame. Throws FrameTooLong. */
   next(): boolean {
     if (this.bytes < frameHeaderBytes) return false
     const head = this.gather(frameHeaderBytes)
@@ -55,11 +55,11 @@ export class FrameCutter {
     return true
   }
 
-  /** The first chunk, which then has `size` bytes from the offset on. */
+  /** Returns the first chunk, with at least `size` bytes after the offset. */
   private gather(size: number): Buffer {
     const first = this.chunks[0] ?? this.body
     if (first.length - this.offset >= size) return first
-    // All there is, once: a long frame comes in many chunks, and each is copied once when the frame is whole.
+    // Joins all chunks at once. So each chunk of a long frame is copied only once, when the frame is complete.
     const joined = Buffer.concat([first.subarray(this.offset), ...this.chunks.slice(1)])
     this.chunks = [joined]
     this.offset = 0

@@ -1,7 +1,7 @@
-// One connection to another node, from its first byte on: handshake, frames in and out, credit, silence. Its socket's handlers only put
-// bytes down and wake the cluster, which calls `work`. Invariant: before both proofs are judged nothing of the other side reaches a part,
-// and nothing longer than a handshake is kept for it.
-import { randomBytes } from "node:crypto"
+// One connection to another node: handshake, frames in both directions, credit and time-outs. The socket's handlers
+// only store the bytes and wake the cluster, which calls `work`.
+// Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
+// frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -9,13 +9,13 @@ import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { FrameCutter, frameHeaderBytes } from "./FrameCutter.ts"
 import {
   agreedVersion,
+  type Challenge,
   challengeBody,
   firstSight,
   type Identity,
   identityBody,
   isProof,
   longestHandshakeFrame,
-  nonceBytes,
   peerOf,
   proofOf,
   readChallenge,
@@ -24,34 +24,48 @@ import {
   Refusal,
   refusedBody,
   type Role,
+  sealingKeyOf,
   versionsOf,
   versionsText
 } from "./handshake.ts"
+import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
 import { needsCredit, SendQueue } from "./SendQueue.ts"
 
-/** Bytes read and not worked on yet, from which on the socket is not read. */
+/** Limit of received bytes that wait to be handled. Above it the socket is not read. */
 const inboxBytes = 4 * 1024 * 1024
-/** So long may a link that is closed take its last bytes. */
+/** How long a closed link may send its last bytes, in ms. */
 export const lastBytesMillis = 1_000
 
+const upgradeHint =
+  "cluster.allow_protocol_1 = true on this node lets nodes of release 0.1.0 take part during an upgrade"
+
 export interface LinkOwner {
-  /** What this node says of itself; the nonce is another one for each link. */
-  readonly identity: Omit<Identity, "nonce">
-  /** Those that hold: one that the other node knows as well is enough. */
+  /** Returns the identity of this node for a new link, with a new nonce. */
+  identify(role: Role, socket: TcpSocket): Identity
+  /**
+   * The configured secrets. The other node must know one of them. If there are none, both nodes must prove that they
+   * can read each other's `localSecret`.
+   */
   readonly secrets: ReadonlyArray<string>
+  /** The secret that this node has written to its data directory, for other nodes of the same user. */
+  readonly localSecret: string
+  /** Reads the secret of another node on this machine. Passes undefined to `done` if this user may not read it. */
+  readSecret(file: string, done: (secret: string | undefined) => void): void
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
-  /** It has something to work on. */
+  /** Called when another node has sent a valid Hello. */
+  greeted(link: Link): void
+  /** Called when the link has input to handle. */
   woken(link: Link): void
-  /** It has something to write. */
+  /** Called when the link has bytes to write. */
   unflushed(link: Link): void
-  /** The other side is who it says. Why it may not come in all the same; undefined: it may. */
+  /** Called after the other node has proved its identity. Returns the reason to reject it, or undefined. */
   judge(link: Link, theirs: Identity): Refusal | undefined
-  /** Before the parts hear of it. */
+  /** Called before the parts get `linkUp`. */
   up(link: Link, parts: BusPart): void
-  /** A part has thrown for what came: bytes of something else, or a fault of ours. */
+  /** Called when a part threw an error for received bytes. Either the bytes are invalid, or this node has a defect. */
   misunderstood(link: Link, detail: string): void
-  /** One of both has refused the other. */
+  /** Called when one of the nodes has rejected the other. */
   refused(link: Link, byUs: boolean, code: number, detail: string): void
 }
 
@@ -59,20 +73,22 @@ export class Link {
   readonly role: Role
   readonly socket: TcpSocket
   readonly openedAt: number
-  phase: "greeting" | "challenged" | "proving" | "up" | "closed" = "greeting"
+  phase: "greeting" | "challenged" | "reading" | "proving" | "up" | "closed" = "greeting"
   theirs: Identity | undefined
-  /** Once it is up. */
+  /** Advice for the operator after a rejection. "" if the reason says everything. */
+  hint = ""
+  /** Set when the link is up. */
   peer: Peer | undefined
-  /** When it came up. */
+  /** When the link came up. */
   upAt = 0
-  /** Why it was closed. */
+  /** Why the link was closed. */
   reason = ""
   closedAt = 0
-  /** No byte comes or goes any more. */
+  /** True when the socket is closed. */
   gone = false
   lastHeard: number
   queue: SendQueue
-  /** Whether its owner has it in its lists; its owner's alone. */
+  /** Flags for the lists of the owner. Only the owner uses them. */
   isWoken = false
   isUnflushed = false
   bytesReceived = 0
@@ -81,9 +97,20 @@ export class Link {
   private readonly ours: Identity
   private readonly said: Buffer
   private readonly cutter = new FrameCutter(longestHandshakeFrame)
-  /** That both sides have proved to know, once it is up. */
+  /**
+   * Set when the link is encrypted. It decrypts the records that `cutter` finds, and `opened` cuts their bytes into
+   * frames.
+   */
+  private opener: RecordOpener | undefined
+  private readonly opened = new FrameCutter(0)
+  private writer: Writer
+  /** The secret that both nodes have proved to know. */
   secret: string | undefined
-  /** Of the acceptor: one of these has to come, until it has. */
+  /** Set when the initiator has read a secret from a file. The next turn continues the handshake with it. */
+  private goOn: (() => void) | undefined
+  /** The identities of initiator and acceptor, as bytes. */
+  private transcript: readonly [hello: Buffer, answer: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
+  /** The acceptor expects one of these proofs. */
   private expected: ReadonlyArray<{ readonly secret: string; readonly proof: Buffer }> = []
   private inbox: Array<Buffer> = []
   private inboxed = 0
@@ -97,21 +124,22 @@ export class Link {
     this.owner = owner
     this.role = role
     this.socket = socket
+    this.writer = socket
     this.openedAt = this.lastHeard = this.lastSpoke = now
     this.queue = new SendQueue(owner.maxSendQueueBytes, 0)
-    this.ours = { ...owner.identity, nonce: randomBytes(nonceBytes) }
+    this.ours = owner.identify(role, socket)
     this.said = identityBody(this.ours)
     if (role === "initiator") this.say(FrameKind.Hello, this.said)
   }
 
-  /** False: the queue is full, or it is not up. */
+  /** Returns false if the queue is full or the link is not up. */
   send(kind: number, body: Uint8Array): boolean {
     if (this.phase !== "up" || !this.queue.push(kind, body)) return false
     this.owner.unflushed(this)
     return true
   }
 
-  // Of the socket's handlers.
+  // Called by the socket's handlers.
 
   onChunk(chunk: Buffer): void {
     if (this.phase === "closed") return
@@ -135,16 +163,20 @@ export class Link {
     this.owner.woken(this)
   }
 
-  // In the cluster's turn.
+  // Called in the cluster's turn.
 
-  /** Takes in what was read, about `most` bytes of it. True: there is more. */
+  /** Handles about `most` bytes of the input. Returns true if there is more. */
   work(parts: BusPart, now: number, most: number): boolean {
     let left = most
     try {
+      const { goOn } = this
+      this.goOn = undefined
+      if (this.phase === "reading") goOn?.()
       while (this.phase !== "closed" && left > 0) {
-        if (this.cutter.next()) {
-          left -= this.cutter.body.length + frameHeaderBytes
-          this.take(parts, this.cutter.kind, this.cutter.body)
+        const frame = this.nextFrame()
+        if (frame !== undefined) {
+          left -= frame.body.length + frameHeaderBytes
+          this.take(parts, frame.kind, frame.body)
           continue
         }
         const chunk = this.inbox.shift()
@@ -168,7 +200,7 @@ export class Link {
     return more
   }
 
-  /** A link that has nothing to say says so. */
+  /** Sends a heartbeat if the link has been silent. */
   tick(now: number, heartbeatMillis: number): void {
     if (this.phase !== "up") return
     if (this.queue.written !== this.writtenBefore) {
@@ -181,10 +213,10 @@ export class Link {
   }
 
   flush(): void {
-    if (!this.gone) this.queue.flush(this.socket)
+    if (!this.gone) this.queue.flush(this.writer)
   }
 
-  /** Its end; what was written is still on its way. */
+  /** Closes the link. Bytes that were written before are still sent. */
   close(reason: string, now: number): void {
     if (this.phase === "closed") return
     this.phase = "closed"
@@ -192,9 +224,9 @@ export class Link {
     this.closedAt = now
     this.inbox = []
     if (!this.gone) {
-      this.queue.flush(this.socket)
+      this.queue.flush(this.writer)
       this.socket.end()
-      // Paused, it would not see the other side's end.
+      // A paused socket would not notice that the other node closes the connection.
       if (this.paused) this.socket.resume()
     }
     this.queue.clear()
@@ -208,12 +240,21 @@ export class Link {
     this.close("refused", now)
   }
 
+  private nextFrame(): FrameCutter | undefined {
+    if (this.opener === undefined) return this.cutter.next() ? this.cutter : undefined
+    while (!this.opened.next()) {
+      if (!this.cutter.next()) return undefined
+      this.opened.push(this.opener.open(this.cutter.kind, this.cutter.body))
+    }
+    return this.opened
+  }
+
   private take(parts: BusPart, kind: number, body: Buffer): void {
     if (this.phase === "up") {
       if (needsCredit(kind)) this.handled += frameHeaderBytes + body.length
       if (kind === FrameKind.Credit) return this.credited(new BodyReader(body).uint64())
       if (kind === FrameKind.Refused) return this.refusedBy(body)
-      // The compiler knows only the kinds of this version; parts pass over those that they do not have.
+      // The compiler knows only the kinds of this version. The parts ignore unknown ones.
       if (this.peer !== undefined && kind > FrameKind.Credit) parts.receive(this.peer, kind as FrameKind, body)
       return
     }
@@ -223,53 +264,91 @@ export class Link {
       if (this.phase === "challenged" && kind === FrameKind.Proof) return this.proven(parts, body)
     } else {
       if (this.phase === "greeting" && kind === FrameKind.Challenge) return this.challenged(body)
-      if (this.phase === "proving" && kind === FrameKind.Welcome) return this.opened(parts)
+      if (this.phase === "proving" && kind === FrameKind.Welcome) return this.open(parts)
     }
     throw new RangeError(`a frame of kind ${kind} out of turn`)
   }
 
   private greeted(body: Buffer): void {
     const hello = Buffer.from(body)
-    if (this.isOfNoCommonVersion(hello)) return
+    const version = this.commonVersion(hello)
+    if (version === undefined) return
     const theirs = readHello(hello)
     this.theirs = theirs
     const refusal = firstSight(this.ours, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
-    const { secrets } = this.owner
-    this.expected = secrets.map((secret) => ({ secret, proof: proofOf(secret, "initiator", hello, this.said) }))
+    this.owner.greeted(this)
+    this.transcript = [hello, this.said]
+    const { localSecret, secrets } = this.owner
+    const known = secrets.length > 0 ? secrets : [version === 1 ? "" : localSecret]
+    this.expected = known.map((secret) => ({ secret, proof: proofOf(secret, "initiator", hello, this.said) }))
     this.phase = "challenged"
-    const proofs = secrets.map((secret) => proofOf(secret, "acceptor", hello, this.said))
-    this.say(FrameKind.Challenge, challengeBody(this.said, proofs))
+    this.say(
+      FrameKind.Challenge,
+      challengeBody(this.said, known.map((one) => proofOf(one, "acceptor", hello, this.said)))
+    )
   }
 
-  /** What is behind the versions may look otherwise then: it is not read. */
-  private isOfNoCommonVersion(identity: Buffer): boolean {
+  /**
+   * Returns undefined and rejects the other node if there is no common version. This only reads the versions, because a
+   * later version may use another format for everything else.
+   */
+  private commonVersion(identity: Buffer): number | undefined {
     const [ours, theirs] = [this.ours.versions, versionsOf(identity)]
-    if (agreedVersion(ours, theirs) !== undefined) return false
+    const version = agreedVersion(ours, theirs)
+    if (version !== undefined) return version
+    if (theirs.highest === 1) this.hint = upgradeHint
     const { name } = this.ours
-    this.refuse(
-      Refusal.Version,
-      this.lastHeard,
-      `${name} speaks ${versionsText(ours)}, the other one ${versionsText(theirs)}`
-    )
-    return true
+    const detail = `${name} speaks ${versionsText(ours)}, the other one ${versionsText(theirs)}`
+    this.refuse(Refusal.Version, this.lastHeard, detail)
+    return undefined
   }
 
   private challenged(body: Buffer): void {
-    const { identity, proofs, said } = readChallenge(body)
+    const challenge = readChallenge(body)
+    const { identity, said } = challenge
     this.theirs = identity
-    if (this.isOfNoCommonVersion(said)) return
-    this.secret = this.owner.secrets.find((secret) => {
-      const expected = proofOf(secret, "acceptor", this.said, said)
+    const version = this.commonVersion(said)
+    if (version === undefined) return
+    const refusal = firstSight(this.ours, identity)
+    if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
+    this.transcript = [this.said, said]
+    const { secrets } = this.owner
+    if (secrets.length > 0) return this.prove(challenge, secrets)
+    // Before version 2, nodes without a configured secret trusted every user of the machine.
+    if (version === 1) return this.prove(challenge, [""])
+    if (identity.secretFile === "") {
+      return this.refuseSecret(`${this.ours.name} has no cluster.secret_file, ${identity.name} has one`)
+    }
+    this.phase = "reading"
+    this.owner.readSecret(identity.secretFile, (secret) => {
+      this.goOn = () => {
+        if (secret !== undefined) return this.prove(challenge, [secret])
+        this.refuseSecret("nodes of several users or containers need cluster.secret_file, also on one machine")
+      }
+      this.owner.woken(this)
+    })
+  }
+
+  private prove({ identity, proofs }: Challenge, secrets: ReadonlyArray<string>): void {
+    const [hello, answer] = this.transcript
+    this.secret = secrets.find((secret) => {
+      const expected = proofOf(secret, "acceptor", hello, answer)
       return proofs.some((proof) => isProof(proof, expected))
     })
-    const refusal = firstSight(this.ours, identity) ??
-      (this.secret === undefined ? Refusal.Secret : this.owner.judge(this, identity))
-    if (refusal !== undefined || this.secret === undefined) {
-      return this.refuse(refusal ?? Refusal.Secret, this.lastHeard)
+    if (this.secret === undefined) {
+      const isLocal = this.owner.secrets.length > 0 && identity.secretFile !== ""
+      return this.refuseSecret(isLocal ? `${identity.name} has no cluster.secret_file, ${this.ours.name} has one` : "")
     }
+    const refusal = this.owner.judge(this, identity)
+    if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     this.phase = "proving"
-    this.say(FrameKind.Proof, proofOf(this.secret, "initiator", this.said, said))
+    this.say(FrameKind.Proof, proofOf(this.secret, "initiator", hello, answer))
+  }
+
+  private refuseSecret(hint: string): void {
+    this.hint = hint
+    this.refuse(Refusal.Secret, this.lastHeard)
   }
 
   private proven(parts: BusPart, body: Buffer): void {
@@ -279,17 +358,20 @@ export class Link {
     const refusal = this.secret === undefined ? Refusal.Secret : this.owner.judge(this, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     this.say(FrameKind.Welcome, Buffer.alloc(0))
-    this.opened(parts)
+    this.open(parts)
   }
 
-  private opened(parts: BusPart): void {
+  private open(parts: BusPart): void {
     const { theirs } = this
     if (theirs === undefined) return
     this.expected = []
     this.phase = "up"
     this.upAt = this.lastHeard
     this.peer = peerOf(this.ours, theirs)
-    this.cutter.maximum = this.owner.maxFrameBytes
+    this.cutter.maximum = this.opened.maximum = this.owner.maxFrameBytes
+    // Both proofs cover what each node said about its protection. So an attacker between them cannot turn the
+    // encryption off.
+    if (this.peer.version > 1 && !(this.ours.isProtected && theirs.isProtected)) this.seal()
     const { written } = this.queue
     this.queue = new SendQueue(this.owner.maxSendQueueBytes, theirs.window)
     this.queue.written = written
@@ -297,8 +379,17 @@ export class Link {
     parts.linkUp(this.peer)
   }
 
+  private seal(): void {
+    const [hello, answer] = this.transcript
+    const keyOf = (role: Role) => sealingKeyOf(this.secret ?? "", role, hello, answer)
+    this.writer = new SealedWriter(this.socket, keyOf(this.role))
+    this.opener = new RecordOpener(keyOf(this.role === "initiator" ? "acceptor" : "initiator"))
+    this.cutter.maximum = longestRecord
+  }
+
   private refusedBy(body: Buffer): void {
     const { code, detail } = readRefused(body)
+    if (code === Refusal.Version && this.ours.versions.lowest > 1) this.hint = upgradeHint
     this.owner.refused(this, false, code, detail)
     this.close("refused by the other node", this.lastHeard)
   }
@@ -313,7 +404,7 @@ export class Link {
     if (this.queue.push(FrameKind.Credit, new BodyWriter(8).uint64(this.handled).written())) this.owner.unflushed(this)
   }
 
-  /** Of the handshake: written at once. */
+  /** Sends a frame of the handshake at once. */
   private say(kind: FrameKind, body: Uint8Array): void {
     this.queue.push(kind, body)
     this.flush()
@@ -323,7 +414,7 @@ export class Link {
     const detail = fault instanceof Error ? fault.message : String(fault)
     if (this.phase === "up") {
       this.owner.misunderstood(this, detail)
-      return this.close(`bytes that are none of ours: ${detail}`, this.lastHeard)
+      return this.close(`invalid bytes: ${detail}`, this.lastHeard)
     }
     this.refuse(Refusal.Malformed, this.lastHeard, detail)
   }

@@ -1,7 +1,8 @@
-// The links to all other nodes: those that come in and those that are opened, of which one a pair survives. It is the cluster's `Bus`.
-// Invariant: at most one link a node is up; parts hear `linkUp` and `linkDown` of it in turn; strangers can have so many handshakes
-// under way, and so long, and no more.
+// The links to all other nodes, incoming and outgoing. Implements the cluster's `Bus`.
+// Invariant: there is at most one link to each node. Parts get `linkUp` and `linkDown` in turn. The number and the
+// duration of unauthenticated connections are limited (Newcomers.ts).
 import { randomBytes } from "node:crypto"
+import { networkKey } from "../../access/addresses.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -11,70 +12,90 @@ import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.t
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
-import { type Identity, reasonOf, Refusal, type Versions, versions } from "./handshake.ts"
+import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkOwner } from "./Link.ts"
+import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
+import { Newcomers } from "./Newcomers.ts"
+import { RepeatedLines } from "./RepeatedLines.ts"
 
-/** A link that has heard nothing for so many heartbeats is closed. */
+/** Number of heartbeat intervals without any input after which a link is closed. */
 const silentHeartbeats = 5
-/** Handshakes of strangers under way. */
-const mostHandshakes = 256
+/** Limit of unauthenticated incoming connections from all networks together. */
+export const mostNewcomers = 512
+/**
+ * A node sends its Hello as soon as it is connected. An incoming connection that is silent for longer is closed, in ms.
+ */
+const helloMillis = 2_000
 const windowBytes = 4 * 1024 * 1024
-/** So much is taken in before others have a turn: the sessions that it is for take it out of their mailboxes meanwhile, which have a bound. */
+/**
+ * Limit of bytes handled before other actors run. In the meantime sessions can empty their mailboxes, which are
+ * bounded.
+ */
 const bytesPerTurn = 64 * 1024
-/** The same refusal of the same node is told again after this. */
-const tellAgainMillis = 600_000
-const mostTold = 1_000
+
+/** The log line and reason for both cases, with and without TLS. */
+export const tooManyHandshakes = {
+  line: "cluster: too many unfinished handshakes, the oldest is closed",
+  reason: "cluster.max_handshakes_per_address is reached"
+} as const
 
 export interface LinksOptions {
   readonly settings: ClusterSettings
-  /** Of `settings`, or out of its file: one, or while it is changed two. */
+  /** The configured secrets: one, or two while the secret is changed, or none. */
   readonly secrets: ReadonlyArray<string>
+  /** The secret that this node has created for other nodes of the same user. Used if no secret is configured. */
+  readonly localSecret: LocalSecret
   readonly name: string
-  /** Of this start: greater than that of any before; ms since 1970. */
+  /** The start time of this node in ms since 1970. It must be greater than at any earlier start. */
   readonly epoch: number
   readonly scheduler: Scheduler
   readonly counters: Counters
   readonly log: EventLog
-  /** Something is to be worked on: `Cluster.wake`. */
+  /** Called when there is input to handle. It is `Cluster.wake`. */
   readonly wake: () => void
   readonly tls?: ClientTls | undefined
   readonly random?: () => number
   /** For tests of upgrades. */
   readonly versions?: Versions
-  /** Version of the program, for people. */
+  /** The version of the program, for people. */
   readonly program?: string
 }
 
 export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly self: Peer
   readonly peers = new Map<string, Peer>()
-  readonly identity: Omit<Identity, "nonce">
+  identity: Omit<Identity, "nonce" | "isProtected" | "secretFile">
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
   readonly dialer: Dialer
   secrets: ReadonlyArray<string>
-  /** What this node shows when it calls another one; undefined: no TLS. For links from now on. */
+  readonly localSecret: string
+  /** The certificate for outgoing connections. Undefined = no TLS. A change applies to new links. */
   tls: ClientTls | undefined
-  /** Asked for a node that is let in; membership's. */
+  /** Decides whether an authenticated node may join. Set by membership. */
   admits: (name: string, epoch: number) => Refusal | undefined = () => undefined
-  /** Asked before an address that has a name is tried; membership's. */
+  /** Tells whether a node is a member. Set by membership. */
   isMember: (name: string) => boolean = () => false
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
+  private readonly newcomers: Newcomers<Link>
   private readonly byName = new Map<string, Link>()
   private readonly targets = new Map<Link, Target>()
   private toWork: Array<Link> = []
   private toFlush: Array<Link> = []
   private flushing = false
   private isWithdrawn = false
-  private readonly told = new Map<string, number>()
+  private readonly repeated: RepeatedLines
 
   constructor(options: LinksOptions) {
     this.options = options
     const { epoch, name, settings } = options
-    const spoken = options.versions ?? versions
+    const spoken = options.versions ?? versionsSpoken(settings.allowProtocol1)
     this.self = { name, epoch, version: spoken.highest }
     this.secrets = options.secrets
+    this.localSecret = options.localSecret.text
+    this.repeated = new RepeatedLines(options.log, () => options.scheduler.now)
+    this.newcomers = new Newcomers(settings.maxHandshakesPerAddress, mostNewcomers)
     this.tls = options.tls
     this.maxFrameBytes = settings.maxFrameBytes
     this.maxSendQueueBytes = settings.maxSendQueueBytes
@@ -98,7 +119,21 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     })
   }
 
-  /** What a listener of the platform is given. */
+  identify(role: Role, { remoteAddress, remotePort }: TcpSocket): Identity {
+    const isNamed = role === "acceptor" && this.secrets.length === 0 && isOfThisMachine(remoteAddress)
+    return {
+      ...this.identity,
+      nonce: randomBytes(nonceBytes),
+      isProtected: this.tls !== undefined || remotePort === 0,
+      secretFile: isNamed ? this.options.localSecret.file : ""
+    }
+  }
+
+  readSecret(file: string, done: (secret: string | undefined) => void): void {
+    void readLocalSecret(file, this.options.localSecret.writtenAs).then(done)
+  }
+
+  /** The handlers for the platform's listener. */
   readonly handlers: TcpHandlers<Link | undefined> = {
     open: (socket) => this.accepted(socket),
     data: (link, chunk) => link?.onChunk(chunk),
@@ -106,7 +141,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     close: (link, error) => link?.onClose(error)
   }
 
-  /** Connections that are not through theirs, either way. */
+  /** Number of connections in both directions whose handshake is not finished. */
   get handshakes(): number {
     let count = 0
     for (const { phase } of this.all) if (phase !== "up" && phase !== "closed") count++
@@ -129,12 +164,12 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return this.byName.get(peer)?.queue.isCongested ?? true
   }
 
-  /** The link to this node, if there is one; it is called again. */
+  /** Closes the link to a node, if there is one. This node then connects again. */
   drop(name: string, reason: string): void {
     this.byName.get(name)?.close(reason, this.options.scheduler.now)
   }
 
-  /** Calls nobody and lets nobody in, until it is opened again; what was sent still goes. */
+  /** Closes all links and accepts no new ones until `open` is called. Bytes sent before are still delivered. */
   withdraw(reason: string): void {
     this.isWithdrawn = true
     for (const link of this.byName.values()) link.close(reason, this.options.scheduler.now)
@@ -144,18 +179,40 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.isWithdrawn = false
   }
 
-  // Of the cluster's actor.
+  // Called by the cluster's actor.
 
-  /** From here on these hold. Links by a secret that is none of them any more are made anew; how many. */
+  /** Sets the valid secrets. Links that use another secret are closed and opened again. Returns their number. */
   useSecrets(secrets: ReadonlyArray<string>): number {
     this.secrets = secrets
     let count = 0
     for (const link of this.byName.values()) {
       if (link.secret !== undefined && secrets.includes(link.secret)) continue
-      link.close("its cluster secret holds no more", this.options.scheduler.now)
+      link.close("its cluster secret is no longer valid", this.options.scheduler.now)
       count++
     }
+    this.endHandshakes("the cluster secret was changed during the handshake")
     return count
+  }
+
+  /** Sets the accepted protocol versions. Links with another version are closed. Returns their number. */
+  useVersions(versions: Versions): number {
+    this.identity = { ...this.identity, versions }
+    let count = 0
+    for (const link of this.byName.values()) {
+      if (link.peer === undefined || link.peer.version >= versions.lowest) continue
+      link.close("its protocol version is no longer accepted", this.options.scheduler.now)
+      count++
+    }
+    this.endHandshakes("the versions of the protocol were changed during the handshake")
+    return count
+  }
+
+  /**
+   * Closes all unfinished handshakes after a change of the secrets or versions. A handshake uses those with which it
+   * began, so it could admit a node with an old secret.
+   */
+  private endHandshakes(reason: string): void {
+    for (const link of this.all) if (link.phase !== "up") link.close(reason, this.options.scheduler.now)
   }
 
   work(parts: BusPart): void {
@@ -176,7 +233,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       this.options.counters.cluster_bytes_received_total += link.bytesReceived - before
       if (link.phase === "closed") this.closed(link, parts)
     }
-    // Whoever has more is served after those who have waited.
+    // Links with more input are served after those that have waited.
     for (const link of served) if (link.phase !== "closed") this.woken(link)
     if (this.toWork.length > 0) this.options.wake()
   }
@@ -187,10 +244,12 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       if (link.phase === "closed") {
         if (now - link.closedAt > lastBytesMillis) {
           link.socket.destroy()
-          this.all.delete(link)
+          this.forget(link)
         }
       } else if (link.phase !== "up") {
-        if (now - link.openedAt > connectTimeoutMillis) link.close("the handshake took too long", now)
+        const isSilent = link.role === "acceptor" && link.phase === "greeting"
+        const most = isSilent ? Math.min(helloMillis, connectTimeoutMillis) : connectTimeoutMillis
+        if (now - link.openedAt > most) link.close("the handshake took too long", now)
       } else if (now - link.lastHeard > silentHeartbeats * heartbeatIntervalMillis) {
         link.close("silent for too long", now)
       } else link.tick(now, heartbeatIntervalMillis)
@@ -202,11 +261,11 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     const lost = [...this.peers.values()]
     this.dialer.close()
     for (const { socket } of this.all) {
-      // What this node has said last still goes, if it goes soon.
+      // The last bytes of this node are still sent, for a short time.
       socket.end()
       setTimeout(() => socket.destroy(), lastBytesMillis).unref()
     }
-    this.all.clear()
+    for (const link of this.all) this.forget(link)
     this.byName.clear()
     this.peers.clear()
     this.targets.clear()
@@ -217,7 +276,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
   }
 
-  // Of a link.
+  // Called by a link.
 
   woken(link: Link): void {
     if (link.isWoken) return
@@ -235,7 +294,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.options.scheduler.enqueueFlush(this)
   }
 
-  /** At the end of the scheduler's turn, whoever has sent: one write a link. */
+  /** Called at the end of the scheduler's turn. Writes once for each link with output. */
   run(): void {
     this.flushing = false
     const unflushed = this.toFlush
@@ -252,24 +311,25 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   judge(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
-    if (this.secrets.includes("") && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
+    if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
     const known = this.byName.get(theirs.name)
     if (known !== undefined) {
       if (known.theirs?.instance.equals(theirs.instance)) return Refusal.Twice
-      // Restarted without the old link's end having come, or another node with its name: the old one is asked for a sign of life.
+      // Either the node has restarted and the old link has not ended yet, or another node has the same name. If the old
+      // link was active recently, it stays.
       const { now } = this.options.scheduler
       if (now - known.lastHeard <= this.options.settings.heartbeatIntervalMillis * 1.5) return Refusal.Name
-      known.close("the node has come again", now)
+      known.close("the node has reconnected", now)
     }
     const refusal = this.admits(theirs.name, theirs.epoch)
     if (refusal !== undefined) return refusal
     if (link.role === "initiator") return undefined
-    // Both have called each other: the call of the one whose name comes first counts.
+    // If both nodes have connected to each other, the connection of the node with the earlier name is kept.
     for (const other of this.all) {
       if (other === link || other.role !== "initiator" || other.phase !== "proving") continue
       if (other.theirs?.name !== theirs.name) continue
       if (this.self.name < theirs.name) return Refusal.Twice
-      other.close("the other node's call counts", this.options.scheduler.now)
+      other.close("the link opened by the other node is used", this.options.scheduler.now)
     }
     return undefined
   }
@@ -282,6 +342,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       before.close("another link to the same node", this.options.scheduler.now)
       this.closed(before, parts)
     }
+    this.newcomers.remove(link)
     this.byName.set(peer.name, link)
     this.peers.set(peer.name, peer)
     this.options.counters.cluster_links_opened_total++
@@ -294,13 +355,13 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.options.log.info("cluster: link up", {
       node: peer.name,
       address: addressOf(link.socket),
-      opened_by: link.role === "initiator" ? "us" : "it"
+      opened_by: link.role === "initiator" ? "this node" : "other node"
     })
   }
 
   misunderstood(link: Link, detail: string): void {
     this.options.counters.cluster_frames_bad_total++
-    this.options.log.warning("cluster: frame not understood, its link is closed", { node: link.peer?.name, detail })
+    this.options.log.warning("cluster: invalid frame, link closed", { node: link.peer?.name, detail })
   }
 
   refused(link: Link, byUs: boolean, code: number, detail: string): void {
@@ -314,24 +375,39 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
     const reason = detail === "" ? reasonOf(code) : `${reasonOf(code)}: ${detail}`
     if (byUs) this.options.counters.cluster_links_refused_total++
-    this.tell(byUs ? "cluster: node refused" : "cluster: refused by a node", {
+    this.repeated.warn(byUs ? "cluster: node refused" : "cluster: refused by a node", {
       address: target === undefined ? addressOf(link.socket) : keyOf(target.address),
       node: link.theirs?.name,
-      reason
+      reason,
+      ...(link.hint === "" ? {} : { hint: link.hint })
     })
     if (target === undefined) return
     this.targets.delete(link)
     this.dialer.failed(target, reason, this.options.scheduler.now)
   }
 
-  private accepted(socket: TcpSocket): Link | undefined {
-    if (this.all.size - this.byName.size >= mostHandshakes) {
-      this.options.counters.cluster_links_refused_total++
-      this.options.log.warning("cluster: connection closed: too many handshakes at the same time", {})
-      socket.destroy()
-      return undefined
-    }
-    return this.begin("acceptor", socket)
+  greeted(link: Link): void {
+    this.newcomers.spoke(link)
+  }
+
+  private accepted(socket: TcpSocket): Link {
+    const link = this.begin("acceptor", socket)
+    const toClose = this.newcomers.add(link, networkKey(socket.remoteAddress), link.openedAt)
+    if (toClose !== undefined) this.displaced(toClose)
+    return link
+  }
+
+  private displaced(link: Link): void {
+    this.options.counters.cluster_handshakes_dropped_total++
+    const { line, reason } = tooManyHandshakes
+    this.repeated.warn(line, { address: addressOf(link.socket), node: undefined, reason })
+    link.close("too many unfinished handshakes", this.options.scheduler.now)
+    link.socket.destroy()
+  }
+
+  private forget(link: Link): void {
+    this.all.delete(link)
+    this.newcomers.remove(link)
   }
 
   private begin(role: "acceptor" | "initiator", socket: TcpSocket): Link {
@@ -358,21 +434,21 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return () => {
       cancel()
       if (link !== undefined) this.targets.delete(link)
-      link?.close("not wanted any more", scheduler.now)
+      link?.close("no longer needed", scheduler.now)
     }
   }
 
   private unreachable(target: Target, reason: string): void {
     const fields = { address: keyOf(target.address), node: target.name, reason }
     const isNews = this.dialer.failed(target, reason, this.options.scheduler.refresh())
-    if (isNews) this.options.log.info("cluster: cannot reach a node, trying on", fields)
+    if (isNews) this.options.log.info("cluster: cannot reach a node, trying again", fields)
     else this.options.log.debug("cluster: cannot reach a node", fields)
   }
 
-  /** Its end, once, for the parts and for whoever had called. */
+  /** Reports the end of a link once, to the parts and to the dialer. */
   private closed(link: Link, parts: BusPart): void {
     const { counters, log, scheduler } = this.options
-    if (link.gone) this.all.delete(link)
+    if (link.gone) this.forget(link)
     const target = this.targets.get(link)
     if (target !== undefined) {
       this.targets.delete(link)
@@ -386,21 +462,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     log.info("cluster: link down", { node: peer.name, reason: link.reason })
     this.dialer.lost(peer.name, scheduler.now, link.reason)
     parts.linkDown(peer)
-  }
-
-  /** One line for each node and reason, again after a while. */
-  private tell(
-    line: string,
-    fields: { readonly address: string; readonly node: string | undefined; readonly reason: string }
-  ): void {
-    const { now } = this.options.scheduler
-    // A stranger calls from another port each time.
-    const key = `${line} ${fields.node ?? fields.address.replace(/:\d+$/, "")} ${fields.reason}`
-    const before = this.told.get(key)
-    if (before !== undefined && now - before < tellAgainMillis) return this.options.log.debug(line, fields)
-    if (this.told.size >= mostTold) this.told.clear()
-    this.told.set(key, now)
-    this.options.log.warning(line, fields)
   }
 }
 

@@ -1,17 +1,21 @@
-// What waits for one peer: frames as bytes, in blocks that hold whole frames, in two lanes. Frames of the link itself and of membership
-// go first and need no credit, so that a peer with much to read is not taken for dead. Invariant: within a lane the order is that of
-// `push`; never more than the bound and one frame wait; no more than the peer's window and one block are under way without its word.
-import type { TcpSocket } from "../../platform/Tcp.ts"
+// The frames that wait for one peer, as blocks of whole frames in two lanes. Frames of the link itself and of
+// membership are sent first and need no credit, so that a busy peer does not look dead.
+// Invariant: each lane keeps the order of `push`. At most the limit and one frame wait. Without an answer of the peer,
+// at most its window and one block are sent.
 import { FrameKind } from "../Bus.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
+import type { Writer } from "./Seal.ts"
 
 const blockBytes = 64 * 1024
-/** Bytes of membership and of the link itself that may wait: far more than they ever say. */
+/** Limit of waiting bytes in the urgent lane, far more than its frames need. */
 const urgentBytes = 16 * 1024 * 1024
 
-/** Claims, answers and orders about sessions are short: they find room where nothing else does. What a node has it says in bulk, and again. */
-const roomForWords = 1.25
-const isWord = (kind: number): boolean =>
+/**
+ * Requests and answers about sessions are short, so they may exceed the limit by this factor. Bulk data may not,
+ * because it is sent again.
+ */
+const sessionRequestFactor = 1.25
+const isSessionRequest = (kind: number): boolean =>
   kind >= FrameKind.Claim && kind < FrameKind.RetainedDelta && kind !== FrameKind.SessionPart &&
   kind !== FrameKind.Announce
 
@@ -43,8 +47,8 @@ class Lane {
     this.bytes += size
   }
 
-  /** Writes the oldest block. False: the socket holds bytes back. */
-  write(socket: TcpSocket): boolean {
+  /** Writes the oldest block. Returns false if the socket could not send all bytes. */
+  write(socket: Writer): boolean {
     const block = this.blocks.shift()
     if (block === undefined) return true
     const all = socket.write(block.buffer, 0, block.length)
@@ -62,9 +66,9 @@ class Lane {
 }
 
 export class SendQueue {
-  /** Written in all, and what the peer has said it has handled of the lane that needs credit. */
+  /** Bytes written in total. */
   written = 0
-  /** The last `push` or a later one was refused, or the queue is above its half: whoever waits is to be told when there is room. */
+  /** True if a frame was rejected, or the queue is more than half full. The parts are then told when there is space. */
   wanted = false
   private readonly urgent = new Lane()
   private readonly usual = new Lane()
@@ -74,7 +78,10 @@ export class SendQueue {
   private handled = 0
   private held = false
 
-  /** `limit`: bytes that may wait; `window`: bytes that the peer takes before it says that it has handled them. */
+  /**
+   * `limit` is the number of bytes that may wait. `window` is the number of bytes that may be sent before the peer
+   * confirms that it has handled them.
+   */
   constructor(limit: number, window: number) {
     this.limit = limit
     this.window = window
@@ -88,26 +95,26 @@ export class SendQueue {
     return this.usual.bytes > this.limit / 2
   }
 
-  /** Bytes under way that the peer has not handled yet. */
+  /** Bytes that were sent and that the peer has not handled yet. */
   get underWay(): number {
     return this.spent - this.handled
   }
 
-  /** There is room again, and somebody asked for it: true once. */
+  /** Returns true once when there is space again and a part waits for it. */
   takeRoom(): boolean {
     if (!this.wanted || this.usual.bytes > this.limit / 4) return false
     this.wanted = false
     return true
   }
 
-  /** False: the queue is full. */
+  /** Returns false if the queue is full. */
   push(kind: number, body: Uint8Array): boolean {
     if (kind < FrameKind.RoutesDelta) {
       if (this.urgent.bytes > urgentBytes) return false
       this.urgent.push(kind, body)
       return true
     }
-    const limit = isWord(kind) ? this.limit * roomForWords : this.limit
+    const limit = isSessionRequest(kind) ? this.limit * sessionRequestFactor : this.limit
     if (this.usual.bytes + body.length > limit && this.usual.bytes > 0) {
       this.wanted = true
       return false
@@ -117,19 +124,19 @@ export class SendQueue {
     return true
   }
 
-  /** The peer has handled so many bytes of the lane that needs credit, since the link was opened. */
+  /** The peer has handled this number of bytes of the usual lane since the link was opened. */
   credit(handled: number): void {
     if (handled > this.spent) throw new RangeError(`credit for ${handled} bytes; ${this.spent} were sent`)
     this.handled = Math.max(this.handled, handled)
   }
 
-  /** The socket takes bytes again. */
+  /** The socket accepts bytes again. */
   drained(): void {
     this.held = false
   }
 
-  /** Writes what may go. */
-  flush(socket: TcpSocket): void {
+  /** Writes all blocks that may be sent now. */
+  flush(socket: Writer): void {
     while (this.urgent.bytes > 0) {
       const before = this.urgent.bytes
       if (!this.urgent.write(socket)) this.held = true
@@ -149,5 +156,5 @@ export class SendQueue {
   }
 }
 
-/** The same count on the other side: frames of the lane that needs credit. */
+/** The receiver counts the same frames: those of the lane that needs credit. */
 export const needsCredit = (kind: number): boolean => kind >= FrameKind.RoutesDelta

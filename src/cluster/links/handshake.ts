@@ -1,28 +1,33 @@
-// How two nodes come to trust each other: Hello, Challenge, Proof, Welcome, each a frame; or Refused. Both prove by HMAC-SHA256 over all
-// that was said, both nonces and both names in it, that they know the secret, which never travels. Pure. Invariant: nobody is believed a
-// name before its proof is judged; a proof of one role is none of the other, nor of another handshake.
+// How two nodes authenticate each other: with the frames Hello, Challenge, Proof and Welcome, or Refused. Each node
+// proves that it knows the secret, by HMAC-SHA256 over everything that both have said: versions, names and nonces. The
+// secret itself is never sent. Pure.
+// Invariant: a node trusts nothing from the other node before it has checked the proof. A proof is valid for one role
+// in one handshake.
 import { createHmac, timingSafeEqual } from "node:crypto"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Peer } from "../Bus.ts"
-
-/** Of the protocol between nodes that this program speaks. A later one that can still speak the former says so by a lower `lowest`. */
-export const versions = { lowest: 1, highest: 1 } as const
 
 export interface Versions {
   readonly lowest: number
   readonly highest: number
 }
 
+/**
+ * The supported versions of the protocol between nodes. From version 2 on, everything after the handshake is encrypted
+ * (Seal.ts). Version 1 is accepted only while `cluster.allow_protocol_1` is set, for an upgrade.
+ */
+export const versionsSpoken = (allowProtocol1: boolean): Versions => ({ lowest: allowProtocol1 ? 1 : 2, highest: 2 })
+
 export const nonceBytes = 32
 const instanceBytes = 16
 const proofBytes = 32
 const magic = "EMQC"
 
-/** So many secrets hold at the same time: while one is changed, the new and the old one. */
+/** Number of secrets that are valid at the same time: the old and the new one during a change. */
 export const mostSecrets = 2
 
-/** Nothing of a handshake is longer. */
+/** Limit for each frame of a handshake, in bytes. */
 export const longestHandshakeFrame = 4096
 
 export interface Identity {
@@ -30,16 +35,22 @@ export interface Identity {
   readonly cluster: string
   readonly name: string
   readonly epoch: number
-  /** Of this process: 16 bytes by chance, which tell a node from another one with its name. */
+  /** 16 random bytes of this process. They distinguish a node from another one with the same name. */
   readonly instance: Buffer
   readonly nonce: Buffer
-  /** How much it takes before it has to say that it has handled it. */
+  /** Number of bytes that the node accepts before it confirms that it has handled them. */
   readonly window: number
-  /** Version of its program, for people; "": it has not said. */
+  /** The version of the node's program, for people. "" if unknown. */
   readonly program: string
+  /** True if TLS or a Unix socket protects the connection, from this node's point of view. */
+  readonly isProtected: boolean
+  /**
+   * The file with the secret that this node has created, for other nodes on the machine. "" if a secret is configured.
+   */
+  readonly secretFile: string
 }
 
-/** Why a node is not let in; a number on the wire, a text for the log. */
+/** Why a node is rejected. The number is sent to the node, and the log shows a text. */
 export const Refusal = {
   Version: 1,
   Cluster: 2,
@@ -47,7 +58,7 @@ export const Refusal = {
   Name: 4,
   Full: 5,
   Myself: 6,
-  /** There is a link to it already. */
+  /** There is already a link to this node. */
   Twice: 7,
   Malformed: 8,
   Leaving: 9
@@ -56,32 +67,34 @@ export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
 const reasons: { readonly [code: number]: string } = {
   [Refusal.Version]: "no common version of the protocol between nodes",
-  [Refusal.Cluster]: "another cluster.name",
-  [Refusal.Secret]: "another cluster secret",
-  [Refusal.Name]: "a node with this node.name is in the cluster already",
+  [Refusal.Cluster]: "different cluster.name",
+  [Refusal.Secret]: "different cluster secret",
+  [Refusal.Name]: "the cluster already has a node with this node.name",
   [Refusal.Full]: "cluster.max_members is reached",
   [Refusal.Myself]: "it is this node itself",
-  [Refusal.Twice]: "there is a link already",
+  [Refusal.Twice]: "there is already a link",
   [Refusal.Malformed]: "it does not speak the protocol between nodes",
   [Refusal.Leaving]: "the node is leaving the cluster"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`
 
-/** Body of Hello, and the first part of Challenge. */
+/** The body of Hello, and the first part of Challenge. */
 export const identityBody = (identity: Identity): Buffer => {
-  const { cluster, epoch, instance, name, nonce, program, versions, window } = identity
+  const { cluster, epoch, instance, isProtected, name, nonce, program, secretFile, versions, window } = identity
   const writer = new BodyWriter(256).raw(Buffer.from(magic)).uint16(versions.lowest).uint16(versions.highest)
   writer.text(cluster).text(name).uint64(epoch).raw(instance).raw(nonce).uint32(window).text(program)
+  // Nodes that only support version 1 ignore the following fields.
+  writer.uint8(isProtected ? 1 : 0).text(secretFile)
   return Buffer.from(writer.written())
 }
 
 const readVersions = (reader: BodyReader): Versions => {
-  if (reader.take(magic.length).toString("latin1") !== magic) throw new RangeError("no Hello of a node")
+  if (reader.take(magic.length).toString("latin1") !== magic) throw new RangeError("not a Hello of a node")
   return { lowest: reader.uint16(), highest: reader.uint16() }
 }
 
-/** Of every version there will be: magic and versions come first. */
+/** Reads the versions. They come first in every version of the protocol. */
 export const versionsOf = (body: Buffer): Versions => readVersions(new BodyReader(body))
 
 const readIdentity = (reader: BodyReader): Identity => {
@@ -93,22 +106,24 @@ const readIdentity = (reader: BodyReader): Identity => {
     instance: Buffer.from(reader.take(instanceBytes)),
     nonce: Buffer.from(reader.take(nonceBytes)),
     window: reader.uint32(),
-    program: reader.atEnd ? "" : reader.text().slice(0, 64)
+    program: reader.atEnd ? "" : reader.text().slice(0, 64),
+    isProtected: reader.atEnd ? false : reader.uint8() === 1,
+    secretFile: reader.atEnd ? "" : reader.text()
   }
 }
 
-/** What stands behind it is of a later version. Throws as BodyReader does. */
+/** Ignores fields of later versions at the end. Throws the same errors as BodyReader. */
 export const readHello = (body: Buffer): Identity => readIdentity(new BodyReader(body))
 
 export interface Challenge {
   readonly identity: Identity
-  /** The part of the body that the proofs are made over. */
+  /** The part of the body that the proofs cover. */
   readonly said: Buffer
-  /** One for each secret that holds at the acceptor, in its order. */
+  /** One proof for each valid secret of the acceptor, in its order. */
   readonly proofs: ReadonlyArray<Buffer>
 }
 
-/** The identity's bytes stand in it with their length, so that a later version can add to them. */
+/** The identity has its length before it, so that a later version can add fields. */
 export const challengeBody = (said: Buffer, proofs: ReadonlyArray<Buffer>): Buffer => {
   const writer = new BodyWriter(512).data(said)
   for (const proof of proofs) writer.raw(proof)
@@ -125,29 +140,39 @@ export const readChallenge = (body: Buffer): Challenge => {
 
 export type Role = "acceptor" | "initiator"
 
-/** `hello` and `answer`: the bytes that the two have said about themselves. */
-export const proofOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer => {
+const digestOf = (secret: string, purpose: string, hello: Buffer, answer: Buffer): Buffer => {
   const lengths = Buffer.alloc(8)
   lengths.writeUInt32BE(hello.length, 0)
   lengths.writeUInt32BE(answer.length, 4)
-  return createHmac("sha256", secret).update(`emqttd cluster ${role}\0`).update(lengths).update(hello).update(answer)
-    .digest()
+  return createHmac("sha256", secret).update(`emqttd cluster ${purpose}\0`).update(lengths).update(hello)
+    .update(answer).digest()
 }
+
+/** `hello` and `answer` are the identities of both nodes, as bytes. */
+export const proofOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>
+  digestOf(secret, role, hello, answer)
+
+/**
+ * The key that encrypts what the node with this role sends after the handshake. It differs for each link, because it
+ * depends on both nonces.
+ */
+export const sealingKeyOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>
+  digestOf(secret, `${role} key`, hello, answer)
 
 export const isProof = (given: Buffer, expected: Buffer): boolean =>
   given.length === expected.length && timingSafeEqual(given, expected)
 
-/** The highest version that both speak; undefined: there is none. */
+/** The highest version that both nodes support. Undefined if there is none. */
 export const agreedVersion = (ours: Versions, theirs: Versions): number | undefined => {
   const highest = Math.min(ours.highest, theirs.highest)
   return highest >= Math.max(ours.lowest, theirs.lowest) ? highest : undefined
 }
 
-/** For the log: who speaks what. */
+/** A version range for the log. */
 export const versionsText = ({ highest, lowest }: Versions): string =>
   lowest === highest ? `${lowest}` : `${lowest} to ${highest}`
 
-/** What is wrong with the other node at first sight, before any proof. */
+/** Returns a reason to reject the other node that is visible before any proof. */
 export const firstSight = (ours: Identity, theirs: Identity): Refusal | undefined => {
   if (ours.cluster !== theirs.cluster) return Refusal.Cluster
   if (ours.name !== theirs.name) return undefined

@@ -1,5 +1,6 @@
-// News about members that is still to be passed on, each so often that it reaches all of them. Pure. Invariant: of one member there is at
-// most one piece of news, the latest; what was passed on least goes first.
+// Changes of members that still have to be sent to other nodes. Each one is repeated until it has probably reached all
+// of them. Pure.
+// Invariant: each member has at most one entry, the latest. Entries that were sent least are sent first.
 import type { MemberEntry } from "./MemberTable.ts"
 
 interface News {
@@ -7,7 +8,7 @@ interface News {
   sent: number
 }
 
-/** So often times the decimal logarithm of the cluster's size. */
+/** The number of repetitions is this factor times the decimal logarithm of the cluster's size. */
 const repeats = 4
 
 export class GossipQueue {
@@ -25,7 +26,7 @@ export class GossipQueue {
     this.byName.delete(name)
   }
 
-  /** At most `limit` pieces for one frame; each counts as passed on once. `members`: how many the cluster has. */
+  /** Returns at most `limit` entries for one frame. Each counts as sent once. `members` is the size of the cluster. */
   take(limit: number, members: number): ReadonlyArray<MemberEntry> {
     if (this.byName.size === 0) return []
     const enough = repeats * Math.ceil(Math.log10(members + 1))

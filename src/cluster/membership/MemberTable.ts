@@ -1,6 +1,6 @@
-// Whom the cluster has, as this node knows it, and which of two pieces of news about a member is the later one. Pure. Invariant: what is
-// applied in any order, any number of times, ends in the same table: a greater epoch (a restart) wins, then a greater incarnation (the
-// member's own word), then the graver status.
+// The members that this node knows. It decides which of two entries about a member is newer. Pure.
+// Invariant: entries applied in any order and any number of times give the same table. The greater epoch (a restart)
+// wins, then the greater incarnation (the member's own statement), then the worse status.
 import type { BodyReader } from "../BodyReader.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import type { MemberStatus } from "../Bus.ts"
@@ -11,9 +11,9 @@ export interface MemberEntry {
   readonly epoch: number
   readonly incarnation: number
   readonly status: MemberStatus
-  /** host:port where it listens; "" while nobody has said. */
+  /** host:port of the member's listener. "" if unknown. */
   readonly address: string
-  /** Of the dead and of those who have left: how long they have been so, in seconds. */
+  /** For dead members and those that have left: for how long, in seconds. */
   readonly ageSeconds: number
 }
 
@@ -23,7 +23,7 @@ export interface Member {
   incarnation: number
   status: MemberStatus
   address: string
-  /** When it came to this status; ms since 1970. */
+  /** When the member got this status, in ms since 1970. */
   since: number
 }
 
@@ -35,19 +35,19 @@ export const writeEntry = (writer: BodyWriter, entry: MemberEntry): void => {
   writer.text(entry.address).uint32(entry.ageSeconds)
 }
 
-/** Throws as BodyReader does, and for a status that there is not. */
+/** Throws the same errors as BodyReader, and for an unknown status. */
 export const readEntry = (reader: BodyReader): MemberEntry => {
   const [name, epoch, incarnation, rank] = [reader.text(), reader.uint64(), reader.uint32(), reader.uint8()]
   const status = statuses[rank]
-  if (status === undefined || name === "" || name.length > 255) throw new RangeError("no entry of a member")
+  if (status === undefined || name === "" || name.length > 255) throw new RangeError("an invalid entry of a member")
   return { name, epoch, incarnation, status, address: reader.text(), ageSeconds: reader.uint32() }
 }
 
 export interface Change {
   readonly member: Member
-  /** Undefined: it is new. */
+  /** Undefined if the member is new. */
   readonly before: MemberStatus | undefined
-  /** It was restarted, or is new. */
+  /** True if the member was restarted or is new. */
   readonly isNewEpoch: boolean
 }
 
@@ -64,7 +64,7 @@ export class MemberTable {
   private readonly maxMembers: number
   private sorted: ReadonlyArray<string> | undefined
   private sum = 0
-  /** How many are alive or suspect. */
+  /** Number of members that are alive or suspect. */
   presentCount = 0
 
   constructor(maxMembers: number, forgetAfterMillis: number) {
@@ -80,7 +80,10 @@ export class MemberTable {
     return this.members.size >= this.maxMembers
   }
 
-  /** Undefined: it is no news; "full": it is a new member, and there are as many as there may be. */
+  /**
+   * Returns undefined if the entry is not newer than the known one. Returns "full" if it is a new member and the limit
+   * is reached.
+   */
   apply(news: MemberEntry, now: number): Change | "full" | undefined {
     const known = this.members.get(news.name)
     const isGone = news.status === "dead" || news.status === "left"
@@ -98,7 +101,7 @@ export class MemberTable {
       return undefined
     }
     const before = { ...known }
-    // Suspected once more after it has spoken: its time begins anew.
+    // A suspected member that has answered and is suspected again gets the whole time again.
     if (known.status !== news.status || known.incarnation !== news.incarnation) {
       known.since = now - (isGone ? news.ageSeconds * 1000 : 0)
     }
@@ -124,12 +127,12 @@ export class MemberTable {
     return { name, epoch, incarnation, status, address, ageSeconds }
   }
 
-  /** Alive or suspect, sorted by name. */
+  /** The names of members that are alive or suspect, in sorted order. */
   get present(): ReadonlyArray<string> {
     return this.sorted ??= [...this.members.values()].filter(isPresent).map(({ name }) => name).sort(byCode)
   }
 
-  /** Of all that are present: the same on two nodes that know the same. */
+  /** A checksum of all members that are alive or suspect. It is equal on nodes that know the same. */
   get digest(): number {
     return this.sum >>> 0
   }

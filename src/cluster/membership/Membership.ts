@@ -1,6 +1,8 @@
-// Who is in the cluster and who lives, by gossip (SWIM): each node asks one other now and then, directly and then by way of others; who
-// gives no answer is suspected, and dead unless it objects in time. Plain code over the bus, in the cluster's turn. Invariant: only the
-// member itself makes itself younger (incarnation), so every piece of news has one order on all nodes (MemberTable.ts).
+// Finds out which nodes are members and which are alive, by gossip (SWIM). Each node regularly probes one other node,
+// first directly and then through others. A node that does not answer is suspected. If it does not object in time, it
+// counts as dead. Plain code over the bus, in the cluster's turn.
+// Invariant: only a member itself raises its incarnation. So all nodes agree on the order of entries about a member
+// (MemberTable.ts).
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import {
@@ -18,7 +20,7 @@ import { Probes } from "./Probes.ts"
 
 export interface MembershipOptions {
   readonly bus: Bus
-  /** host:port where the others reach this node. */
+  /** host:port at which other nodes reach this one. */
   readonly address: string
   readonly now: number
   readonly probeIntervalMillis: number
@@ -26,35 +28,38 @@ export interface MembershipOptions {
   readonly suspicionTimeoutMillis: number
   readonly forgetAfterMillis: number
   readonly maxMembers: number
-  /** 0 to 1. */
+  /** Returns a number from 0 to 1. */
   readonly random: () => number
-  /** Where a member is; undefined: it is none any more. */
+  /** Reports the address of a member. Undefined if the node is no longer a member. */
   readonly onAddress?: (name: string, address: string | undefined) => void
   readonly onMajority?: (seen: boolean) => void
   readonly onFull?: (name: string) => void
-  /** A suspect with a link to this node has not objected in time: the link is of no use. */
-  readonly onBuried?: (name: string) => void
-  /** Another node has said that it is this one. */
-  readonly onDouble?: (epoch: number) => void
+  /** A suspected member with a link to this node has not objected in time, so its link does not work. */
+  readonly onDeadLink?: (name: string) => void
+  /** Another node uses the name of this one. */
+  readonly onSameName?: (epoch: number) => void
 }
 
 const tickMillis = 100
-/** While there is news it goes to so many nodes so often. */
+/** Pause between two rounds of gossip. Each round goes to `gossipTo` nodes. */
 const gossipMillis = 200
 const gossipTo = 3
 const entriesPerGossip = 64
-/** A suspect is reminded by about so many nodes each time. */
+/** About this number of nodes inform a suspected member in each round, so that it can object. */
 const remindersEach = 3
 const lateReminder = 0.25
-/** Of a whole table, in one frame. */
+/** Limit of entries in one frame of a whole table. */
 const entriesPerFrame = 2_000
 const helpers = 3
 const exchangeMillis = 30_000
-/** Whole tables up to so many members go to everyone who has another one; larger ones once in so long for each member in them. */
+/**
+ * Tables up to this size are sent to every node with a different digest. Larger ones are sent less often: the pause is
+ * `millisPerEntry` for each member.
+ */
 const smallTable = 20
 const millisPerEntry = 2
 const housekeepingMillis = 1_000
-/** Flags of a MemberState frame. */
+/** The flags of a MemberState frame. */
 const wantsTable = 1
 const hasDigest = 2
 
@@ -85,7 +90,7 @@ export class Membership implements BusPart, Members {
   private tableAt = 0
   private majorityIsKnown = false
   private isLeaving = false
-  /** It sees more than half of those that it knows and that have not left, itself among them. */
+  /** True if more than half of the members that have not left are alive or suspect, this node included. */
   seesMajority = true
 
   constructor(options: MembershipOptions) {
@@ -118,12 +123,12 @@ export class Membership implements BusPart, Members {
     return this.table.present
   }
 
-  /** Says that this node stops, and may come again: nobody has to wait for its death. */
+  /** Tells the others that this node stops and may come back. So they need not wait until it counts as dead. */
   goAway(): void {
     if (!this.isLeaving) this.part("dead", 0)
   }
 
-  /** After `leave`: it counts again. */
+  /** Makes this node a member again after `leave`. */
   rejoin(): void {
     if (!this.isLeaving) return
     this.isLeaving = false
@@ -137,7 +142,7 @@ export class Membership implements BusPart, Members {
     for (const { status } of this.table.members.values()) {
       if (status === "left") continue
       all++
-      // Not by links: one that is not made yet, or that only these two have lost, is no split.
+      // The status of a member counts, not its link. A missing link between two nodes is not a split of the cluster.
       if (status !== "dead") seen++
     }
     const majority = seen * 2 > all
@@ -146,18 +151,18 @@ export class Membership implements BusPart, Members {
     this.options.onMajority?.(majority)
   }
 
-  /** Where the others reach this node, once it listens. */
+  /** Sets the address at which other nodes reach this one, once it listens. */
   announce(address: string): void {
     this.own.address = address
     this.gossip.add(this.table.entryOf(this.own, this.now))
   }
 
-  /** There is room for it, or it is a member already. */
+  /** True if the node is a member or there is room for a new one. */
   admits(name: string): boolean {
     return this.table.get(name) !== undefined || !this.table.isFull
   }
 
-  /** Says good-bye: the others do not count with this node from then on, and do not call it. */
+  /** Leaves the cluster. The other nodes then no longer count this node or connect to it. */
   leave(): void {
     if (!this.isLeaving) this.part("left", 1)
   }
@@ -171,11 +176,13 @@ export class Membership implements BusPart, Members {
     for (const peer of this.bus.peers.keys()) this.bus.send(peer, FrameKind.Leaving, this.writer.written())
   }
 
-  /** Takes a member that will not come back out of the cluster, on all nodes. Undefined: done; else why not. */
+  /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
     const member = this.table.get(name)
     if (member === undefined || member.status === "left") return "no such member"
-    if (member.status !== "dead") return `it is ${member.status}: only a dead member is removed; let a living one leave`
+    if (member.status !== "dead") {
+      return `this member is ${member.status}: only a dead member can be removed; a living one has to leave by itself`
+    }
     const { address, epoch, incarnation } = member
     this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })
     return undefined
@@ -234,17 +241,22 @@ export class Membership implements BusPart, Members {
   }
 
   tick(now: number): void {
-    // A node that has slept itself must not take the others for dead.
+    // If this node itself was paused, the others must not count as dead.
     const late = Math.max(0, now - this.now - 2 * tickMillis)
     this.now = now
-    this.probes.tick(now, late, (number, probe) => this.askOthers(number, probe.member), ({ epoch, member }) => {
-      const known = this.table.get(member)
-      if (known?.status === "alive" && known.epoch === epoch) {
-        this.learn({ ...this.table.entryOf(known, now), status: "suspect" })
+    this.probes.tick(
+      now,
+      late,
+      (number, probe) => this.probeThroughOthers(number, probe.member),
+      ({ epoch, member }) => {
+        const known = this.table.get(member)
+        if (known?.status === "alive" && known.epoch === epoch) {
+          this.learn({ ...this.table.entryOf(known, now), status: "suspect" })
+        }
       }
-    })
+    )
     if (late > 0) { for (const member of this.suspects) member.since += late }
-    this.bury(now)
+    this.declareDead(now)
     if (!this.majorityIsKnown) this.judgeMajority()
     if (now >= this.probeAt) {
       this.probeAt = now + this.options.probeIntervalMillis
@@ -255,36 +267,36 @@ export class Membership implements BusPart, Members {
       this.gossipAt = now + gossipMillis
       this.remindSuspects()
       if (this.gossip.size > 0) {
-        for (const name of this.chosenPeers(gossipTo)) this.sendState(name, 0, this.about(name))
+        for (const name of this.randomPeers(gossipTo)) this.sendState(name, 0, this.about(name))
       }
     }
     if (now >= this.exchangeAt) {
       this.exchangeAt = now + exchangeMillis
-      for (const name of this.chosenPeers(1)) this.sendState(name, hasDigest, [])
+      for (const name of this.randomPeers(1)) this.sendState(name, hasDigest, [])
     }
     if (now >= this.housekeepingAt) this.forgetOld(now)
   }
 
-  // Questions.
+  // Probes.
 
   private probe(member: Member): void {
     const { epoch, name } = member
     const number = this.probes.begin(name, epoch, this.now, this.options.probeTimeoutMillis)
     if (number === undefined) return
     if (this.bus.peers.has(name)) this.sendNumbered(name, FrameKind.Probe, number)
-    else this.askOthers(number, name)
+    else this.probeThroughOthers(number, name)
   }
 
-  private askOthers(number: number, target: string): void {
+  private probeThroughOthers(number: number, target: string): void {
     this.sendNumbered(target, FrameKind.Probe, number)
-    for (const name of this.chosenPeers(helpers, target)) {
+    for (const name of this.randomPeers(helpers, target)) {
       this.writer.reset().uint32(number).text(target)
       this.writeNews(name)
       this.bus.send(name, FrameKind.ProbeRequest, this.writer.written())
     }
   }
 
-  /** All members in an order of chance, then again in another one: each is asked within two rounds. */
+  /** Members in random order. Each new round has another order, so every member is probed within two rounds. */
   private nextInRing(): Member | undefined {
     for (let tries = this.ring.length + this.table.presentCount; tries >= 0; tries--) {
       if (this.ring.length === 0) {
@@ -301,8 +313,8 @@ export class Membership implements BusPart, Members {
     return undefined
   }
 
-  /** Those with a link, by chance. */
-  private chosenPeers(count: number, except?: string): ReadonlyArray<string> {
+  /** Random peers with a link. */
+  private randomPeers(count: number, except?: string): ReadonlyArray<string> {
     const names = [...this.bus.peers.keys()]
     const chosen: Array<string> = []
     for (let left = names.length; left > 0 && chosen.length < count; left--) {
@@ -315,7 +327,7 @@ export class Membership implements BusPart, Members {
     return chosen
   }
 
-  // News.
+  // Changes of members.
 
   private learn(news: MemberEntry): void {
     if (news.name === this.self && !(this.isLeaving && !isPresent(news))) return this.learnOfItself(news)
@@ -328,7 +340,7 @@ export class Membership implements BusPart, Members {
       const isCalled = member.status !== "left" && member.address !== ""
       this.options.onAddress?.(member.name, isCalled ? member.address : undefined)
     }
-    // A new one says in its first frame where it is: it is not told of before.
+    // A new member sends its address in its first frame. It is not announced before that.
     if (member.address !== "") this.gossip.add(this.table.entryOf(member, this.now))
     if (change !== undefined) this.changed(change)
   }
@@ -338,19 +350,20 @@ export class Membership implements BusPart, Members {
     const { name, status } = member
     if (status === "suspect") {
       this.suspects.add(member)
-      // It may object at once.
+      // The member can object at once.
       if (this.bus.peers.has(name)) this.sendState(name, 0, this.about(name))
     } else this.suspects.delete(member)
     if (!isPresent(member)) this.probes.cancel(name)
     if (member !== this.own && (status !== before || isNewEpoch)) this.tellListeners(name, status)
   }
 
-  /** Who says that this node is suspect, dead or gone is told better. */
+  /** Another node says that this one is suspect, dead or gone. This node corrects it with a higher incarnation. */
   private learnOfItself(news: MemberEntry): void {
     if (news.epoch < this.own.epoch || this.isLeaving) return
     if (news.epoch > this.own.epoch) {
-      // Another node, or its own life before, under a clock that was ahead: the others must not take this one for dead for that.
-      if (news.status === "alive") return this.options.onDouble?.(news.epoch)
+      // The entry is from another node with this name, or from an earlier life of this node whose clock was ahead. The
+      // others must not count this node as dead because of it.
+      if (news.status === "alive") return this.options.onSameName?.(news.epoch)
       const { address, name } = this.own
       this.table.apply(
         { name, epoch: news.epoch + 1, incarnation: 0, status: "alive", address, ageSeconds: 0 },
@@ -372,33 +385,39 @@ export class Membership implements BusPart, Members {
     this.gossipAt = this.now
   }
 
-  /** Some of all nodes tell a suspect again what is held against it: it may not have heard, or not been heard. */
+  /**
+   * Some nodes tell a suspected member again that it is suspected. The first message or the member's answer may have
+   * been lost.
+   */
   private remindSuspects(): void {
     const share = remindersEach / this.table.presentCount
     for (const { name, since } of this.suspects) {
-      // Who is about to bury it makes sure.
-      const chance = this.now - since > this.patience / 2 ? Math.max(share, lateReminder) : share
+      // A node that will soon declare the member dead does this more often.
+      const chance = this.now - since > this.suspicionMillis / 2 ? Math.max(share, lateReminder) : share
       if (this.bus.peers.has(name) && this.options.random() < chance) this.sendState(name, 0, this.about(name))
     }
   }
 
-  /** Who has a link to this node may object first: of two parts of a split that meet again each has buried members that are in the other. */
+  /**
+   * Treats "dead" as "suspect" for a member with a link to this node, so that it can object first. After a split of the
+   * cluster, each side has declared members of the other side dead.
+   */
   private doubted(news: MemberEntry): MemberEntry {
     return news.status === "dead" && this.bus.peers.get(news.name)?.epoch === news.epoch
       ? { ...news, status: "suspect" }
       : news
   }
 
-  private get patience(): number {
+  private get suspicionMillis(): number {
     return this.options.suspicionTimeoutMillis * Math.max(1, Math.log10(this.table.presentCount))
   }
 
-  private bury(now: number): void {
-    const { patience } = this
+  private declareDead(now: number): void {
+    const { suspicionMillis } = this
     for (const member of this.suspects) {
-      if (now - member.since < patience) continue
+      if (now - member.since < suspicionMillis) continue
       this.learn({ ...this.table.entryOf(member, now), status: "dead" })
-      if (this.bus.peers.has(member.name)) this.options.onBuried?.(member.name)
+      if (this.bus.peers.has(member.name)) this.options.onDeadLink?.(member.name)
     }
   }
 
@@ -420,7 +439,9 @@ export class Membership implements BusPart, Members {
 
   // Frames.
 
-  /** What this node holds against another one, for it to object. */
+  /**
+   * The entry about the node that gets the frame, unless it counts as alive. So that node knows that it has to object.
+   */
   private about(name: string): ReadonlyArray<MemberEntry> {
     const member = this.table.get(name)
     return member === undefined || member.status === "alive" ? [] : [this.table.entryOf(member, this.now)]
@@ -439,14 +460,14 @@ export class Membership implements BusPart, Members {
   }
 
   private readNews(reader: BodyReader, from: string): void {
-    let isSlandered = false
+    let isDoubted = false
     for (let left = reader.uint16(); left > 0; left--) {
       const entry = readEntry(reader)
       this.learn(this.doubted(entry))
-      isSlandered ||= entry.name === this.self && entry.status !== "alive"
+      isDoubted ||= entry.name === this.self && entry.status !== "alive"
     }
-    // The answer may have been told to all and not have come to this one.
-    if (isSlandered) this.sendState(from, 0, [this.table.entryOf(this.own, this.now)])
+    // The sender may be the only node that has not got this node's correction.
+    if (isDoubted) this.sendState(from, 0, [this.table.entryOf(this.own, this.now)])
   }
 
   private sendState(to: string, flags: number, entries: ReadonlyArray<MemberEntry>, news = true): void {
@@ -459,8 +480,9 @@ export class Membership implements BusPart, Members {
   }
 
   /**
-   * To one whose digest is another: both then know what either did. A large table goes to few: the news is on its way to the others
-   * as well, and when many join at once all digests differ all the time.
+   * Sends the whole table to a node with a different digest, and requests its table. So both then know everything. A
+   * large table is sent rarely. The changes are also on their way as gossip, and while many nodes join, all digests
+   * differ anyway.
    */
   private offerTable(to: string): void {
     const { size } = this.table.members

@@ -1,12 +1,13 @@
-// Questions whether a member lives: those of this node, directly and by way of others, and those that it asks on behalf of others. Pure:
-// `Membership` sends and judges. Invariant: each question ends, answered or not, within its time; so many are kept and no more.
+// The current probes: those of this node, direct or through others, and those that it sends for other nodes. Pure.
+// Membership sends and evaluates them.
+// Invariant: each probe ends within its time limit, with or without an answer, and their number is limited.
 
 export interface Probe {
   readonly member: string
   readonly epoch: number
-  /** From when on others are asked to ask. */
+  /** When other nodes are asked to probe too. */
   indirectAt: number
-  /** When it counts as unanswered. */
+  /** When the probe counts as unanswered. */
   until: number
   isIndirect: boolean
 }
@@ -25,11 +26,11 @@ export class Probes {
   private readonly relays = new Map<number, Relay>()
   private last = 0
 
-  /** The number of a new question; undefined: this member is being asked already. */
+  /** Returns the number of a new probe, or undefined if this member is being probed already. */
   begin(member: string, epoch: number, now: number, timeoutMillis: number): number | undefined {
     if (this.byMember.has(member)) return undefined
     const number = this.next()
-    // Asking by way of others is two ways longer.
+    // Probing through another node takes two more messages.
     this.own.set(number, {
       member,
       epoch,
@@ -41,7 +42,7 @@ export class Probes {
     return number
   }
 
-  /** The number under which a question of somebody else's is passed on; undefined: too many are under way. */
+  /** Returns the number for a probe that is sent for another node, or undefined if there are too many. */
   relay(asker: string, number: number, now: number, timeoutMillis: number): number | undefined {
     if (this.relays.size >= mostRelays) return undefined
     const own = this.next()
@@ -49,7 +50,7 @@ export class Probes {
     return own
   }
 
-  /** Whose question it was that has been answered. */
+  /** Ends the probe with this number. Returns the node that asked for it, if it was sent for another node. */
   answered(number: number): { readonly asker: string; readonly number: number } | undefined {
     const probe = this.own.get(number)
     if (probe !== undefined) {
@@ -61,14 +62,17 @@ export class Probes {
     return relay
   }
 
-  /** It spoke, or is no member any more: no need to ask on. */
+  /** Ends the probe of a member that has sent something or is no longer a member. */
   cancel(member: string): void {
     const number = this.byMember.get(member)
     const probe = number === undefined ? undefined : this.own.get(number)
     if (number !== undefined && probe !== undefined) this.end(number, probe)
   }
 
-  /** What is due: those to be asked by way of others, and those that were not answered. `lateMillis`: so long this node has slept. */
+  /**
+   * Reports probes that must now go through others, and those without an answer. `lateMillis` is the time for which
+   * this node was paused.
+   */
   tick(
     now: number,
     lateMillis: number,

@@ -1,12 +1,13 @@
-// Records that are the same on every node: users, rules, bans. A Replica whose keys are a record's kind and key; their bytes stay in memory, as the parts that they
-// belong to keep what they say. Invariant: what came from another node is not taken for a change of this one.
+// Keeps records equal on all nodes: users, rules and bans. It is a Replica with the kind and key of a record as its
+// key. The values stay in memory, because the parts that own the records do not keep the bytes.
+// Invariant: a change from another node does not count as a change of this one.
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 
-/** Of the store: a record for each record. */
+/** The kind of the stored stamps. Each record has one. */
 export const recordStampKind = "cluster_record"
 
-/** What a kind of record is to the part that keeps it. False: it cannot be understood, or there is no room. */
+/** Passes a record to the part that owns it. Returns false if the part cannot read it or has no room. */
 export type TakeRecord = (key: string, value: Uint8Array | null) => boolean
 
 export type RecordReplicaOptions =
@@ -34,14 +35,14 @@ export class RecordReplica extends Replica<Uint8Array> {
     this.replicated = options.kept
   }
 
-  /** Told by the journal of every record that is put (null: deleted). */
+  /** Called by the journal for every changed record. Null if the record was deleted. */
   recorded(kind: string, key: string, value: Uint8Array | null): void {
     if (this.taking || !this.replicated.has(kind)) return
     this.keep(`${kind}${separator}${key}`, value)
     this.changed(`${kind}${separator}${key}`, value)
   }
 
-  /** What the store has, before the first link. */
+  /** Adds a stored record, before the first link is up. */
   has(kind: string, key: string, value: Uint8Array): void {
     this.keep(`${kind}${separator}${key}`, value)
     this.adopt(`${kind}${separator}${key}`)

@@ -1,6 +1,8 @@
-// What is the same on every node: keys with what stands under them. Each change is stamped by the node that makes it and sent to all peers, the later stamp wins
-// everywhere; what a node missed is found by comparing digests, when a link comes up and now and then. One part of the cluster, once for retained
-// messages and once for records. Invariants: a stamp goes to the store in the group of its change; a node that comes back with older ones overwrites nothing.
+// Keeps keys and their contents equal on all nodes. The node that makes a change gives it a stamp and sends it to all
+// peers, and the later stamp wins everywhere. Missed changes are found by comparing digests, when a link comes up and
+// at intervals. It is used twice: for retained messages and for records.
+// Invariants: a stamp is stored in the same batch as its change. A node that returns with old data overwrites nothing
+// newer.
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
@@ -23,42 +25,42 @@ export interface ReplicaOptions<A> {
   readonly bus: Bus
   readonly journal: Journal
   readonly clock: HybridClock
-  /** ms since 1970. */
+  /** In ms since 1970. */
   readonly now: () => number
-  /** Digests are compared so often. */
+  /** Pause between two comparisons of digests, in ms. */
   readonly digestMillis: number
-  /** So long is remembered that a key was deleted: as long as a node may be away. */
+  /** How long a deletion is remembered. A node must not be offline for longer. */
   readonly rememberMillis: number
-  /** `flush` is to be called in a turn of the cluster. */
+  /** Requests a call of `flush` in the cluster's turn. */
   readonly wake: () => void
   readonly frames: { readonly delta: FrameKind; readonly digest: FrameKind; readonly request: FrameKind }
-  /** The kind of the records of its stamps. */
+  /** The record kind under which the stamps are stored. */
   readonly stampKind: string
   readonly codec: ContentCodec<A>
-  /** What stands under a key here. */
+  /** Returns the local content of a key. */
   readonly get: (key: string) => A | undefined
-  /** Of another node. False: it cannot be taken now. */
+  /** Applies a change of another node. Returns false if that is not possible now. */
   readonly take: (key: string, content: A | null) => boolean
 }
 
-/** Changes that wait for the cluster's turn; beyond it the digests find them. */
-const freshAtMost = 100_000
-/** Keys that a congested or new peer is still to be sent; beyond it the digests find them, later. */
-const owedAtMost = 1_000_000
-/** Keys looked at in one tick for deletions that nobody has to remember. */
+/** Limit of changes that wait for the cluster's turn. Digests find the others. */
+const maxFresh = 100_000
+/** Limit of keys that wait for a congested or new peer. Digests find the others later. */
+const maxPending = 1_000_000
+/** Number of keys that one tick checks for old deletions. */
 const sweptPerTick = 2_000
-/** A stamp, whether it was deleted, and the node's name. */
+/** The stamp (8 bytes) and a flag for deletions. The node's name follows. */
 const stampBytes = 9
 
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
   readonly stamps = new ReplicaStamps()
-  /** Changes of other nodes that came too late to matter, and that this node could not take. */
+  /** Changes of other nodes that were too old, and those that this node could not apply. */
   stale = 0
   refused = 0
   private readonly options: ReplicaOptions<A>
   private readonly fresh = new Map<string, Change<A>>()
-  private readonly owed = new Map<string, Set<string>>()
+  private readonly pending = new Map<string, Set<string>>()
   private flushDue = false
   private digestDueAt = 0
   private sweepBucket = 0
@@ -72,24 +74,24 @@ export class Replica<A> implements BusPart {
 
   // --- this node's changes ------------------------------------------------------------------------------------------
 
-  /** Made here, not by another node. Null: deleted. */
+  /** Call this for a change that was made on this node. Null if the key was deleted. */
   changed(key: string, content: A | null): void {
     const { bus, clock, wake } = this.options
     const stamp = { stamp: clock.next(), node: bus.self.name }
     this.set(key, stamp, content === null)
-    if (this.fresh.size < freshAtMost) this.fresh.set(key, { ...stamp, key, content })
+    if (this.fresh.size < maxFresh) this.fresh.set(key, { ...stamp, key, content })
     if (this.flushDue) return
     this.flushDue = true
     wake()
   }
 
-  /** Its stamp stays, as that of a deletion: the others have it too, and it expires there by itself. */
+  /** Treats the key as deleted but keeps its stamp, because it expires on the other nodes too. */
   expired(key: string): void {
     const held = this.stamps.get(key)
     if (held !== undefined && !held.deleted) this.set(key, held, true)
   }
 
-  /** What the store has of it, before the first link. False: it cannot be read. */
+  /** Loads a stored stamp, before the first link is up. Returns false if it is unreadable. */
   restore(key: string, value: Uint8Array): boolean {
     if (value.length < stampBytes) return false
     const bytes = Buffer.from(value)
@@ -100,7 +102,7 @@ export class Replica<A> implements BusPart {
     return true
   }
 
-  /** Here before there was a cluster: whatever the others have goes before it. */
+  /** Adds a key from the time before there was a cluster. Any change of other nodes takes precedence. */
   adopt(key: string): void {
     if (this.stamps.get(key) === undefined) this.set(key, { stamp: 0, node: this.options.bus.self.name }, false)
   }
@@ -108,12 +110,12 @@ export class Replica<A> implements BusPart {
   // --- the bus -----------------------------------------------------------------------------------------------------
 
   linkUp({ name }: Peer): void {
-    this.owed.set(name, new Set())
+    this.pending.set(name, new Set())
     this.sendDigest(name)
   }
 
   linkDown({ name }: Peer): void {
-    this.owed.delete(name)
+    this.pending.delete(name)
   }
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
@@ -123,23 +125,23 @@ export class Replica<A> implements BusPart {
       for (const bucket of differingBuckets(bytes, this.stamps.digest)) this.sendBucket(name, bucket)
     } else {
       const { bucket, stamps } = readBucket(bytes)
-      this.owe(name, bucket, stamps)
+      this.addNewer(name, bucket, stamps)
     }
   }
 
   writable({ name }: Peer): void {
-    this.sendOwed(name)
+    this.sendPending(name)
   }
 
   tick(now: number): void {
     this.flush()
-    this.sweep(now)
+    this.sweep()
     if (now < this.digestDueAt) return
     this.digestDueAt = now + this.options.digestMillis
     for (const name of this.options.bus.peers.keys()) this.sendDigest(name)
   }
 
-  /** Once a turn of the cluster. */
+  /** Called once in a turn of the cluster. */
   flush(): void {
     this.flushDue = false
     if (this.fresh.size > 0) {
@@ -147,7 +149,7 @@ export class Replica<A> implements BusPart {
       this.fresh.clear()
       for (const name of this.options.bus.peers.keys()) this.sendChanges(name, changes)
     }
-    for (const [name, keys] of this.owed) if (keys.size > 0) this.sendOwed(name)
+    for (const [name, keys] of this.pending) if (keys.size > 0) this.sendPending(name)
   }
 
   // --- out ---------------------------------------------------------------------------------------------------------
@@ -168,20 +170,20 @@ export class Replica<A> implements BusPart {
         break
       }
     }
-    // The rest when there is room: as it is then.
-    const owed = this.owed.get(name)
-    for (; owed !== undefined && index < changes.length && owed.size < owedAtMost; index++) {
+    // The remaining keys are sent when there is space, with their content at that time.
+    const pending = this.pending.get(name)
+    for (; pending !== undefined && index < changes.length && pending.size < maxPending; index++) {
       const change = changes[index]
-      if (change !== undefined) owed.add(change.key)
+      if (change !== undefined) pending.add(change.key)
     }
   }
 
-  private sendOwed(name: string): void {
-    const owed = this.owed.get(name)
-    while (owed !== undefined && owed.size > 0 && !this.options.bus.isCongested(name)) {
+  private sendPending(name: string): void {
+    const pending = this.pending.get(name)
+    while (pending !== undefined && pending.size > 0 && !this.options.bus.isCongested(name)) {
       const changes: Array<Change<A>> = []
-      for (const key of owed) {
-        owed.delete(key)
+      for (const key of pending) {
+        pending.delete(key)
         const held = this.stamps.get(key)
         if (held === undefined) continue
         const content = held.deleted ? null : this.options.get(key) ?? null
@@ -200,23 +202,26 @@ export class Replica<A> implements BusPart {
     this.options.bus.send(name, this.options.frames.request, writeBucket(bucket, this.stamps.bucket(bucket)))
   }
 
-  /** The peer has said what it has: it is owed what is later here. What is later there it finds by our digest. */
-  private owe(name: string, bucket: number, theirs: ReadonlyMap<string, Stamp>): void {
-    const owed = this.owed.get(name)
-    if (owed === undefined) return
+  /**
+   * A peer has sent its stamps of a bucket. Sends the peer the keys that are newer on this node. Keys that are newer
+   * there arrive in the same way, after the peer's digest.
+   */
+  private addNewer(name: string, bucket: number, theirs: ReadonlyMap<string, Stamp>): void {
+    const pending = this.pending.get(name)
+    if (pending === undefined) return
     for (const [key, { node, stamp }] of this.stamps.bucket(bucket)) {
       const there = theirs.get(key)
       const later = there === undefined || stamp > there.stamp || (stamp === there.stamp && node > there.node)
-      if (later && owed.size < owedAtMost) owed.add(key)
+      if (later && pending.size < maxPending) pending.add(key)
     }
-    this.sendOwed(name)
+    this.sendPending(name)
   }
 
   // --- in ----------------------------------------------------------------------------------------------------------
 
   private onChange({ content, key, node, stamp }: Change<A>): void {
-    const { clock, now, rememberMillis, take } = this.options
-    const forgotten = content === null && stamp > 0 && millisOfStamp(stamp) + rememberMillis < now()
+    const { clock, rememberMillis, take } = this.options
+    const forgotten = content === null && stamp > 0 && millisOfStamp(stamp) + rememberMillis < clock.millis
     if (!clock.observe(stamp) || forgotten || !this.stamps.isNews(key, { stamp, node })) {
       this.stale++
       return
@@ -231,8 +236,8 @@ export class Replica<A> implements BusPart {
     if (this.options.journal.enabled) this.options.journal.putRecord(this.options.stampKind, key, value.slice())
   }
 
-  private sweep(now: number): void {
-    const before = now - this.options.rememberMillis
+  private sweep(): void {
+    const before = this.options.clock.millis - this.options.rememberMillis
     let looked = 0
     for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.stamps.deleted > 0; buckets++) {
       for (const [key, { deleted, stamp }] of [...this.stamps.bucket(this.sweepBucket)]) {

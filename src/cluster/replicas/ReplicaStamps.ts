@@ -1,8 +1,9 @@
-// Which change of a replicated key is the last one, on all nodes: a stamp and a node for each key, of those that were deleted too, and what they add up to in
-// buckets, so that two nodes find out in 2 KB whether they have the same. Plain class. Invariant: a bucket's digest is the sum over its keys.
+// Knows the last change of each replicated key on all nodes: a stamp and a node name, also for deleted keys. Each
+// bucket of keys has a checksum, so two nodes can compare all their data with 2 KB. Plain class.
+// Invariant: the digest of a bucket covers exactly its keys.
 import { fnv1a, fnvBasis, mixed } from "../../router/textHash.ts"
 
-/** When a key was changed last (HybridClock), and by which node. */
+/** When a key was last changed (HybridClock), and on which node. */
 export interface Stamp {
   readonly stamp: number
   readonly node: string
@@ -17,7 +18,7 @@ interface Held extends Stamp {
 export class ReplicaStamps {
   private readonly byKey: ReadonlyArray<Map<string, Held>> = Array.from({ length: bucketCount }, () => new Map())
   private readonly sums = new Uint32Array(bucketCount * 2)
-  /** Keys that were deleted. */
+  /** Number of deleted keys. */
   deleted = 0
   size = 0
 
@@ -25,7 +26,7 @@ export class ReplicaStamps {
     return this.byKey[bucketOf(key)]?.get(key)
   }
 
-  /** Whether this change is later than the one that is known; of the same moment, the greater name's. */
+  /** True if this change is newer than the known one. At the same moment the greater node name wins. */
   isNews(key: string, { node, stamp }: Stamp): boolean {
     const held = this.get(key)
     return held === undefined || stamp > held.stamp || (stamp === held.stamp && node > held.node)
@@ -40,13 +41,13 @@ export class ReplicaStamps {
     if (deleted) this.deleted++
   }
 
-  /** A deletion that everybody has long heard of. */
+  /** Removes a key, such as an old deletion that all nodes know. */
   remove(key: string): void {
     const bucket = bucketOf(key)
     const held = this.byKey[bucket]?.get(key)
     if (held === undefined) return
     this.byKey[bucket]?.delete(key)
-    // Adding is exclusive or: the same once more takes it out.
+    // The checksum uses exclusive or, so adding the same value again removes it.
     this.count(bucket, key, held)
     this.size--
     if (held.deleted) this.deleted--
@@ -56,7 +57,7 @@ export class ReplicaStamps {
     return (this.byKey[bucket] ?? new Map<string, Held>()).entries()
   }
 
-  /** Two numbers a bucket. */
+  /** Two numbers for each bucket. */
   get digest(): Uint32Array {
     return this.sums
   }

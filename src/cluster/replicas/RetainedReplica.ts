@@ -1,5 +1,6 @@
-// Retained messages on every node: a Replica whose keys are topics. The retainer sees it as RetainedReplicas. Invariant: what came from another node is not taken
-// for a change of this one.
+// Keeps retained messages equal on all nodes. It is a Replica with topics as its keys, and implements RetainedReplicas
+// for the retainer.
+// Invariant: a change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { RetainedReplicas } from "../../retain/RetainedReplicas.ts"
@@ -7,13 +8,13 @@ import { contentOf, messageOf } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 
-/** Of the store: a record a topic. */
+/** The kind of the stored stamps. Each topic has one. */
 export const retainedStampKind = "cluster_retained"
 
-/** The node's own Retainer. */
+/** The Retainer of this node. */
 export interface LocalRetainer {
   get(topic: string): Message | undefined
-  /** False: it takes nothing now. */
+  /** Returns false if it cannot retain messages now. */
   store(message: Message): boolean
 }
 
@@ -22,7 +23,7 @@ export type RetainedReplicaOptions =
   & { readonly retainer: LocalRetainer; readonly topics: TopicTable }
 
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
-  /** What the retainer is being given of another node. */
+  /** The message of another node that is being passed to the retainer. */
   private incoming: Message | undefined
 
   constructor(options: RetainedReplicaOptions) {
@@ -62,7 +63,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
 
   taken(message: Message): void {
     if (message === this.incoming) return
-    // The bytes of a chunk that goes on: it waits for a turn.
+    // The message waits for a turn, so it must not keep the received chunk in memory.
     message.detach()
     this.changed(message.topic, message.payloadLength === 0 ? null : message)
   }

@@ -1,26 +1,27 @@
-// Changes of replicated keys between nodes as bytes. Plain functions. A read beyond the end throws, which closes the link.
+// Encodes changes of replicated keys for other nodes. Plain functions. A read beyond the end throws, which closes the
+// link.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { bucketCount, type Stamp } from "./ReplicaStamps.ts"
 
 export interface Change<A> extends Stamp {
   readonly key: string
-  /** Null: deleted. */
+  /** Null if the key was deleted. */
   readonly content: A | null
 }
 
-/** How what stands under a key goes over the link. `now`: ms since 1970; times go as what is left of them. */
+/** Encodes the content of a key. `now` is in ms since 1970. Times are sent as the remaining time. */
 export interface ContentCodec<A> {
   readonly write: (to: BodyWriter, content: A, now: number) => void
   readonly read: (from: BodyReader, now: number) => A
 }
 
-/** A frame is sent when it has so many bytes; a longer change is a frame of its own. */
+/** A frame is sent when it reaches this size. A larger change has its own frame. */
 export const deltaBytes = 65_536
 
 const body = new BodyWriter(deltaBytes)
 
-/** Begins a frame of changes. */
+/** Begins a frame with changes. */
 export const beginChanges = (): BodyWriter => body.reset()
 
 export const writeChange = <A>(
@@ -54,7 +55,7 @@ export const writeDigest = (digest: Uint32Array): Uint8Array => {
   return body.written()
 }
 
-/** The buckets in which the other node has something else. */
+/** Returns the buckets whose content differs on the other node. */
 export const differingBuckets = (bytes: Buffer, digest: Uint32Array): ReadonlyArray<number> => {
   const from = new BodyReader(bytes)
   const differing: Array<number> = []
@@ -65,7 +66,7 @@ export const differingBuckets = (bytes: Buffer, digest: Uint32Array): ReadonlyAr
   return differing
 }
 
-/** What a node has in one bucket. */
+/** Encodes the keys and stamps of one bucket. */
 export const writeBucket = (bucket: number, stamps: Iterable<readonly [string, Stamp]>): Uint8Array => {
   body.reset().uint8(bucket)
   for (const [key, { node, stamp }] of stamps) body.text(key).uint64(stamp).text(node)

@@ -1,16 +1,17 @@
-// The router's view of the other nodes: finds the peers of each message that is published here and hands it to the forwarder, and gives what
-// peers hand over to the sessions of this node. Plain code, called in the publisher's turn; what arrives comes in the cluster's turn.
-// Invariants: a message of a peer goes to this node's sessions, and only where a shared group has no member for it to one more node; a
-// message of a shared group goes to one member of all nodes.
+// Connects the router with the other nodes. It finds the peers that need a message, and gives it to the forwarder. It
+// delivers the messages of peers to the sessions of this node. Plain code: messages leave in the publisher's turn, and
+// arrive in the cluster's turn. Invariants: a peer's message is delivered to the sessions of this node. It is sent to
+// another node only if a shared group has no member here that can take it. In the whole cluster, one member of a shared
+// group gets a message.
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { Forward } from "../../router/Forward.ts"
+import type { Forward } from "../../router/Forward.ts"
 import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
-import { type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
+import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
-import { isGapKey, mostHops, type Target, toRoutes } from "../forward/Entry.ts"
+import { isGapKey, mostHops, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
@@ -21,11 +22,11 @@ import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, Routes } from "./Routes.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
 
-/** Of this node: the Router. */
+/** The router of this node. */
 export interface LocalRouter {
-  /** To its sessions, shared groups left out; returns how many. */
+  /** Delivers to the sessions of this node, but not to shared groups. Returns how many got the message. */
   publishHere(message: Message): number
-  /** To these sessions alone, where they have subscriptions that match. */
+  /** Delivers to these sessions only, if they have a matching subscription. */
   publishTo(message: Message, clientIds: ReadonlySet<string>): void
   levelOf(filter: string): number
   filters(): Iterable<string>
@@ -39,9 +40,11 @@ export interface ClusterRoutesOptions
   readonly strategy: SharedStrategy
   readonly topicCache?: number
   readonly random?: Random
-  /** Runs it in a turn of the cluster. */
+  /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** How long one is waited for that was a member before the start and has not been heard of since. */
+  /**
+   * How long this node keeps messages for a member that was there before the start and has given no sign of life since.
+   */
   readonly forgetAfterMillis: number
 }
 
@@ -53,21 +56,28 @@ const noRouter: LocalRouter = {
   sharedGroups: () => []
 }
 
-/** Records of the peers whose sessions may be owed messages: what a start has to know before it hears of them. */
+/**
+ * The kind of the records that name peers with durable sessions. A starting node needs them before it has a link to
+ * these peers.
+ */
 export const peerKind = "cluster_peer"
-/** A member from before the start that has not been heard of for so long counts as dead. */
+/** A member from before the start counts as dead after this time without a sign of life. */
 const silentMillis = 10_000
 /**
- * So long a new link waits with what has a place, ms, until this node knows the routes and the gaps of all: at most; for members that count as dead, of
- * which the peer may know better; and at least where it owes the peer something from before: a session that it has just lost may be on its way.
+ * On a new link, messages with a position wait for the routes and gaps of all nodes. They wait at most this long, in
+ * ms.
  */
 const closedAtMost = 3_000
+/** How long they wait for a node that counts as dead, in ms. The peer may know that it lives. */
 const closedForDead = 500
+/**
+ * They wait at least this long if this node has kept messages for the peer, because one of its sessions may be moving.
+ */
 const closedAtLeast = 200
 
-/** Members of shared groups that are looked at in one tick for clients that came or went. */
+/** How many members of shared groups one tick checks for clients that came or went. */
 const membersATick = 4_096
-/** Exact enough for the counts that are announced. */
+/** Larger counts of connected members are not exact. */
 const countedAtMost = 4_096
 
 export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
@@ -76,25 +86,26 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly forwarder: Forwarder
   readonly filler: GapFiller
   readonly gaps: SessionGaps
-  awaited: Forward | null = null
-  publisherIsDurable = false
+  /** The result of `publish`, used again for each message. */
+  private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
   private readonly shared: SharedPick
   private router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
-  /** Of this node, by key. */
+  /** The shared groups of this node, by key. */
   private readonly groups = new Map<string, SharedGroup>()
   private walk: IterableIterator<[string, SharedGroup]> | undefined
-  /** Groups of the message under way that go to other nodes. */
-  /** Members from before the start. */
+  /** Members from before the start that have given no sign of life yet. */
   private readonly expected = new Set<string>()
   private readonly silent = new Set<string>()
   private readonly startedAt: number
-  /** A peer's message is given to all that match. */
+  /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
+  /** The message whose shared groups go to other nodes, with the node and the key of each group. */
   private pickedFor: Message | undefined
   private readonly pickedNodes: Array<number> = []
   private readonly pickedKeys: Array<string> = []
+
   constructor(options: ClusterRoutesOptions) {
     this.options = options
     const { bus, post, random, strategy, topicCache } = options
@@ -106,7 +117,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       bus,
       own: this,
       table,
-      onOwed: (name, owed) => this.remember(name, owed),
+      onDurable: (name, owed) => this.remember(name, owed),
       onCurrent: () => this.forwarder.wake(),
       keepsRemoved: () => this.forwarder.isClosed
     })
@@ -149,7 +160,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     })
   }
 
-  /** All nodes that may keep something for this one. */
+  /** All nodes that may keep messages for this one. */
   private others(): ReadonlySet<string> {
     const names = new Set(this.routes.peerNames())
     for (const name of this.options.members.present) names.add(name)
@@ -172,13 +183,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return true
   }
 
-  /** A record of the store says so: before the first message. */
+  /** The store has a record of this peer. Called before the first message. */
   expect(name: string): void {
     this.expected.add(name)
     this.routes.expect(name)
   }
 
-  /** Members from before the start have not been heard of yet. */
+  /** True if some members from before the start have given no sign of life yet. */
   get expectsPeers(): boolean {
     return this.expected.size > 0
   }
@@ -189,7 +200,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     else journal.deleteRecordLazily(peerKind, name)
   }
 
-  /** Who was there before the start and is not heard of is dead, and forgotten in the end, as if membership had known it. */
+  /** Members from before the start that give no sign of life count as dead. Later they are removed. */
   private tickExpected(now: number): void {
     for (const name of this.expected) {
       if (this.routes.knows(name) || this.options.members.status(name) !== undefined) {
@@ -205,7 +216,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     }
   }
 
-  /** Before the first message. */
+  /** Called before the first message. */
   use(router: LocalRouter): void {
     this.router = router
     this.replaced()
@@ -258,7 +269,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   linkDown(): void {}
   receive(): void {}
 
-  /** Clients of members come and go, and nobody tells: the counts are compared now and then. */
+  /** Nobody reports that clients of group members connect or disconnect, so a tick compares the counts. */
   tick(now: number): void {
     this.filler.work()
     if (this.expected.size > 0) this.tickExpected(now)
@@ -292,7 +303,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     else if (own !== undefined) own.elsewhere = undefined
   }
 
-  /** A group of this node and the peers' members of the same one know each other. */
+  /** Links a shared group of this node with the members on other nodes. */
   private link(key: string): void {
     const own = this.groups.get(key)
     const remote = this.routes.table.group(key)
@@ -312,7 +323,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
         const state = this.routes.ownState(remote.key)
         const node = this.shared.node(remote, state, message, { notHere: true, onlyConnected: true })
         if (node === undefined) return false
-        this.hand(node, message, { routes: false, groups: [remote.key], hops: 0 }, RouteLevel.Owed)
+        this.hand(node, message, { routes: false, groups: [remote.key], hops: 0 }, RouteLevel.Durable)
         return true
       }
     }
@@ -333,32 +344,37 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   // --- messages out ------------------------------------------------------------------------------------------------
 
-  publish(message: Message): number {
+  publish(message: Message, storeFirst: boolean): ForwardResult {
+    const { result } = this
     const answer = this.routes.table.matchName(message.topicName)
     const { groups, levels, nodes } = answer
-    this.awaited = null
-    const place = message.qos === 0 ? 0 : this.forwarder.nextSequence()
-    // By far the most common: what came in behind the message before it, for the one node that has subscribers.
-    if (answer.only >= 0 && this.pickedFor === undefined) {
-      if (message.qos === 0 && this.streams[answer.only]?.follow(message) === true) return 1
-      return this.handCounted(answer.only, message, toRoutes, levels[0] ?? RouteLevel.QoS0, place, nodes) ? 1 : 0
+    result.receivers = 0
+    result.forward = null
+    // Most messages with QoS 0 are for one node, and came in right behind the message before them.
+    if (message.qos === 0 && answer.only >= 0 && this.pickedFor === undefined) {
+      if (this.streams[answer.only]?.follow(message) === true) {
+        result.receivers = 1
+        return result
+      }
     }
+    const sequence = message.qos === 0 ? 0 : this.forwarder.nextSequence()
     for (const group of groups) {
-      // Those with members here were asked before.
+      // The router has asked the groups that have a member here.
       if (group.local !== undefined) continue
       const node = this.shared.node(group, 0, message, { notHere: true })
       if (node !== undefined) this.picked(message, node, group.key)
     }
-    let receivers = 0
     for (let index = 0; index < nodes.length; index++) {
       const node = nodes[index]
       const level = levels[index]
-      if (node !== undefined && level !== undefined && this.handCounted(node, message, toRoutes, level, place, nodes)) {
-        receivers++
+      if (node === undefined || level === undefined) continue
+      const { forward } = result
+      if (this.send(node, { message, target: toRoutes, level, sequence, given: nodes, forward, storeFirst })) {
+        result.receivers++
       }
     }
-    if (this.pickedFor === message) receivers += this.handGroups(message, 0)
-    return receivers
+    if (this.pickedFor === message) this.sendToGroups(message, storeFirst)
+    return result
   }
 
   get origin(): string | null | undefined {
@@ -390,51 +406,47 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return groups.length > 0 || levels.some((level) => level > RouteLevel.QoS0)
   }
 
-  private handGroups(message: Message, hops: number): number {
-    const { pickedKeys, pickedNodes } = this
-    let receivers = 0
+  private sendToGroups(message: Message, storeFirst: boolean): void {
+    const { pickedKeys, pickedNodes, result } = this
     for (const node of new Set(pickedNodes)) {
       const groups = pickedKeys.filter((_, index) => pickedNodes[index] === node)
-      if (this.handCounted(node, message, { routes: false, groups, hops }, RouteLevel.Owed)) receivers += groups.length
+      const target = { routes: false, groups, hops: 0 }
+      const sequence = message.qos === 0 ? 0 : this.forwarder.nextSequence()
+      const { forward } = result
+      const level = RouteLevel.Durable
+      if (this.send(node, { message, target, level, sequence, given: undefined, forward, storeFirst })) {
+        result.receivers += groups.length
+      }
     }
     this.forgetPicked()
-    return receivers
   }
 
-  /** The publisher's acknowledgement waits for it. */
-  private handCounted(
-    node: number,
-    message: Message,
-    target: Target,
-    level: RouteLevel,
-    place?: number,
-    given?: ReadonlyArray<number>
-  ): boolean {
-    const { forwarder } = this
+  /** The publisher's acknowledgement waits for the peer. Returns false if the message is not kept for it. */
+  private send(node: number, peerMessage: PeerMessage): boolean {
+    const { forwarder, result } = this
+    const { level, message, target } = peerMessage
     const stream = this.streams[node] ?? this.stream(node)
     if (message.qos === 0 || level === RouteLevel.QoS0) {
       forwarder.loose(stream, message, target)
       return true
     }
-    const forward = forwarder.keep(
-      stream,
-      message,
-      target,
-      level,
-      this.awaited,
-      message.qos === 2 && this.publisherIsDurable,
-      place,
-      given
-    )
+    const forward = forwarder.keep(stream, peerMessage)
     if (forward === null) return false
-    this.awaited = forward.settled && forward.group === 0 ? null : forward
+    result.forward = forward.settled && forward.batch === 0 ? null : forward
     return true
   }
 
+  /** Hands on a message that came from another node. Returns what that node has to wait for. */
   private hand(node: number, message: Message, target: Target, level: RouteLevel): Forward | null {
-    if (message.qos > 0) return this.forwarder.keep(this.stream(node), message, target, level, null, message.qos === 2)
-    this.forwarder.loose(this.stream(node), message, target)
-    return null
+    const { forwarder } = this
+    const stream = this.stream(node)
+    if (message.qos === 0) {
+      forwarder.loose(stream, message, target)
+      return null
+    }
+    const sequence = forwarder.nextSequence()
+    const storeFirst = message.qos === 2
+    return forwarder.keep(stream, { message, target, level, sequence, given: undefined, forward: null, storeFirst })
   }
 
   private stream(node: number): PeerStream {
@@ -443,7 +455,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** Of a peer; what it returns the peer has to wait for as well. */
+  /** Delivers a peer's message. Returns what the peer has to wait for. */
   deliver(message: Message, { groups, hops, routes }: Target): Forward | null {
     if (routes) {
       this.spreading = true
@@ -463,7 +475,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return forward
   }
 
-  /** A peer that is down was owed this by way of shared groups and has not had it: others get it. Null: no node has a member. */
+  /** Gives a message of a peer that is down to other members. Returns null if no other node gets it. */
   giveBack(message: Message, groups: ReadonlyArray<string>, from: string): Forward | null {
     let forward: Forward | null = null
     const node = this.routes.numberOf(from)
@@ -483,7 +495,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       const others = except === undefined ? {} : { except: [except] }
       const node = this.shared.node(remote, 0, message, { ...others, notHere: true, onlyConnected: own !== undefined })
       if (node !== undefined) {
-        return this.hand(node, message, { routes: false, groups: [key], hops: hops + 1 }, RouteLevel.Owed)
+        return this.hand(node, message, { routes: false, groups: [key], hops: hops + 1 }, RouteLevel.Durable)
       }
     }
     const waiting = own?.pickHere(message)

@@ -1,8 +1,9 @@
-// Which peers have a filter without wildcards: a hash table of numbers, about 18 bytes a route, without the filter's text. Owned by the
-// RemoteTable. Two texts that fall on one hash of 64 bits would cost a message sent for nothing; the hash has a seed of its own, so that
-// no client can choose such texts. Invariant: a hash and a node stand in it together at most once.
+// Finds the peers that have a filter without wildcards. A hash table keeps a number for each filter and not its text,
+// which takes about 18 bytes a route. Owned by the RemoteTable. If two filters had the same hash of 64 bits, a message
+// would be sent to a node that does not need it. The hash has a random seed, so that clients cannot choose such
+// filters. Invariant: each pair of hash and node is in the table at most once.
 
-/** The two halves of the last hash taken: no object is made for it. */
+/** Computes a hash of 64 bits and keeps it in two fields, so that no object is made for each hash. */
 export class FilterHash {
   low = 0
   high = 0
@@ -29,10 +30,13 @@ export class FilterHash {
   }
 }
 
-/** So many tables, each of which grows alone: growing one of ten million routes takes no turn longer than a millisecond. */
+/**
+ * The number of tables. Each of them grows alone, so even with ten million routes no turn takes more than a millisecond
+ * longer.
+ */
 const shardCount = 256
 const smallest = 8
-/** Of a slot's third number: node << 8 | mark | state. */
+/** The parts of `entry`, which is node << 8 | mark | state. */
 const markBit = 0x80
 const stateBits = 0x7f
 
@@ -41,7 +45,7 @@ class Shard {
   capacity = smallest
   low = new Uint32Array(smallest)
   high = new Uint32Array(smallest)
-  /** 0: a free slot. */
+  /** 0 means that the slot is free. */
   entry = new Uint32Array(smallest)
 
   home(low: number): number {
@@ -61,7 +65,7 @@ class Shard {
     }
   }
 
-  /** One that is not there; there is room. */
+  /** Adds a route that is not in the table. The table must have room. */
   put(low: number, high: number, entry: number): void {
     let slot = this.home(low)
     while (this.entry[slot] !== 0) if (++slot === this.capacity) slot = 0
@@ -70,7 +74,7 @@ class Shard {
     this.entry[slot] = entry
   }
 
-  /** -1: not there. */
+  /** Returns the slot of a route, or -1 if it is not in the table. */
   find(low: number, high: number, node: number): number {
     for (let slot = this.home(low);;) {
       const entry = this.entry[slot] ?? 0
@@ -80,7 +84,7 @@ class Shard {
     }
   }
 
-  /** Those behind the hole that may stand further to the front close it, so that no search stops too early. */
+  /** Frees a slot. A search stops at a free slot, so later routes that may move forward fill the hole. */
   free(hole: number): void {
     const { capacity } = this
     this.count--
@@ -108,12 +112,12 @@ export class ExactRoutes {
     return this.rows
   }
 
-  /** Of the tables, without what holds them. */
+  /** The size of the tables, without the objects around them. */
   get bytes(): number {
     return this.shards.reduce((sum, shard) => sum + (shard === undefined ? 0 : shard.capacity * 12), 0)
   }
 
-  /** `state` 1 to 127, `node` below 2^24; returns the state from before, 0 for none. */
+  /** `state` is 1 to 127, and `node` is below 2^24. Returns the former state, or 0 if there was none. */
   set(hash: FilterHash, node: number, state: number, marked: boolean): number {
     const entry = ((node << 8) | (marked ? markBit : 0) | state) >>> 0
     const shard = this.shards[hash.high & 0xff] ??= new Shard()
@@ -130,7 +134,7 @@ export class ExactRoutes {
     return 0
   }
 
-  /** The state that it had; 0: it was not there. */
+  /** Returns the former state, or 0 if the route was not in the table. */
   delete(hash: FilterHash, node: number): number {
     const shard = this.shards[hash.high & 0xff]
     const slot = shard?.find(hash.low, hash.high, node) ?? -1
@@ -142,7 +146,7 @@ export class ExactRoutes {
     return before
   }
 
-  /** All nodes that have it. */
+  /** Calls `found` for each node that has the filter. */
   each(hash: FilterHash, found: (node: number, state: number) => void): void {
     const shard = this.shards[hash.high & 0xff]
     if (shard === undefined) return
@@ -155,7 +159,10 @@ export class ExactRoutes {
     }
   }
 
-  /** Before the whole set of a node comes: what is not set anew with a mark goes in `sweep`. O(all routes). */
+  /**
+   * Called before the complete set of a node arrives. Routes that are not set again with a mark are removed by `sweep`.
+   * O(all routes).
+   */
   unmark(node: number): void {
     for (const shard of this.shards) {
       if (shard === undefined) continue
@@ -167,7 +174,10 @@ export class ExactRoutes {
     }
   }
 
-  /** What the node has without a mark and in this state, another one has from now on; both may have had it. Returns whether there was any. */
+  /**
+   * Gives all routes of `node` that have this state and no mark to the node `to`. Both may have had the same route.
+   * Returns true if there was one.
+   */
   give(node: number, state: number, to: number): boolean {
     let any = false
     for (const shard of this.shards) {
@@ -182,7 +192,7 @@ export class ExactRoutes {
     return any
   }
 
-  /** Takes away what the node has without a mark, or all that it has; returns how many. */
+  /** Removes the routes of a node that have no mark, or with `all` every route of the node. Returns how many. */
   sweep(node: number, all: boolean): number {
     let gone = 0
     for (const shard of this.shards) {
@@ -190,7 +200,8 @@ export class ExactRoutes {
       for (let slot = 0; slot < shard.capacity;) {
         const entry = shard.entry[slot] ?? 0
         if (entry !== 0 && entry >>> 8 === node && (all || (entry & markBit) === 0)) {
-          // Another one may stand here now; one that was moved to the end of the table from its start was looked at already.
+          // Another route may have moved to this slot, so look at it again. A route that moved from the start of the
+          // table to its end was checked before.
           shard.free(slot)
           this.rows--
           gone++

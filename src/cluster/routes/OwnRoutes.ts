@@ -1,18 +1,21 @@
-// The routes of this node as it has told them to its peers, and which of them changed lately. Pure; owned by Routes. Invariant: the digest
-// is that of the rows; the log holds the keys of the latest changes without a gap.
+// The routes of this node as it has sent them to its peers, and a log of the latest changes. Plain code, owned by
+// Routes. Invariant: the digest matches the rows, and the log has the keys of the latest changes without a gap.
 import { Digest } from "./routeKey.ts"
 
-/** Changes whose keys are kept: a peer that has missed no more is sent those rows, one that has missed more is sent all. */
+/**
+ * How many changes the log has. A peer that has missed at most this many gets only the changed rows. A peer that has
+ * missed more gets all rows.
+ */
 export const logLength = 16_384
 
 export class OwnRoutes {
-  /** Another one after a restart, and greater. */
+  /** Each start of the node has a greater epoch. */
   readonly epoch: number
-  /** Changes so far. */
+  /** The number of changes so far. */
   version = 0
   readonly digest = new Digest()
   private readonly rows = new Map<string, number>()
-  /** Key of change n at n % logLength. */
+  /** The key of change n is at n % logLength. */
   private readonly log: Array<string> = []
 
   constructor(epoch: number) {
@@ -27,7 +30,7 @@ export class OwnRoutes {
     return this.rows.get(key) ?? 0
   }
 
-  /** False: it had that state. */
+  /** Returns false if the row had this state already. */
   set(key: string, state: number): boolean {
     const before = this.rows.get(key) ?? 0
     if (before === state) return false
@@ -39,7 +42,10 @@ export class OwnRoutes {
     return true
   }
 
-  /** In the order in which they appeared; may go on while rows change: what appears meanwhile comes at the end. */
+  /**
+   * Returns the rows in the order in which they were added. Rows may change during the iteration, and new ones come at
+   * the end.
+   */
   entries(): IterableIterator<[string, number]> {
     return this.rows.entries()
   }
@@ -48,7 +54,7 @@ export class OwnRoutes {
     return this.rows.keys()
   }
 
-  /** The keys that have changed since then, each once; undefined: that is not known any more. */
+  /** Returns the keys that have changed since this version, each once. Undefined: the log does not go back so far. */
   changedSince(version: number): Set<string> | undefined {
     if (version < 0 || version > this.version || this.version - version > logLength) return undefined
     const keys = new Set<string>()

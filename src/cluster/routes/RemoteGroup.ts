@@ -1,16 +1,16 @@
-// A shared group's members on other nodes: for each node how many. Plain state of the RemoteTable; SharedPick chooses with it.
-// Invariant: a node that has no member stands in no group.
+// The number of members that a shared group has on each other node. Plain state of the RemoteTable. SharedPick uses it
+// to choose a node. Invariant: a group lists only nodes that have a member.
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { connectedOf, membersOf } from "./routeKey.ts"
 
 export interface NodeMembers {
   readonly node: number
-  /** With a client that is there; above 16 a rough count. */
+  /** The number of connected members. Above 16 it is not exact. */
   connected: number
   all: number
   state: number
   marked: boolean
-  /** SharedPick's: how far its turn has come. */
+  /** SharedPick uses this to take turns. */
   turn: number
 }
 
@@ -19,11 +19,11 @@ export class RemoteGroup {
   readonly name: string
   readonly filter: string
   readonly nodes: Array<NodeMembers> = []
-  /** The members of this node; undefined: there are none. */
+  /** The members of this node. Undefined: there are none. */
   local: SharedGroup | undefined = undefined
-  /** SharedPick's, of this node's members. */
+  /** The same for the members of this node. */
   readonly ownTurn = { turn: 0 }
-  /** SharedPick's; -1: this node. */
+  /** The node that SharedPick prefers with the strategy "sticky". -1: this node. */
   favourite: number | undefined = undefined
 
   constructor(key: string, name: string, filter: string) {
@@ -48,7 +48,7 @@ export class RemoteGroup {
     for (const one of this.nodes) if (one.node === node) one.marked = false
   }
 
-  /** Returns the state from before. */
+  /** Returns the former state. */
   set(node: number, state: number, marked: boolean): number {
     const position = this.nodes.findIndex((one) => one.node === node)
     const known = this.nodes[position]

@@ -1,6 +1,6 @@
-// The routes of all peers, and who among them gets a message on a topic. Pure; owned by Routes, read on the packet path. Filters without
-// wildcards are numbers in a hash table, the others and the shared groups stand in tries. Invariant: an answer that is
-// remembered is what `match` would work out now.
+// The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by Routes and read on
+// the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
+// tries. Invariant: a cached answer is what `match` would compute now.
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
@@ -9,7 +9,10 @@ import { ExactRoutes, FilterHash } from "./ExactRoutes.ts"
 import { RemoteGroup } from "./RemoteGroup.ts"
 import { groupOf, isGroupKey } from "./routeKey.ts"
 
-/** Nodes with one filter that has wildcards: a list, as there are tens of nodes. */
+/**
+ * One node that has a filter with wildcards. The nodes of a filter form a linked list, which is short because a cluster
+ * has tens of nodes.
+ */
 interface WildcardRoute {
   node: number
   level: number
@@ -23,13 +26,13 @@ interface GroupsOfFilter {
 }
 
 export class RemoteAnswer {
-  /** Numbers of the nodes, each once, and the strongest level of their matching filters. The arrays never change. */
+  /** The numbers of the nodes, each once, and the highest level of their matching filters. The arrays never change. */
   readonly nodes: ReadonlyArray<number>
   readonly levels: ReadonlyArray<RouteLevel>
   readonly groups: ReadonlyArray<RemoteGroup>
-  /** The number of the one node that gets it; -1: none or several do, or shared groups have a say. */
+  /** The number of the node, if only one node and no shared group gets the message. Otherwise -1. */
   readonly only: number
-  /** Whose answer it is; undefined: no longer anybody's. */
+  /** The table that made this answer. Undefined: the answer is not valid any more. */
   table: RemoteTable | undefined
 
   constructor(
@@ -49,9 +52,12 @@ export class RemoteAnswer {
 const noNumbers: ReadonlyArray<number> = []
 const noLevels: ReadonlyArray<RouteLevel> = []
 const noGroups: ReadonlyArray<RemoteGroup> = []
-/** Numbers of nodes are below it. With it: rows that a node does not have any more, and that count as its own until it is known who has them. */
+/**
+ * This bit is added to the number of a node. It marks rows that the node has removed. They still count as rows of this
+ * node, until this node knows which other node may have them now.
+ */
 const formerly = 1 << 23
-/** Different sets of nodes that are remembered. */
+/** How many different sets of nodes are kept for reuse. */
 const mostSets = 4_096
 
 export class RemoteTable {
@@ -65,12 +71,15 @@ export class RemoteTable {
   private oldest: IterableIterator<string> | undefined
   private wildcardRoutes = 0
   private groupRoutes = 0
-  /** How many rows about `$SYS` each node has, or had: what a sweep takes away of some is not known by name. */
+  /**
+   * How many rows about `$SYS` each node has. It may be too high, because a sweep removes rows without knowing their
+   * filters.
+   */
   private readonly systemRoutes = new Map<number, number>()
   private readonly sets = new Map<string, ReadonlyArray<number>>()
   private readonly foundWildcards: Array<WildcardRoute> = []
   private readonly foundGroups: Array<GroupsOfFilter> = []
-  /** Told of groups that appear and go. */
+  /** Called when a group appears, and when it is gone. */
   onGroup: (group: RemoteGroup, there: boolean) => void = () => {}
 
   constructor(options: { readonly topicCache?: number; readonly random?: () => number } = {}) {
@@ -78,7 +87,7 @@ export class RemoteTable {
     this.hash = new FilterHash(options.random)
   }
 
-  /** Rows of all peers. */
+  /** The number of rows of all peers. */
   get size(): number {
     return this.exact.size + this.wildcardRoutes + this.groupRoutes
   }
@@ -96,7 +105,10 @@ export class RemoteTable {
     return this.groupsByKey.values()
   }
 
-  /** `state` 0 takes it away; returns the state from before. `marked`: it is part of a whole set that is on its way. */
+  /**
+   * Sets the state of a row and returns the former one. State 0 removes the row. `marked` rows belong to a complete set
+   * that is arriving.
+   */
   set(node: number, key: string, state: number, marked = false): number {
     if (isGroupKey(key)) return this.setGroup(node, key, state, marked)
     const before = isWildcard(key)
@@ -109,18 +121,18 @@ export class RemoteTable {
     return before
   }
 
-  /** The node does not have it any more; until `release` it counts as if it had. */
+  /** The node has removed the filter. It still counts as its filter until `release`. */
   keep(node: number, filter: string): void {
-    this.set(node | formerly, filter, RouteLevel.Owed)
+    this.set(node | formerly, filter, RouteLevel.Durable)
   }
 
-  /** The same of all that it has without a mark, and that sessions are owed. O(all routes). */
+  /** Does the same for all filters of durable sessions of this node that have no mark. O(all routes). */
   keepUnmarked(node: number): void {
     const former = node | formerly
-    this.exact.give(node, RouteLevel.Owed, former)
+    this.exact.give(node, RouteLevel.Durable, former)
     for (const filter of this.wildcards.filters()) {
       for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
-        if (route.node !== node || route.marked || route.level !== RouteLevel.Owed) continue
+        if (route.node !== node || route.marked || route.level !== RouteLevel.Durable) continue
         route.node = former
         this.countSystem(node, filter, route.level, 0)
         this.countSystem(former, filter, 0, route.level)
@@ -150,7 +162,7 @@ export class RemoteTable {
     for (const group of this.groupsByKey.values()) group.unmark(node)
   }
 
-  /** What the node has without a mark goes; with `all`, all that it has. O(all routes). */
+  /** Removes the rows of a node that have no mark, or with `all` every row of the node. O(all routes). */
   sweep(node: number, all: boolean): void {
     let gone = this.exact.sweep(node, all)
     const wildcards: Array<string> = []
@@ -168,7 +180,7 @@ export class RemoteTable {
     if (gone > 0) this.forgetAll()
   }
 
-  /** As `match`; two reads when the topic was asked for lately. */
+  /** Like `match`, but takes only two reads if the topic still has a valid answer. */
   matchName(topicName: TopicName): RemoteAnswer {
     const memo = topicName.remote
     // No other kind of answer has this table.
@@ -270,7 +282,7 @@ export class RemoteTable {
     this.oldest = undefined
   }
 
-  /** A Map keeps the order of insertion: the iterator goes on from where it stood. */
+  /** A Map keeps the order of insertion, so the iterator continues where it stopped. */
   private forgetOldest(): void {
     let next = (this.oldest ??= this.answers.keys()).next()
     if (next.done === true) next = (this.oldest = this.answers.keys()).next()
@@ -311,7 +323,10 @@ export class RemoteTable {
       : new RemoteAnswer(this, this.interned(nodes), levels, groups)
   }
 
-  /** The same array for the same nodes: messages of different topics that go to the same ones can travel together. */
+  /**
+   * Returns the same array for the same nodes, so that messages of different topics for the same nodes can be sent
+   * together.
+   */
   private interned(nodes: ReadonlyArray<number>): ReadonlyArray<number> {
     const key = nodes.join()
     const known = this.sets.get(key)

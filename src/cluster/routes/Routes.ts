@@ -1,7 +1,8 @@
-// The sets of routes of all nodes: tells the peers what changes in this node's set, and keeps theirs in the RemoteTable. Pure over Bus; turns
-// of the cluster's actor call it, and the router reads `table`. A set has one writer, its node: changes travel numbered, a digest now and then
-// and at each new link shows what is missing, and the gap or the whole set is asked for. Invariant: when a node's set rests and its link is
-// up, the peer's copy becomes equal to it, digest included, whatever was lost before.
+// Replicates the routes of all nodes. It sends changes of this node's set to the peers, and keeps their sets in the
+// RemoteTable. Plain code that is called in turns of the cluster's actor; the router reads `table`. Only a node itself
+// changes its set. It numbers the changes, and sends a digest on each new link and at intervals. If a peer sees in the
+// digest that changes are missing, it requests them or the complete set. Invariant: if a set does not change and the
+// link is up, the copy of the peer becomes equal to it, even if frames were lost before.
 import { Buffer } from "node:buffer"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -21,9 +22,9 @@ import {
 } from "./routeFrames.ts"
 import { Digest, isGroupKey } from "./routeKey.ts"
 
-/** What the sessions of this node have: the router. */
+/** The filters and groups of this node's sessions. The router implements this. */
 export interface OwnFilters {
-  /** 0: nobody of this node has it (any more). */
+  /** Returns 0 if no session of this node has the filter or group. */
   stateOf(key: string): number
   keys(): Iterable<string>
 }
@@ -32,33 +33,39 @@ export interface RoutesOptions {
   readonly bus: Bus
   readonly own: OwnFilters
   readonly table?: RemoteTable
-  /** How often a digest goes to each peer that nothing else tells of a gap. */
+  /** The interval at which each peer gets a digest, so that it notices missing changes. */
   readonly digestMillis?: number
-  /** Whether sessions of this node may be owed messages while it is down: told when it changes. */
-  readonly onOwed?: (name: string, owed: boolean) => void
-  /** This node has a peer's set as it was when its link came up, or later. */
+  /**
+   * Called when a peer gets its first durable subscription or loses its last one. If it has one, messages have to be kept
+   * for it while it is down.
+   */
+  readonly onDurable?: (name: string, hasDurable: boolean) => void
+  /** Called when this node has the set of a peer as it was when the link came up, or a later state. */
   readonly onCurrent?: (name: string) => void
-  /** Not all sets are known as they are: what a peer has no longer another one may have, and counts as its own until `release`. */
+  /**
+   * Returns true while this node does not know the current sets of all nodes. A filter that a peer removes may then
+   * have moved to another node, so it is kept until `release`.
+   */
   readonly keepsRemoved?: () => boolean
 }
 
-/** What this node has of a peer's set, and what it is sending to the peer. */
+/** The state of a peer's set on this node, and of the transfer of this node's set to the peer. */
 interface PeerRoutes {
   readonly number: number
   readonly name: string
-  /** 0: none was ever had. */
+  /** 0: this node has never had a set of the peer. */
   epoch: number
-  /** -1: nothing that can be added to. */
+  /** -1: there is no set to which changes could be added. */
   version: number
-  /** It was the peer's since the link came up. */
+  /** True if the peer has had this set since the link came up. */
   isCurrent: boolean
   readonly digest: Digest
   rows: number
-  /** Rows of level Owed. */
-  owed: number
-  /** As `onOwed` was told. */
-  isOwed: boolean
-  /** A whole set that is on its way here. */
+  /** The number of rows with level Durable. */
+  durableRows: number
+  /** The last value that `onDurable` got. */
+  hasDurable: boolean
+  /** The complete set that is arriving from the peer. */
   whole:
     | {
       readonly epoch: number
@@ -66,26 +73,29 @@ interface PeerRoutes {
       readonly digest: Digest
       place: number
       rows: number
-      owed: number
+      durableRows: number
     }
     | undefined
-  /** Asked for already, so a burst of changes behind a gap asks once; the second digest from then on asks again. */
+  /**
+   * Above 0 after a request, so that many changes after a gap cause only one request. The second digest after the
+   * request repeats it.
+   */
   asked: 0 | 1 | 2
-  /** This node's whole set, on its way there. */
+  /** The complete set of this node that is being sent to the peer. */
   transfer: Transfer | undefined
 }
 
 interface Transfer {
   readonly rows: IterableIterator<[string, number]>
   readonly version: number
-  /** Changed since it began: sent at its end. */
+  /** Keys that have changed since the transfer began. They are sent at its end. */
   readonly changed: Set<string>
   place: number
   /** A frame that the link had no room for. */
   waiting: { readonly body: Buffer; readonly head: RowsHead; readonly rows: number } | undefined
 }
 
-/** Of one set on its way, in one turn. */
+/** How many frames of a complete set are sent in one turn. */
 const framesAtATime = 8
 
 export class Routes implements BusPart, MembersListener {
@@ -95,10 +105,10 @@ export class Routes implements BusPart, MembersListener {
   private readonly filters: OwnFilters
   private readonly own: OwnRoutes
   private readonly digestMillis: number
-  private readonly onOwed: (name: string, owed: boolean) => void
+  private readonly onDurable: (name: string, hasDurable: boolean) => void
   private readonly onCurrent: (name: string) => void
   private readonly keepsRemoved: () => boolean
-  /** Numbers of the peers of which something was kept that they have no longer. */
+  /** The numbers of the peers whose removed filters are kept. */
   private readonly kept = new Set<number>()
   private readonly peers = new Map<string, PeerRoutes>()
   private readonly numbers = new Map<string, number>()
@@ -106,34 +116,34 @@ export class Routes implements BusPart, MembersListener {
   private readonly changed = new Set<string>()
   private readonly writer = new RowsWriter()
   private nextDigests = 0
-  /** Whole sets that were asked for and came, for tests and status. */
+  /** The number of complete sets that have arrived, for tests and status. */
   wholesReceived = 0
 
-  constructor({ bus, digestMillis, keepsRemoved, onCurrent, onOwed, own, table }: RoutesOptions) {
+  constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, own, table }: RoutesOptions) {
     this.bus = bus
     this.filters = own
     this.own = new OwnRoutes(bus.self.epoch)
     this.table = table ?? new RemoteTable()
     this.digestMillis = digestMillis ?? 10_000
-    this.onOwed = onOwed ?? (() => {})
+    this.onDurable = onDurable ?? (() => {})
     this.onCurrent = onCurrent ?? (() => {})
     this.keepsRemoved = keepsRemoved ?? (() => false)
   }
 
   // --- this node's set ---------------------------------------------------------------------------------------------
 
-  /** Something about this row may have changed: looked at in `flush`. */
+  /** This row may have changed. `flush` checks it. */
   touch(key: string): void {
     this.changed.add(key)
   }
 
-  /** Anything may have changed. */
+  /** All rows may have changed. */
   touchAll(): void {
     for (const key of this.own.keys()) this.changed.add(key)
     for (const key of this.filters.keys()) this.changed.add(key)
   }
 
-  /** As the peers know it. */
+  /** Returns the state of a row as the peers know it. */
   ownState(key: string): number {
     return this.own.get(key)
   }
@@ -142,7 +152,7 @@ export class Routes implements BusPart, MembersListener {
     return this.changed.size > 0
   }
 
-  /** Sends what has changed. At the end of a turn. */
+  /** Sends the changes. Called at the end of a turn. */
   flush(): void {
     if (this.changed.size === 0) return
     const { own, writer } = this
@@ -151,7 +161,8 @@ export class Routes implements BusPart, MembersListener {
       if (writer.rows === 0) return
       const body = writer.take({ epoch: own.epoch, from, to: own.version, last: true })
       for (const name of this.bus.peers.keys()) {
-        // One that is sent the whole set gets these at its end. One whose link takes no more sees the gap later.
+        // A peer that is getting the complete set gets these changes at its end. A peer whose link has no room notices
+        // the gap later.
         if (this.peers.get(name)?.transfer === undefined) this.bus.send(name, FrameKind.RoutesDelta, body)
       }
       from = own.version
@@ -183,7 +194,10 @@ export class Routes implements BusPart, MembersListener {
     return number
   }
 
-  /** Of a node's set as it is known here; undefined: nothing is. Equal on all nodes once the cluster has healed. */
+  /**
+   * Returns the digest of a node's set as this node knows it. Undefined: it is not known. When all links work again,
+   * all nodes return the same digest.
+   */
   digestOf(name: string): { readonly a: number; readonly b: number; readonly rows: number } | undefined {
     if (name === this.bus.self.name) return { a: this.own.digest.a, b: this.own.digest.b, rows: this.own.size }
     const peer = this.peers.get(name)
@@ -207,7 +221,7 @@ export class Routes implements BusPart, MembersListener {
     if (known === undefined) return
     known.asked = 0
     known.isCurrent = false
-    // What came of it stays, and is told from the rest by the next one.
+    // The part of the set that has arrived stays. The next complete set removes rows that are not valid any more.
     if (known.whole !== undefined) known.version = -1
     known.whole = undefined
     known.transfer = undefined
@@ -234,7 +248,10 @@ export class Routes implements BusPart, MembersListener {
     for (const name of this.bus.peers.keys()) if (this.peers.get(name)?.transfer === undefined) this.sendDigest(name)
   }
 
-  /** The routes of a node that is down stay: it may be owed messages. They go when nobody waits for it any more. */
+  /**
+   * The routes of a node that is down stay, because messages may have to be kept for it. They are removed when the node
+   * has left the cluster or is forgotten.
+   */
   memberChanged(name: string, status: MemberStatus | "forgotten"): void {
     if (status !== "left" && status !== "forgotten") return
     const peer = this.peers.get(name)
@@ -245,14 +262,14 @@ export class Routes implements BusPart, MembersListener {
     }
     this.table.sweep(peer.number, true)
     this.peers.delete(name)
-    if (peer.isOwed) this.onOwed(name, false)
+    if (peer.hasDurable) this.onDurable(name, false)
   }
 
   // --- replication -------------------------------------------------------------------------------------------------
 
   private onDelta(peer: PeerRoutes, body: Buffer): void {
     const { epoch, from, last, to } = readRowsHead(body)
-    // All that changes during a whole set comes after it.
+    // Changes that are made while a complete set arrives are sent after it.
     if (peer.whole !== undefined) return
     if (epoch !== peer.epoch || from !== peer.version) {
       if (epoch === peer.epoch && to <= peer.version) return
@@ -278,11 +295,11 @@ export class Routes implements BusPart, MembersListener {
     peer.digest.add(key, state)
     if (before === 0 && state !== 0) peer.rows++
     if (before !== 0 && state === 0) peer.rows--
-    if (before === RouteLevel.Owed && state === 0 && !isGroupKey(key) && this.keepsRemoved()) {
+    if (before === RouteLevel.Durable && state === 0 && !isGroupKey(key) && this.keepsRemoved()) {
       this.table.keep(peer.number, key)
       this.kept.add(peer.number)
     }
-    peer.owed += owedBy(key, state) - owedBy(key, before)
+    peer.durableRows += owedBy(key, state) - owedBy(key, before)
   }
 
   private keepUnmarked({ number }: PeerRoutes): void {
@@ -290,44 +307,44 @@ export class Routes implements BusPart, MembersListener {
     this.kept.add(number)
   }
 
-  /** All sets are known as they are. */
+  /** Called when this node knows the current sets of all nodes. */
   release(): void {
     for (const number of this.kept) this.table.release(number)
     this.kept.clear()
   }
 
   private tellOwed(peer: PeerRoutes): void {
-    if (peer.isOwed === peer.owed > 0) return
-    peer.isOwed = peer.owed > 0
-    this.onOwed(peer.name, peer.isOwed)
+    if (peer.hasDurable === peer.durableRows > 0) return
+    peer.hasDurable = peer.durableRows > 0
+    this.onDurable(peer.name, peer.hasDurable)
   }
 
   /**
-   * A member from before the start, whose sessions may be owed messages: until its set is here, all of them are. What does not concern it
-   * finds nobody there.
+   * For a member that was in the cluster before this node started. Its durable sessions may need any message, so until
+   * its set arrives, every message is kept for it. A message that no session there needs is dropped there.
    */
   expect(name: string): void {
     const peer = this.peer(name)
-    peer.isOwed = true
-    if (peer.version < 0 && peer.whole === undefined) this.table.set(peer.number, everything, RouteLevel.Owed)
+    peer.hasDurable = true
+    if (peer.version < 0 && peer.whole === undefined) this.table.set(peer.number, everything, RouteLevel.Durable)
   }
 
-  /** What is known of this peer's set is not older than its link. */
+  /** Returns true if the known set of this peer is not older than its link. */
   isCurrent(name: string): boolean {
     return this.peers.get(name)?.isCurrent === true
   }
 
-  /** Of the peers that have had a link since the start, or are expected, and have not left. */
+  /** The names of all peers that have had a link since the start or are expected, and have not left. */
   peerNames(): IterableIterator<string> {
     return this.peers.keys()
   }
 
-  /** It has told its set since the start. */
+  /** Returns true if this peer has sent its set since the start. */
   knows(name: string): boolean {
     return (this.peers.get(name)?.version ?? -1) >= 0
   }
 
-  /** What it had told by then is known here. */
+  /** Returns true if this node knows the set of the peer in this version or a later one. */
   hasReached(name: string, { epoch, version }: SetVersion): boolean {
     const peer = this.peers.get(name)
     if (peer === undefined || peer.version < 0) return false
@@ -365,7 +382,7 @@ export class Routes implements BusPart, MembersListener {
     this.transfer(peer, peer.transfer)
   }
 
-  /** Several frames where they need it: only the last moves the peer's version on. */
+  /** The changes may need several frames. Only the last one raises the version that the peer has. */
   private sendChanges(peer: PeerRoutes, version: number, keys: Iterable<string>): void {
     const { own, writer } = this
     const { epoch } = own
@@ -373,7 +390,7 @@ export class Routes implements BusPart, MembersListener {
       writer.add(key, own.get(key))
       if (!writer.isFull) continue
       const body = writer.take({ epoch, from: version, to: version, last: false })
-      // The next digest tells the peer.
+      // The peer notices the gap at the next digest.
       if (!this.bus.send(peer.name, FrameKind.RoutesDelta, body)) return
     }
     const body = writer.take({ epoch, from: version, to: own.version, last: true })
@@ -400,7 +417,7 @@ export class Routes implements BusPart, MembersListener {
       }
       const { body, head, rows } = transfer.waiting
       if (this.bus.isCongested(peer.name) || !this.bus.send(peer.name, FrameKind.RoutesWhole, body)) {
-        // The writer's buffer is used by others meanwhile.
+        // Others use the writer's buffer before the frame is sent again.
         transfer.waiting = { body: Buffer.from(body), head, rows }
         return
       }
@@ -417,7 +434,7 @@ export class Routes implements BusPart, MembersListener {
     const { epoch, from, last, to } = readRowsHead(body)
     if (from === 0 && peer.whole === undefined) {
       this.table.unmark(peer.number)
-      peer.whole = { epoch, version: to, digest: new Digest(), place: 0, rows: 0, owed: 0 }
+      peer.whole = { epoch, version: to, digest: new Digest(), place: 0, rows: 0, durableRows: 0 }
     }
     const { whole } = peer
     if (whole === undefined || whole.epoch !== epoch || whole.version !== to || whole.place !== from) {
@@ -427,7 +444,7 @@ export class Routes implements BusPart, MembersListener {
       this.table.set(peer.number, key, checked(key, state), true)
       whole.digest.add(key, state)
       whole.rows++
-      whole.owed += owedBy(key, state)
+      whole.durableRows += owedBy(key, state)
     })
     whole.place = whole.rows
     if (!last) return
@@ -438,7 +455,7 @@ export class Routes implements BusPart, MembersListener {
     peer.epoch = epoch
     peer.version = to
     peer.rows = whole.rows
-    peer.owed = whole.owed
+    peer.durableRows = whole.durableRows
     peer.digest.a = whole.digest.a
     peer.digest.b = whole.digest.b
     this.wholesReceived++
@@ -462,8 +479,8 @@ export class Routes implements BusPart, MembersListener {
         isCurrent: false,
         digest: new Digest(),
         rows: 0,
-        owed: 0,
-        isOwed: false,
+        durableRows: 0,
+        hasDurable: false,
         whole: undefined,
         asked: 0,
         transfer: undefined
@@ -476,7 +493,7 @@ export class Routes implements BusPart, MembersListener {
 
 const everything = "#"
 
-const owedBy = (key: string, state: number): number => state === RouteLevel.Owed && !isGroupKey(key) ? 1 : 0
+const owedBy = (key: string, state: number): number => state === RouteLevel.Durable && !isGroupKey(key) ? 1 : 0
 
 const checked = (key: string, state: number): number => {
   if (state > 0x7f && !isGroupKey(key)) throw new FrameMalformed("the state of a route")

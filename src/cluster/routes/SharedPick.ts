@@ -1,6 +1,6 @@
-// Which node serves a message of a shared group that has members on several nodes. The node that a message came in at chooses the node, by the
-// members that each has; that node chooses its member. Plain code, owned by ClusterRoutes. Invariant: a node with a connected member comes
-// before all that have none, and nothing is chosen only where no node has a member.
+// Chooses the node that gets a message of a shared group with members on several nodes. The publisher's node chooses by
+// the number of members that each node has. The chosen node then chooses one of its members. Plain code, owned by
+// ClusterRoutes. Invariant: nodes with a connected member come first, and a node is always found if one has a member.
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Random } from "../../router/SharedGroup.ts"
@@ -8,20 +8,20 @@ import type { NodeMembers, RemoteGroup } from "./RemoteGroup.ts"
 import { connectedOf, membersOf } from "./routeKey.ts"
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
-/** This node, among the numbers of nodes. */
+/** The number that stands for this node. */
 export const here = -1
 
-/** What a node's number stands for. */
+/** Looks up nodes by their numbers. */
 export interface Nodes {
   nameOf(number: number): string
-  /** Its link is up: what goes there now arrives now. */
+  /** True if there is a link to the node, so that messages arrive at once. */
   isUp(number: number): boolean
 }
 
 export interface Choice {
-  /** Not this node. */
+  /** Do not choose this node. */
   readonly notHere?: boolean
-  /** Only where a client is there to take it. */
+  /** Choose only a node with a connected member. */
   readonly onlyConnected?: boolean
   readonly except?: ReadonlyArray<number>
 }
@@ -45,7 +45,10 @@ export class SharedPick {
     this.nodes = nodes
   }
 
-  /** `ownState`: of this node's members, as its peers know it; 0 for none. Undefined: no node has a member. */
+  /**
+   * `ownState` describes the members of this node as its peers know them. 0: there are none. Returns undefined if no
+   * node has a member.
+   */
   node(group: RemoteGroup, ownState: number, message: Message, choice: Choice = noChoice): number | undefined {
     const { except, notHere = false, onlyConnected = false } = choice
     const others = except === undefined ? group.nodes : group.nodes.filter(({ node }) => !except.includes(node))
@@ -53,7 +56,7 @@ export class SharedPick {
     const connected = candidates(up, connectedIn, notHere ? 0 : connectedOf(ownState), group)
     if (connected.length > 0) return this.choose(group, connected, message)
     if (onlyConnected) return undefined
-    // Nobody is there to take it: a session that waits for its client queues it, here where it can be.
+    // No member is connected. The session of a member queues the message, if possible on this node.
     if (!notHere && membersOf(ownState) > 0) return here
     const waiting = candidates(up.length > 0 ? up : others, membersIn, 0, group)
     return waiting.length > 0 ? this.choose(group, waiting, message) : undefined
@@ -87,7 +90,10 @@ export class SharedPick {
     return candidates[candidates.length - 1]?.node ?? here
   }
 
-  /** Rendezvous by weight: all nodes choose the same one, and a node that comes or goes moves only its own share. */
+  /**
+   * Weighted rendezvous hashing: all nodes choose the same node. If a node joins or leaves, only its own share of the
+   * keys moves.
+   */
   private byHash(candidates: ReadonlyArray<Candidate>, key: string): number {
     let chosen = here
     let best = -Infinity
@@ -121,7 +127,7 @@ const candidates = (
   return found
 }
 
-/** Smooth weighted turns: each in proportion to its members, and never many in a row. */
+/** Smooth weighted round-robin: each node gets turns in proportion to its members, but never many in a row. */
 const nextInTurn = (candidates: ReadonlyArray<Candidate>): number => {
   let total = 0
   let chosen: Candidate | undefined
@@ -135,5 +141,5 @@ const nextInTurn = (candidates: ReadonlyArray<Candidate>): number => {
   return chosen.node
 }
 
-/** 32 bits, every one of which depends on the whole text. */
+/** Returns 32 bits. Each of them depends on the whole text. */
 const hashOf = (text: string): number => mixed(fnv1a(text))

@@ -1,19 +1,23 @@
-// The bodies of the frames of Routes.ts: rows of a set, its number and its digest. Big-endian. Plain code; what is read comes from a peer that
-// has proved the secret, and is checked all the same. Invariant: a body with rows is at most about `frameBytes` long.
+// The bodies of the frames of Routes.ts: the rows of a set, its version and its digest. Big-endian. Plain code.
+// Received bodies are checked, although each peer has proved that it knows the secret. Invariant: a body with rows is
+// at most about `frameBytes` long.
 import { Buffer } from "node:buffer"
 
-/** A set whose rows need more goes in several frames. */
+/** A set that needs more is sent in several frames. */
 export const frameBytes = 200 * 1024
 export const longestKey = 65_535 + 64
 
-/** Thrown for a body that no version of ours would send. */
+/** Thrown for a body that no version of this broker would send. */
 export class FrameMalformed extends Error {
   constructor(what: string) {
     super(`a frame of the cluster that is not well formed: ${what}`)
   }
 }
 
-/** Which set: of the node's start `epoch`, after `version` changes. */
+/**
+ * Identifies a state of a set: `epoch` stands for the start of the node, and `version` is the number of changes since
+ * then.
+ */
 export interface SetVersion {
   readonly epoch: number
   readonly version: number
@@ -46,7 +50,7 @@ export const readDigest = (body: Buffer): DigestBody => {
   }
 }
 
-/** "I have your set up to here." Version -1: nothing, send all. */
+/** Requests all changes after this version. Version -1 requests the complete set. */
 export const writeRequest = ({ epoch, version }: SetVersion): Buffer => {
   const body = Buffer.allocUnsafe(16)
   body.writeDoubleBE(epoch, 0)
@@ -59,7 +63,10 @@ export const readRequest = (body: Buffer): SetVersion => {
   return { epoch: body.readDoubleBE(0), version: body.readDoubleBE(8) }
 }
 
-/** Head of RoutesDelta and RoutesWhole: the rows lead from `from` to `to`. In a part of a whole set, `from` is its place in the set. */
+/**
+ * The head of RoutesDelta and RoutesWhole. The rows change the set from version `from` to version `to`. In a part of a
+ * complete set, `from` is the position of the part in the set.
+ */
 export interface RowsHead {
   readonly epoch: number
   readonly from: number
@@ -69,7 +76,7 @@ export interface RowsHead {
 
 const headBytes = 25
 
-/** Rows of one frame, written one by one. */
+/** Writes the rows of one frame, one by one. */
 export class RowsWriter {
   private buffer = Buffer.allocUnsafe(4096)
   private end = headBytes
@@ -93,7 +100,7 @@ export class RowsWriter {
     this.rows++
   }
 
-  /** Good until the next `add`; starts anew. */
+  /** Returns the frame and begins a new one. The returned bytes are valid until the next `add`. */
   take({ epoch, from, last, to }: RowsHead): Buffer {
     const { buffer, end } = this
     buffer.writeDoubleBE(epoch, 0)

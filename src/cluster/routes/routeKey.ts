@@ -1,5 +1,6 @@
-// What a row of a node's set of routes is called and what its state says. A row is a filter with normal subscriptions, or a shared group of
-// a filter. Plain functions. Invariant: state 0 means that the row is not there; equal sets have equal digests on every node.
+// The keys and states of the rows in a node's set of routes. A row is a filter with normal subscriptions, or a shared
+// group of a filter. Plain functions. Invariant: state 0 means that there is no such row, and equal sets have equal
+// digests on every node.
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 
 export const isGroupKey = (key: string): boolean => key.startsWith("$share/") || key.startsWith("$queue/")
@@ -7,7 +8,7 @@ export const isGroupKey = (key: string): boolean => key.startsWith("$share/") ||
 export const groupKey = (name: string, filter: string): string =>
   name === "$queue" ? `$queue/${filter}` : `$share/${name}/${filter}`
 
-/** Of a key for which `isGroupKey` holds; undefined: it is malformed. */
+/** Parses a key for which `isGroupKey` is true. Returns undefined if it is malformed. */
 export const groupOf = (key: string): { readonly name: string; readonly filter: string } | undefined => {
   const parsed = parseSharedFilter(key)
   return parsed?.group === undefined ? undefined : { name: parsed.group, filter: parsed.filter }
@@ -15,19 +16,22 @@ export const groupOf = (key: string): { readonly name: string; readonly filter: 
 
 const most = 0x7fff
 
-/** Exact up to 16, then the upper four bits: a group of thousands is not announced anew for each member that comes or goes. */
+/**
+ * Numbers up to 16 are exact, larger ones keep only their upper four bits. So a group with thousands of members is not
+ * announced again for each member that joins or leaves.
+ */
 const rounded = (count: number): number => {
   if (count <= 16) return count
   const step = 2 ** (Math.floor(Math.log2(count)) - 3)
   return Math.min(most, count - count % step)
 }
 
-/** State of a group: members with a client that is there, and all members. */
+/** The state of a group has the number of connected members and of all members. */
 export const groupState = (connected: number, all: number): number => rounded(connected) * 0x8000 + rounded(all)
 export const connectedOf = (state: number): number => state >>> 15
 export const membersOf = (state: number): number => state & most
 
-/** Sum of the hashes of all rows, in two halves: it does not depend on their order and follows each change. */
+/** The sum of the hashes of all rows, in two halves. It does not depend on their order, and each change updates it. */
 export class Digest {
   a = 0
   b = 0

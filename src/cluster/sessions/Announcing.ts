@@ -1,40 +1,41 @@
-// Tells the members that look after client ids what this node holds: after members have come or gone, and to a member whose link is new; then each peer that
-// it was told all. Plain code in the cluster's turns, a slice at a time. Invariants: what a member could not be told is told it once its queue has room,
-// and keeps nobody else waiting; a peer hears that it was told all after all of it.
+// Announces the client ids of this node's sessions to the members that are responsible for them. This happens when
+// members join or leave, and when a link is new. At the end each peer is told that it knows all. Plain code that runs
+// in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later, and no other
+// member waits for it. The frame that says "this was all" comes after all announcements.
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 import { type Holding, HoldingsFrame, writeNames } from "./directoryFrames.ts"
 import { rendezvous } from "./rendezvous.ts"
 
-/** Hashes of a client id with a member's name in one slice: some milliseconds. */
+/** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 25_000
-/** Frames in one slice, of up to 64 KiB each: some milliseconds. */
+/** How many frames one slice sends. Each has up to 64 KiB, and this takes some milliseconds. */
 const framesPerSlice = 2
 
-/** What a peer is still to be told. */
+/** The client ids that still have to be announced to a peer. */
 interface Listener {
   ids: Array<string>
-  /** Told up to here. */
+  /** The ids before this position are announced. */
   at: number
-  /** Then it is to hear that this was all. */
+  /** True if a frame then says that these were all. */
   tellsAll: boolean
 }
 
 export interface AnnouncingOptions {
   readonly bus: Bus
   readonly view: DirectoryView
-  /** What this node has, with its tokens. */
+  /** The client ids that this node holds, with their tokens. */
   readonly held: ReadonlyMap<string, number>
-  /** What this node looks after itself. */
+  /** Called for a client id that this node itself is responsible for. */
   readonly atHome: (holding: Holding) => void
 }
 
 export class Announcing {
   private readonly options: AnnouncingOptions
-  /** Held client ids that are still to be looked at; null: all have been. */
+  /** The held client ids that still have to be checked. Null: all are checked. */
   private left: Iterator<string> | null = null
   private before: ReadonlyArray<string> = []
-  /** Members that have not heard of what is held. */
+  /** Members that do not know what this node holds. */
   private readonly uninformed = new Set<string>()
   private readonly listeners = new Map<string, Listener>()
   private readonly frame = new HoldingsFrame()
@@ -43,21 +44,21 @@ export class Announcing {
     this.options = options
   }
 
-  /** Everything was looked at: nothing is held here that this node should have told itself. */
+  /** True if all held client ids are checked. Then this node's own table has all that belong there. */
   get done(): boolean {
     return this.left === null
   }
 
-  /** Its link is new, or it is this node and knows nothing of what is held. */
+  /** Announces all client ids of this member. Its link is new, or it is this node itself after a start. */
   inform(member: string): void {
     this.uninformed.add(member)
     this.start(this.options.view.names)
   }
 
-  /** The members have changed; `before`: those they were. */
+  /** The members have changed. `before` has the former ones. */
   start(before: ReadonlyArray<string>): void {
     if (this.left === null) this.before = before
-    // What a peer was still to be told may be another one's now.
+    // Another member may be responsible now for the client ids that a peer has not got yet.
     for (const [peer, { at, ids, tellsAll }] of this.listeners) {
       if (at < ids.length || tellsAll) this.uninformed.add(peer)
     }
@@ -70,7 +71,7 @@ export class Announcing {
     this.uninformed.delete(peer)
   }
 
-  /** A slice of what is to be done. True: there is more, and it need not wait. */
+  /** Does one slice of the work. Returns true if there is more that can be done at once. */
   some(): boolean {
     this.look()
     let frames = framesPerSlice
@@ -78,23 +79,26 @@ export class Announcing {
     return this.left !== null || frames === 0
   }
 
-  /** One client id, at once where that can be. */
+  /** Announces one client id, if possible at once. */
   one(member: string, clientId: string): void {
     const { atHome, bus, held } = this.options
     const token = held.get(clientId)
     if (token === undefined) return
     if (member === bus.self.name) return atHome({ clientId, token })
-    // Without a link it is announced when there is one.
+    // Without a link, the client id is announced when there is one.
     if (!bus.peers.has(member)) return
     const listener = this.add(member, clientId)
-    // Told again and again, and nothing heard: all of it once more, later.
+    // The list has become too long, because the link takes nothing. So it is replaced by a complete announcement later.
     if (listener.ids.length - listener.at > 2 * held.size + 1_000) this.inform(member)
     else this.send(member, listener, 1)
   }
 
   // --- inside ------------------------------------------------------------------------------------------------------
 
-  /** Of what is held, what another member looks after now, or one that has not heard of it. */
+  /**
+   * Checks held client ids. It announces those that have another responsible member now, or one that does not know
+   * them.
+   */
   private look(): void {
     const { left, options: { atHome, bus, held, view } } = this
     if (left === null) return
@@ -129,7 +133,10 @@ export class Announcing {
     return listener
   }
 
-  /** As far as its queue takes it, and at most so many frames; returns how many of them are left. */
+  /**
+   * Sends at most `most` frames, and stops when the queue of the peer is full. Returns how many more frames may be
+   * sent.
+   */
   private send(peer: string, listener: Listener, most: number): number {
     const { bus, held, view } = this.options
     const { frame } = this

@@ -1,7 +1,9 @@
-// Sessions that come to this node: their parts are collected until all is here, then the session is installed for the client that waits for it, or merged,
-// or adopted; what came late to the former holder follows, and the word of all peers that nothing more goes there. Owned by Takeover. Invariants: whoever
-// waits is answered once; the former holder is told only of what is on disk here; a client id is settled once nothing of it is under way.
-import type { Claimed, SessionHead, SessionState } from "../../session/RemoteSessions.ts"
+// Sessions that move to this node. The parts of a session are collected until it is complete. Then it is installed for
+// the client that waits for it, merged into a present session, or adopted without a client. Late messages follow from
+// the former holder, and each peer confirms that it sends nothing more there. Owned by Takeover. Invariants: each claim
+// is answered once. The former holder gets a confirmation only for data that is on disk here. A client id is settled
+// when nothing of it is on its way any more.
+import type { Claimed, SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -9,7 +11,7 @@ import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Bus } from "../Bus.ts"
 import type { SessionPart } from "./sessionFrames.ts"
 
-/** Once the rest is here, a peer that has not given its word is waited for so long, ms. */
+/** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const slowestMillis = 1_000
 
 interface Arrival {
@@ -22,11 +24,14 @@ interface Arrival {
   readonly deliveries: Array<StoredDelivery>
   deadline: number
   isWhole: boolean
-  /** Null: nobody waits for it, or not yet; it is merged, or adopted. */
+  /** Null: no claim waits for the session, or not yet. Without a claim it is merged or adopted. */
   done: ((claimed: Claimed) => void) | null
 }
 
-/** It is here; what came late is awaited, and the word of all peers that what they sent before has come. */
+/**
+ * A session that is here. This node still waits for late messages, and for all peers to confirm that their earlier
+ * messages have arrived.
+ */
 interface Settling {
   readonly clientId: string
   readonly token: number
@@ -42,35 +47,35 @@ export interface ArrivalsOptions {
   readonly journal: Journal
   /** ms since 1970. */
   readonly now: () => number
-  /** Between two steps of the other node. */
+  /** The longest time between two steps of the other node. */
   readonly moveMillis: number
-  /** To the cluster's turn. */
+  /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** A claim for it has not been answered. */
+  /** True while a claim for the client id is not answered. */
   readonly isClaiming: (clientId: string) => boolean
-  /** It is on disk here: all peers are asked for their word, and the former holder is told. */
+  /** The session is on disk here. Asks all peers to confirm, and tells the former holder. */
   readonly fence: (clientId: string, token: number, from: string) => void
-  /** What came late is on disk here: the former holder may end its session. */
+  /** The late messages are on disk here, so the former holder may end its session. */
   readonly lateTaken: (clientId: string, token: number, from: string) => void
-  /** Its session has gone to another node from here, or is about to. */
+  /** True if the session has moved on to another node, or is about to. */
   readonly hasMovedOn: (clientId: string) => boolean
   readonly lateRefused: (clientId: string, token: number, from: string) => void
-  /** It is here without a client that has claimed it. */
+  /** The session is here, but no client has claimed it. */
   readonly adopted: (clientId: string, token: number) => void
-  /** Nothing of this move is under way any more. */
+  /** This move has ended. */
   readonly settled: (clientId: string, token: number) => void
-  /** Nothing of any move of this client id is under way to this node any more. */
+  /** All moves of this client id to this node have ended. */
   readonly quiet: (clientId: string) => void
 }
 
 export class Arrivals {
-  /** Moves that took too long: the client went on without its session, which is merged later. */
+  /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
   late = 0
   private readonly options: ArrivalsOptions
-  /** By client id: two nodes may hand over what they have for one client at the same time. */
+  /** By client id. There may be several, because two nodes may send their sessions of one client at the same time. */
   private readonly arrivals = new Map<string, Array<Arrival>>()
   private readonly settling = new Map<string, Array<Settling>>()
-  /** On their way into the registry, without a client that waits for them. */
+  /** Client ids whose sessions the registry is adopting without a waiting client. */
   private readonly adopting = new Set<string>()
 
   constructor(options: ArrivalsOptions) {
@@ -81,19 +86,23 @@ export class Arrivals {
     return this.arrivals.size + this.settling.size
   }
 
-  /** Something of it is on its way. */
+  /** True if a part of the session is still on its way. */
   has(clientId: string): boolean {
     return this.arrivals.has(clientId) || this.settling.has(clientId)
   }
 
-  /** It is not in the registry yet. */
+  /** True if the session is not in the registry yet. */
   isComing(clientId: string): boolean {
     return this.arrivals.has(clientId) || this.adopting.has(clientId)
   }
 
-  /** A claim was answered: `from` hands it over; "": nobody has it, as far as its member knows. */
+  /**
+   * A claim was answered. The node `from` will send the session. If `from` is "", the responsible member knows of no
+   * session.
+   */
   granted(clientId: string, token: number, from: string, done: (claimed: Claimed) => void): void {
-    // What it brings was faster than the answer, which came by way of another node; or the answer was lost with a member, and another one knows nothing.
+    // The session may arrive before the answer, because the answer comes from another node. Or the answer was lost when
+    // a member died, and the new responsible member does not know the session.
     const early = this.of(clientId, from, token) ?? (from === "" ? this.unclaimed(clientId) : undefined)
     if (early !== undefined) {
       early.done = done
@@ -102,7 +111,7 @@ export class Arrivals {
     }
     if (from === "") return done({ _tag: "Granted", token, state: null })
     const arrival = this.expect(clientId, token, from, done)
-    // It has died just now, and its member did not know yet.
+    // The former holder has just died, and the responsible member did not know it yet.
     if (!this.options.bus.peers.has(from)) this.giveUp(arrival)
   }
 
@@ -112,14 +121,14 @@ export class Arrivals {
     let arrival = this.of(clientId, from, token)
     if (arrival === undefined) {
       const isEarly = this.options.isClaiming(clientId)
-      // Nobody waits for it (any more): two nodes had one, or it took too long.
+      // No client waits for this session: two nodes had one, or the move took too long.
       if (!isEarly && (none || head === null)) return none ? this.options.settled(clientId, token) : undefined
       arrival = this.expect(clientId, token, from, null)
     }
     arrival.deadline = this.options.now() + this.options.moveMillis
     arrival.session = session
     if (head !== null) {
-      // It begins anew, after an attempt that was broken off.
+      // The other node begins again after an attempt that was interrupted.
       arrival.head = head
       arrival.subscriptions.length = 0
       arrival.deliveries.length = 0
@@ -130,7 +139,7 @@ export class Arrivals {
     if (last && (arrival.done !== null || !this.options.isClaiming(clientId))) this.arrived(arrival)
   }
 
-  /** What came with this token is on disk. */
+  /** The session that came with this token is on disk. */
   installed(clientId: string, token: number): void {
     for (const settling of this.settling.get(clientId) ?? []) {
       if (settling.token !== token) continue
@@ -139,7 +148,7 @@ export class Arrivals {
     }
   }
 
-  /** From this peer nothing more goes to the former holder that does not come here too. */
+  /** The peer confirms that this node gets all messages for the session from now on. */
   fencePassed(peer: string, clientId: string, token: number, from: string): void {
     const settling = this.settlingOf(clientId, from, token)
     if (settling === undefined) return
@@ -216,14 +225,14 @@ export class Arrivals {
     this.options.adopted(clientId, token)
   }
 
-  /** Without a client that has come for it. */
+  /** Takes a session for which no client has connected. */
   adopt(state: SessionState, token: number): void {
     const { journal, post, sessions } = this.options
     const { clientId } = state.row
     this.adopting.add(clientId)
-    sessions.adopt(state, (group) => {
+    sessions.adopt(state, (batch) => {
       post(() => this.adopting.delete(clientId))
-      whenCommitted(journal, group, () => post(() => this.installed(clientId, token)))
+      whenCommitted(journal, batch, () => post(() => this.installed(clientId, token)))
     })
   }
 
@@ -234,9 +243,9 @@ export class Arrivals {
 
   private onLate(from: string, { clientId, deliveries, last, session, token }: SessionPart): void {
     const { hasMovedOn, journal, lateRefused, lateTaken, now, post, sessions } = this.options
-    const taken = (group: number) => {
+    const taken = (batch: number) => {
       if (!last) return
-      whenCommitted(journal, group, () =>
+      whenCommitted(journal, batch, () =>
         post(() => {
           lateTaken(clientId, token, from)
           const settling = this.settlingOf(clientId, from, token)
@@ -247,14 +256,14 @@ export class Arrivals {
         }))
     }
     const settling = this.settlingOf(clientId, from, token)
-    // Where its session has ended meanwhile nobody is owed anything.
+    // If the session has ended in the meantime, its late messages are not needed.
     sessions.with(clientId, (found) => {
       if (found === undefined) {
         post(() => hasMovedOn(clientId) ? lateRefused(clientId, token, from) : taken(0))
         return
       }
       found.arrive({ node: from, session }, deliveries, taken)
-      // It was settled without the last of it.
+      // The move was settled before these messages came.
       if (settling === undefined) found.release()
     })
     if (settling !== undefined) settling.deadline = this.options.now() + this.options.moveMillis
@@ -264,19 +273,19 @@ export class Arrivals {
     if (settling.lateIsHere && settling.unfenced.size === 0) this.end(settling)
   }
 
-  /** All of it is here, or nothing more will come. */
+  /** The session is complete, or nothing more will arrive. */
   private end(settling: Settling): void {
     const { clientId, token } = settling
     remove(this.settling, clientId, settling)
-    // Another node may still be handing over what it has.
+    // Another node may still be sending its session of this client.
     if (!this.settling.has(clientId)) this.options.sessions.with(clientId, (session) => session?.release())
     this.options.settled(clientId, token)
     if (!this.has(clientId)) this.options.quiet(clientId)
   }
 
-  /** Its client goes on without what does not come; what comes later is merged. */
+  /** The client continues without the missing session. If it arrives later, it is merged. */
   private giveUp(arrival: Arrival): void {
-    // All of it is here, only nobody has asked for it: it is not thrown away.
+    // The session is complete but was not claimed. It is kept.
     if (arrival.isWhole) return this.arrived(arrival)
     const { clientId, done, token } = arrival
     this.late++

@@ -1,22 +1,23 @@
-// Claims of this node that have not been answered: who was asked, until when it is waited. Plain state. Invariant: a claim is taken out once, when it is
-// answered; one whose member cannot be reached any more is put to the one that looks after its client id now.
+// The claims of this node that are not answered yet, with the member that was asked and the deadline. Plain state.
+// Invariants: a claim is removed once, when it is answered. If its member is out of reach, the claim goes to the member
+// that is responsible now.
 import type { Wanted } from "./DirectoryTable.ts"
 
 export interface Granted {
-  /** 0: another connection with this client id came later, on another node. */
+  /** 0: a later connection with this client id exists on another node. */
   readonly token: number
-  /** The node that hands the session over; "": nobody has one. */
+  /** The node that sends the session. "": there is no session. */
   readonly from: string
-  /** It is another user's: nothing has changed. */
+  /** True if the session belongs to another user. Then it stays where it is. */
   readonly refused?: boolean
 }
 
 export interface OpenClaim {
   readonly clientId: string
   readonly wanted: Wanted
-  /** Of the user that it is for; null: whoever it is. */
+  /** The mark of the user who may get the session. Null: any user may. */
   readonly mark: string | null
-  /** Who was asked last. */
+  /** The member that was asked last. */
   member: string
   readonly deadline: number
   readonly done: (granted: Granted) => void
@@ -28,16 +29,16 @@ export interface ClaimsOptions {
   readonly claimMillis: number
   readonly memberFor: (clientId: string) => string
   readonly ask: (request: number, member: string) => void
-  /** It is answered here, at once. */
+  /** Answers the claim on this node, at once. */
   readonly serveAlone: (request: number) => void
 }
 
 export class Claims {
-  /** That were answered here because their member did not. */
+  /** The number of claims that this node answered itself, because the member did not. */
   unanswered = 0
   private readonly options: ClaimsOptions
   private readonly claims = new Map<number, OpenClaim>()
-  /** How many a client id has. */
+  /** The number of open claims of each client id. */
   private readonly counts = new Map<string, number>()
   private last = 0
 
@@ -72,7 +73,7 @@ export class Claims {
     return claim
   }
 
-  /** There is no link to this member any more. */
+  /** The link to this member is down. Its claims go to the members that are responsible now. */
   lost(member: string): void {
     for (const [request, claim] of [...this.claims]) {
       if (claim.member !== member) continue
@@ -81,7 +82,9 @@ export class Claims {
     }
   }
 
-  /** Of those that this node itself looked after, some are another member's now that it has a link. */
+  /**
+   * Some claims went to this node itself. Sends them to another member, if that one has a link and is responsible now.
+   */
   reassign(self: string): void {
     for (const [request, claim] of [...this.claims]) {
       const member = this.options.memberFor(claim.clientId)
@@ -92,7 +95,7 @@ export class Claims {
   }
 
   tick(now: number): void {
-    // By deadline, as they were opened.
+    // The claims are in the order of their deadlines.
     for (const [request, { deadline }] of this.claims) {
       if (now < deadline) return
       this.options.serveAlone(request)

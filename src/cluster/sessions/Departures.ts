@@ -1,22 +1,23 @@
-// Sessions that this node gives up, because their clients have connected elsewhere: sent part by part as the link takes them, kept until the other node has
-// them on disk, then what came late is sent after them, and only then they end. Owned by Takeover. Invariants: a session ends here only after the
-// other node has said that it has it; what comes before every node knows where the session is now is sent after it.
-import type { SessionDeparture } from "../../session/RemoteSessions.ts"
+// Sessions that leave this node because their clients have connected to another one. A session is sent in parts and
+// kept here until the other node has it on disk. Then late messages are sent, and only then the session ends here.
+// Owned by Takeover. Invariants: a session ends here only after the other node has confirmed that it has it. Messages
+// that arrive here before all nodes know the new place are sent after the session.
+import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { type Bus, FrameKind, type Members } from "../Bus.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import type { Yield } from "./directoryFrames.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 
-/** Where a departure stands. */
+/** The phases of a departure. */
 const Sending = 0
 const Sent = 1
-/** The other node has it; those of `unfenced` may still send here what it does not get. */
+/** The other node has the session. The nodes in `unfenced` may still send messages only to this node. */
 const Fencing = 2
 const Finishing = 3
-/** What came late is sent; the other node has not said that it has that too. */
+/** The late messages are sent, but the other node has not confirmed them. */
 const Ending = 4
-/** All is sent, but some node does not know yet where the session is: what it sends here follows. */
+/** All is sent, but some nodes may not know the new place yet. Their messages are passed on. */
 const Trailing = 5
 
 interface Leaving {
@@ -27,22 +28,22 @@ interface Leaving {
   deadline: number
   readonly fenced: Set<string>
   readonly unfenced: Set<string>
-  /** What the other node's routes were when it had the session. */
+  /** The version of the other node's routes when it got the session. */
   routes: SetVersion
   trails: boolean
-  /** While it trails: when the others are asked, and what has come is sent, the next time. */
+  /** In the phase Trailing: the next time to ask the others and to send new messages. */
   nextLook: number
   lookMillis: number
   readonly ended: (moved: boolean) => void
-  /** The link took no more: what comes next waits for it. */
+  /** True while the link has no room. */
   waiting: boolean
   reading: boolean
-  /** Read out and not sent yet, from `at` on. */
+  /** The page that was read. The deliveries from `at` on are not sent yet. */
   page: ReadonlyArray<StoredDelivery>
   at: number
-  /** There is another page. */
+  /** True if there is another page. */
   more: boolean
-  /** False: the head, or an empty last page, is to go in a frame of its own. */
+  /** False if a frame still has to be sent even without deliveries, for the head or for an empty last page. */
   isSaid: boolean
 }
 
@@ -50,27 +51,30 @@ export interface DeparturesOptions {
   readonly bus: Bus
   readonly members: Pick<Members, "present">
   readonly now: () => number
-  /** Between two steps of the other node. */
+  /** The longest time between two steps of the other node. */
   readonly moveMillis: number
-  /** For the word of this peer, once it knows these routes of the other node. */
+  /** Asks the peer to confirm as soon as it knows these routes of the other node. */
   readonly ask: (peer: string, order: Yield, routes: SetVersion) => void
-  /** To the cluster's turn. */
+  /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** The session has stayed after all. */
+  /** The move has failed, and the session stays here. */
   readonly onStayed: (clientId: string, formerToken: number) => void
-  /** What comes from here on does not go with it; these have given their word. */
+  /** Messages that arrive from now on do not move with the session. The nodes in `fenced` have confirmed. */
   readonly onMarked?: (order: Yield, fenced: ReadonlySet<string>) => void
-  /** It is there; what comes here still follows for a while. */
+  /** The session is on the other node. Messages that arrive here still follow for a while. */
   readonly onTrails?: (order: Yield) => void
-  /** It has ended here, with the group of its end: it will not be offered again. */
-  readonly onEnded: (order: Yield, session: number, group: number) => void
+  /** The session has ended here. `batch` has its end, and after that batch it will not be sent again. */
+  readonly onEnded: (order: Yield, session: number, batch: number) => void
 }
 
-/** As the origin of what is published at this node. */
+/** Stands for this node as the origin of messages. */
 const here = ""
 const nothing: ReadonlyArray<StoredDelivery> = []
 
-/** Who has not given its word by then, because it is slow, or has no link to the other node, is waited for without the session's being held up, ms. */
+/**
+ * After this time the session no longer waits for nodes that have not confirmed, in ms. They may be slow or have no
+ * link to the other node. Their messages follow later.
+ */
 const trailAfterMillis = 1_000
 const firstLookMillis = 1_000
 const longestLookMillis = 30_000
@@ -89,29 +93,29 @@ export class Departures {
     return this.leaving.size
   }
 
-  /** It is not where it goes yet, or its rest is not. */
+  /** True while the other node does not have the session with its late messages. */
   has(clientId: string): boolean {
     return this.leaving.get(clientId)?.trails === false
   }
 
-  /** Something of it is still here. */
+  /** True while a part of the session is still here. */
   knows(clientId: string): boolean {
     return this.leaving.has(clientId)
   }
 
-  /** Its client has come back to this node: what is left of it here is for the session that has come with it. */
+  /** The client has come back to this node. The messages that are left here are for its present session. */
   recall(clientId: string): void {
     const leaving = this.leaving.get(clientId)
     if (leaving?.trails === true) this.abort(leaving)
   }
 
-  /** The session has moved on from there: it is looked for anew. */
+  /** The session has moved on from the other node. The directory has to find it again. */
   refused(clientId: string, token: number): void {
     const leaving = this.of(clientId, token)
     if (leaving !== undefined) this.abort(leaving)
   }
 
-  /** `departure` null: there is nothing that could move. */
+  /** If `departure` is null, there is no session to move. */
   begin(
     order: Yield,
     departure: SessionDeparture | null,
@@ -160,7 +164,9 @@ export class Departures {
     else this.start(leaving)
   }
 
-  /** There was one more for this client, of a time when nodes did not see each other: one after the other. */
+  /**
+   * This client had a second session, from a time when nodes had no link to each other. They leave one after the other.
+   */
   private behind(leaving: Leaving): void {
     const { clientId } = leaving.order
     const queue = this.waiting.get(clientId)
@@ -182,7 +188,7 @@ export class Departures {
     if (next !== undefined) this.start(next)
   }
 
-  /** The other node has all that was sent, on disk. */
+  /** The other node has everything that was sent on disk. */
   taken(clientId: string, token: number, routes: SetVersion): void {
     const leaving = this.of(clientId, token)
     if (leaving?.phase === Ending) return this.restTaken(leaving)
@@ -190,16 +196,17 @@ export class Departures {
     leaving.phase = Fencing
     leaving.routes = routes
     const { bus, now } = this.options
-    // This node knows the routes of the other one by now: what is published here goes there.
+    // This node knows the routes of the other one now, so messages that are published here go there.
     leaving.fenced.add(here).add(leaving.order.to)
     leaving.departure.accepts((origin) => !leaving.fenced.has(origin))
-    // Members without a link send nothing here: what they keep for this node they send to where the session is, once they know (forward/SessionGaps.ts).
+    // Members without a link send nothing here. They send the messages that they keep for this node to the session's
+    // new node, when they know it (forward/SessionGaps.ts).
     for (const name of bus.peers.keys()) if (!leaving.fenced.has(name)) leaving.unfenced.add(name)
     leaving.deadline = now() + trailAfterMillis
     this.finishFenced(leaving)
   }
 
-  /** From this peer nothing more comes that the other node does not get too. */
+  /** The peer confirms that the other node gets all messages for the session from now on. */
   fencePassed(peer: string, clientId: string, token: number): void {
     const leaving = this.of(clientId, token)
     if (leaving === undefined) return
@@ -208,7 +215,7 @@ export class Departures {
     if (leaving.phase === Fencing) this.finishFenced(leaving)
   }
 
-  /** It is asked here: what it was told by the other node it may have been told too early. */
+  /** This node asks the peer again, because the request of the other node may have come too early. */
   linkUp(peer: string): void {
     for (const leaving of this.leaving.values()) {
       if (leaving.phase === Fencing && leaving.unfenced.has(peer)) {
@@ -237,7 +244,7 @@ export class Departures {
     for (const leaving of this.leaving.values()) {
       const { phase, unfenced } = leaving
       if (phase === Fencing || phase === Trailing) {
-        // Who has died meanwhile gives no word.
+        // A node that has died in the meantime will not confirm.
         for (const name of unfenced) {
           if (!bus.peers.has(name) && !members.present.includes(name)) unfenced.delete(name)
         }
@@ -250,7 +257,7 @@ export class Departures {
     }
   }
 
-  /** Somebody has not given its word: the rest follows while it comes. */
+  /** Some node has not confirmed. Its messages are passed on as they arrive. */
   private trail(leaving: Leaving): void {
     leaving.trails = true
     leaving.departure.accepts((origin) => leaving.unfenced.has(origin))
@@ -282,7 +289,7 @@ export class Departures {
 
   private finishFenced(leaving: Leaving): void {
     if (leaving.unfenced.size > 0) return
-    // What comes from here on the other node gets too.
+    // From now on the other node gets all messages itself.
     leaving.departure.accepts(() => false)
     leaving.departure.mark()
     this.options.onMarked?.(leaving.order, leaving.fenced)
@@ -296,7 +303,7 @@ export class Departures {
     this.goOn(leaving)
   }
 
-  /** Sends what is read, as far as the link takes it, and reads the next page. */
+  /** Sends the page that was read while the link has room, and reads the next one. */
   private goOn(leaving: Leaving): void {
     const { departure, page, phase } = leaving
     const size = isAtHead(leaving) ? departure.head.subscriptions.length : page.length
@@ -319,7 +326,7 @@ export class Departures {
     leaving.at = 0
     leaving.more = more
     leaving.isSaid &&= more || page.length > 0
-    // Nothing has come since.
+    // No message has arrived since the last look.
     if (leaving.lookMillis > firstLookMillis && page.length === 0 && !more && leaving.unfenced.size > 0) {
       leaving.isSaid = true
       return this.restTaken(leaving)
@@ -327,7 +334,7 @@ export class Departures {
     this.goOn(leaving)
   }
 
-  /** One frame; false: the link does not take it now. */
+  /** Sends one frame. Returns false if the link has no room. */
   private sendOne(leaving: Leaving): boolean {
     const { at, departure: { head, session }, more, order, page, phase } = leaving
     const { clientId, to, token } = order
@@ -352,10 +359,10 @@ export class Departures {
     return true
   }
 
-  /** All of it is on the other node's disk. */
+  /** The other node has the complete session on disk. */
   private end(leaving: Leaving): void {
     const { departure, order } = leaving
-    departure.finish((group) => this.options.onEnded(order, departure.session, group))
+    departure.finish((batch) => this.options.onEnded(order, departure.session, batch))
     this.over(leaving)
     leaving.ended(true)
   }

@@ -1,7 +1,8 @@
-// Which node has which client's session: claims before a session is opened here, orders to give one up, what this node holds. Each client id is looked
-// after by one member (DirectoryView.ts), whose table answers; this file speaks with it, as claimant and as member. Plain code, called in turns of the
-// registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`; without the member's answer this node serves its
-// client, and what it holds is announced as soon as there is a link.
+// Knows which node has the session of a client. This node claims a client id before it opens a session, gives sessions
+// up on request, and announces what it holds. One member is responsible for each client id (DirectoryView.ts), and its
+// table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of the
+// registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does not
+// answer, this node serves the client, and announces the session as soon as there is a link.
 import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
@@ -29,9 +30,9 @@ import { Former } from "./Former.ts"
 import { Parked } from "./Parked.ts"
 import { type WordCounts, Words } from "./Words.ts"
 
-/** Entries of the table that are looked at in one slice: some milliseconds. */
+/** How many entries of the table one slice checks. This takes some milliseconds. */
 const sweptPerSlice = 10_000
-/** Moves that the claimant is slow to end: it tries for longer than this. */
+/** The table waits this many times `moveMillis` for the end of a move, because the claimant may need several steps. */
 const movesWaitedFor = 3
 
 export interface DirectoryOptions {
@@ -42,14 +43,20 @@ export interface DirectoryOptions {
   readonly now: () => number
   readonly claimMillis: number
   readonly moveMillis: number
-  /** It was told of other nodes when it was started. */
+  /** True if this node was started with addresses of other nodes. */
   readonly expectsPeers?: () => boolean
-  /** This node gives a session up. */
+  /** This node has to give a session up. */
   readonly onYield: (order: Yield) => void
-  /** Whether the session that is here is this user's (session/userMark.ts), or nobody's; `reply` in a turn of the cluster. */
+  /**
+   * Checks whether the session on this node belongs to this user (session/userMark.ts) or to no user. `reply` is called
+   * in a turn of the cluster.
+   */
   readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
   readonly counts?: WordCounts
-  /** To the next turn of the cluster: long work goes on there. Missing, or false: at the next tick. */
+  /**
+   * Continues long work in the next turn of the cluster. If it is missing or returns false, the work continues at the
+   * next tick.
+   */
   readonly post?: (task: () => void) => boolean
 }
 
@@ -68,20 +75,22 @@ export class Directory implements BusPart, DirectoryOrders {
   readonly table: DirectoryTable
   readonly view: DirectoryView
   private readonly options: DirectoryOptions
-  /** What this node has, with its tokens. */
+  /** The client ids that this node holds, with their tokens. */
   private readonly held = new Map<string, number>()
-  /** What has a token up to this one is from the store. */
+  /** Client ids with a token up to this one are from the store. */
   private sureFrom = -1
-  /** What has stayed here although it was claimed elsewhere. */
+  /** Client ids whose sessions have stayed here, although another node has claimed them. */
   private readonly doubted = new Set<string>()
   private readonly claims: Claims
   private readonly announcing: Announcing
   private readonly words: Words
   private readonly parked: Parked
   private readonly former: Former
-  /** Another slice has been posted. */
+  /** True while another slice of work is posted. */
   private goesOn = false
-  /** Who has granted what is not settled yet: by the time it is, another member may look after it. */
+  /**
+   * The member that has granted each client id, until the move is settled. Another member may be responsible by then.
+   */
   private readonly grantedBy = new Map<string, string>()
 
   constructor(options: DirectoryOptions) {
@@ -99,7 +108,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.parked = new Parked({
       now,
       claimMillis: options.claimMillis,
-      // Who claims what he has himself is not sure of it.
+      // A node that claims a client id although it holds it is not sure of it. So its own entry does not count.
       isKnown: (clientId, claimant) => {
         const holder = table.holder(clientId)
         return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)
@@ -125,25 +134,25 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.held.size
   }
 
-  /** Claims that were answered here because their member did not. */
+  /** The number of claims that this node answered itself, because the member did not. */
   get unanswered(): number {
     return this.claims.unanswered
   }
 
   // --- this node's sessions ----------------------------------------------------------------------------------------
 
-  /** True: nobody else has been given this client id since. */
+  /** Returns true if this node holds the client id. */
   holds(clientId: string): boolean {
     return this.held.has(clientId)
   }
 
-  /** The same, and no other node can have been given it while this one was away: nobody has to be asked. */
+  /** Returns true if no other node can have got the client id while this node was away. Then no claim is needed. */
   isSureOf(clientId: string): boolean {
     const token = this.held.get(clientId)
     return token !== undefined && token > this.sureFrom && !this.doubted.has(clientId)
   }
 
-  /** A claim of this node has not been answered: what it brings may be here before its answer. */
+  /** Returns true while a claim of this node is not answered. The session may arrive before the answer. */
   isClaiming(clientId: string): boolean {
     return this.claims.has(clientId)
   }
@@ -152,7 +161,10 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.held.get(clientId) ?? 0
   }
 
-  /** `mark`: for this user alone (session/userMark.ts), so that who has the session is asked first whose it is; null: whoever it is. */
+  /**
+   * With a `mark`, only this user may get the session (session/userMark.ts), so the node that has it is asked first.
+   * Null: any user may get it.
+   */
   claim(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
     this.claims.open(clientId, wanted, mark, done)
   }
@@ -186,7 +198,7 @@ export class Directory implements BusPart, DirectoryOrders {
     if (passedOn || this.held.has(clientId)) {
       return this.options.judge(clientId, mark, (may) => this.tell(question, may))
     }
-    // As a claim would, it waits until somebody has said that he has it.
+    // Like a claim, the question waits until a node has announced the session.
     this.parked.whenKnown(clientId, question.claimant, () => this.passOn(question))
   }
 
@@ -209,7 +221,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.claims.take(request)?.done({ token: 0, from: "", refused: true })
   }
 
-  /** The session is here, or this node goes on without it: the next claim may be served. */
+  /** The session is here, or this node continues without it. The next claim may be served. */
   settled(clientId: string, token: number): void {
     const members = new Set([this.grantedBy.get(clientId) ?? this.memberFor(clientId), this.memberFor(clientId)])
     this.grantedBy.delete(clientId)
@@ -223,12 +235,14 @@ export class Directory implements BusPart, DirectoryOrders {
     }
   }
 
-  /** The session of this order is here, and there is no link to the node that it is to go to. */
+  /** The session is here, but there is no link to the node that has claimed it. */
   unreachable(clientId: string, token: number): void {
     this.saySettled([this.memberFor(clientId)], clientId, token)
   }
 
-  /** What the store had. Token 0: it had none, and whoever has claimed it meanwhile goes before it. */
+  /**
+   * Takes the sessions of the store. Token 0 means that the store had none. Then any claim in the meantime is newer.
+   */
   restored(sessions: Iterable<{ readonly clientId: string; readonly token: number }>): void {
     const { clock } = this.options
     for (const { clientId, token } of sessions) {
@@ -239,7 +253,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.announcing.inform(this.self)
   }
 
-  /** It is here without a claim: nobody has taken it. */
+  /** The session is on this node without a claim. */
   keeps(clientId: string, token: number): void {
     if (!this.held.has(clientId)) {
       this.held.set(clientId, token)
@@ -248,7 +262,10 @@ export class Directory implements BusPart, DirectoryOrders {
     this.announce(clientId)
   }
 
-  /** Its client has come to it: the token that it is held under from now on, to be announced; 0: it is not held. */
+  /**
+   * The client has connected to its session. Returns a new token, which the caller has to announce. 0: this node does
+   * not hold the client id.
+   */
   raise(clientId: string): number {
     if (!this.held.has(clientId)) return 0
     const token = this.options.clock.next()
@@ -256,12 +273,12 @@ export class Directory implements BusPart, DirectoryOrders {
     return token
   }
 
-  /** Under its token, as far as it is still here. */
+  /** Announces the client id with its token, if this node still holds it. */
   announce(clientId: string): void {
     this.announcing.one(this.memberFor(clientId), clientId)
   }
 
-  /** Its session has ended here. */
+  /** The session has ended on this node. */
   released(clientId: string): void {
     const token = this.held.get(clientId)
     if (token === undefined) return
@@ -272,7 +289,7 @@ export class Directory implements BusPart, DirectoryOrders {
     else this.words.say(member, FrameKind.Release, writeHoldings([{ clientId, token }]))
   }
 
-  /** It was given to another node. */
+  /** Another node has got the session. */
   gaveUp(clientId: string): void {
     this.held.delete(clientId)
     this.doubted.delete(clientId)
@@ -303,7 +320,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.table.doubt(peer.name)
     this.look()
     this.announcing.inform(peer.name)
-    // Some at once: a client may be here sooner than the next tick.
+    // Does a part at once, because a client may connect before the next tick.
     this.work()
   }
 
@@ -354,7 +371,7 @@ export class Directory implements BusPart, DirectoryOrders {
   }
 
   memberChanged(name: string, status: string): void {
-    // With a link it is there, whatever is said of it.
+    // A node with a link is alive, even if other nodes report otherwise.
     if (isGone(status) && !this.options.bus.peers.has(name)) this.table.nodeGone(name, this.options.now())
   }
 
@@ -365,7 +382,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.work()
   }
 
-  /** One slice of what is long: the other parts of the cluster wait no longer than for that. */
+  /** Does one slice of long work, so that other parts of the cluster do not wait longer than for this slice. */
   private work(): void {
     const more = this.announcing.some() || this.table.sweep(sweptPerSlice) || this.former.some()
     this.parked.look()
@@ -386,7 +403,7 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.view.memberFor(clientId)
   }
 
-  /** Members may have come or gone. */
+  /** Members may have joined or left. */
   private look(): void {
     const before = this.view.names
     if (!this.view.refresh()) return
@@ -411,14 +428,15 @@ export class Directory implements BusPart, DirectoryOrders {
       return claim.done({ token, from })
     }
     if (token === 0) return
-    // Too late: this node has gone on by itself. What the former holder still sends is merged.
+    // The answer is too late, and this node has continued without it. If the former holder still sends its session, it
+    // is merged.
     this.settled(clientId, token)
     if (this.held.has(clientId)) return
     this.held.set(clientId, token)
     this.released(clientId)
   }
 
-  /** Its member cannot be asked: this node serves the client, and says so once it can. */
+  /** The member cannot be asked. This node serves the client, and announces the session when it can. */
   private answerHere(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
@@ -438,12 +456,12 @@ export class Directory implements BusPart, DirectoryOrders {
     const { clientId } = claim
     const now = this.options.now()
     const token = this.held.get(clientId)
-    // It is here, and the table has not been told yet.
+    // This node holds the client id, but its table does not know this yet.
     if (token !== undefined && this.table.holder(clientId) === undefined) {
       this.table.announce(clientId, this.self, token, now)
     }
     this.parked.whenKnown(clientId, claim.claimant, () => {
-      // Another member has come meanwhile, and was asked.
+      // Another member has joined in the meantime and got this claim.
       if (claim.claimant === this.self && this.claims.get(claim.request)?.member !== this.self) return
       this.table.claim(claim, this.options.now())
       this.former.look(clientId)

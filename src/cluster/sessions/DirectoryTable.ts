@@ -1,16 +1,20 @@
-// The directory's half that lives on the member a client id is assigned to: which node has the session, under which token. Plain state machine; its
-// answers and orders go out through `DirectoryOrders` (Directory.ts). Invariants: tokens of one client id only grow; at most one move is under way for a
-// client id, whoever asked for it; the newest claim waits for its end and the older ones are told that they were superseded, then come the merges.
-// What a node had before it went, or did not name again, is as if it were not there from that moment on; `sweep` takes it out bit by bit.
+// The table of the member that is responsible for a client id. It says which node has the session, and with which
+// token. A plain state machine that sends its answers and orders through `DirectoryOrders` (Directory.ts). Invariants:
+// the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the newest
+// waiting claim is granted, the older ones are superseded, and then merges follow. Entries of a node that has gone, and
+// entries that it did not announce again, are void at once. `sweep` removes them later, in slices.
 import type { HybridClock } from "../HybridClock.ts"
 
-/** What the claimant will do with the session of the former holder. */
+/** The part of the session that the claimant needs from the former holder. */
 export const Wanted = {
-  /** Its state: the client resumes. */
+  /** The complete session, because the client resumes it. */
   State: 0,
-  /** Its end: the client starts clean. */
+  /** Only its end, because the client has a clean start. */
   End: 1,
-  /** What it is owed: both nodes had one while they did not see each other; the holder of the greater token keeps its own. */
+  /**
+   * Its messages. Both nodes had a session while there was no link between them. The node with the greater token keeps
+   * its session and gets the messages of the other one.
+   */
   Merge: 2
 } as const
 export type Wanted = (typeof Wanted)[keyof typeof Wanted]
@@ -18,23 +22,26 @@ export type Wanted = (typeof Wanted)[keyof typeof Wanted]
 export interface Claim {
   readonly clientId: string
   readonly claimant: string
-  /** The claimant's own number of it. */
+  /** The number that the claimant has given to this claim. */
   readonly request: number
   readonly wanted: Wanted
 }
 
 export interface DirectoryOrders {
-  /** `from`: who hands the session over to the claimant, which tells when that is done (`settled`); "": nobody has one. Token 0: superseded. */
+  /**
+   * Answers a claim. `from` is the node that sends the session, or "" if there is none. The claimant reports the end of
+   * the move (`settled`). Token 0: a newer claim has replaced this one.
+   */
   answer(claim: Claim, token: number, from: string): void
-  /** The holder gives its session up to `to`. */
+  /** Orders the holder to send its session to `to`. */
   yieldTo(holder: string, clientId: string, token: number, to: string, wanted: Wanted): void
-  /** There is a link to it, or it is this node. */
+  /** Returns true if there is a link to the node, or if it is this node. */
   reachable(node: string): boolean
 }
 
 interface Holder {
   readonly name: string
-  /** Grows with each link to it, and when it goes. */
+  /** Grows with each new link to the node, and when the node has gone. */
   generation: number
   /** Entries of an earlier generation are void. */
   oldest: number
@@ -43,9 +50,12 @@ interface Holder {
 interface Entry {
   readonly node: Holder
   readonly token: number
-  /** What the node calls it: what it releases under an older token is another one. Less than `token` after its restart. */
+  /**
+   * The token that the node itself has announced. If the node releases an older token, that was another session. After
+   * a restart of the node it is less than `token`.
+   */
   readonly named: number
-  /** In which the node named it last, or was granted it. */
+  /** The generation of the node when it last announced the client id or got it. */
   readonly generation: number
 }
 
@@ -56,9 +66,9 @@ interface Move {
   readonly to: string
   readonly token: number
   readonly deadline: number
-  /** At most one a node, oldest first. */
+  /** At most one claim of each node, the oldest first. */
   waiting: Array<Claim>
-  /** Nodes that have said meanwhile that they have it too, with their tokens. */
+  /** Other nodes that have announced the same client id during the move, with their tokens. */
   readonly rivals: Map<string, number>
 }
 
@@ -67,14 +77,14 @@ export class DirectoryTable {
   /** By deadline. */
   private readonly moves = new Map<string, Move>()
   private readonly holders = new Map<string, Holder>()
-  /** Where the sweep is; null: there is nothing void. */
+  /** The position of the sweep. Null: there are no void entries. */
   private sweeping: Iterator<[string, Entry]> | null = null
   private sweepsAgain = false
   private readonly clock: HybridClock
   private readonly orders: DirectoryOrders
   private readonly moveMillis: number
 
-  /** `moveMillis`: a move that takes longer is not waited for. */
+  /** The table does not wait for a move that takes longer than `moveMillis`. */
   constructor(clock: HybridClock, orders: DirectoryOrders, moveMillis: number) {
     this.clock = clock
     this.orders = orders
@@ -94,7 +104,7 @@ export class DirectoryTable {
     return this.moves.has(clientId)
   }
 
-  /** Whom a client id belongs to; undefined: nobody. */
+  /** Returns the node that has the session. Undefined: no node has it. */
   holder(clientId: string): string | undefined {
     return this.entryOf(clientId)?.node.name
   }
@@ -119,13 +129,19 @@ export class DirectoryTable {
     move.waiting.push(claim)
   }
 
-  /** The claimant has the session, or has gone on without it; or the former holder cannot reach it. */
+  /**
+   * The move has ended: the claimant has the session or continues without it, or the former holder cannot reach the
+   * claimant.
+   */
   settled(clientId: string, node: string, token: number, now: number): void {
     const move = this.moves.get(clientId)
     if (move?.token === token && (move.to === node || move.from === node)) this.finish(clientId, move, now)
   }
 
-  /** A node says what it has: after this member got the client id from another one, and after nodes that did not see each other do so again. */
+  /**
+   * A node announces a session that it has. This happens when this member becomes responsible for the client id, and
+   * when a broken link works again.
+   */
   announce(clientId: string, node: string, token: number, now: number): void {
     this.clock.observe(token)
     const entry = this.entryOf(clientId)
@@ -142,28 +158,28 @@ export class DirectoryTable {
     const wins = token > entry.token || (token === entry.token && node > name)
     if (wins || !isThere) {
       this.enter(clientId, node, token, token)
-      // Who is away says what it has when it is back. Until then nothing can be given to it.
+      // A node without a link announces its sessions when it is back. Until then no session can be sent to it.
       if (isThere) this.move(clientId, name, { to: node, token, wanted: Wanted.Merge, now })
     } else this.move(clientId, node, { to: name, token: entry.token, wanted: Wanted.Merge, now })
   }
 
-  /** Its session has ended. An older token says nothing of the one that is there. */
+  /** The session of a node has ended. An older token belongs to a former session, and the entry stays. */
   release(clientId: string, node: string, token: number): void {
     const entry = this.entryOf(clientId)
     if (entry?.node.name === node && token >= entry.named) this.entries.delete(clientId)
   }
 
-  /** A link to it is new: what it had it says anew, all of it before `confirmed`. */
+  /** The link to the node is new. The node announces all its sessions again, before `confirmed`. */
   doubt(node: string): void {
     this.holderOf(node).generation++
   }
 
-  /** It has said all that it has: the rest has ended while there was no link. */
+  /** The node has announced all its sessions. The others have ended while there was no link. */
   confirmed(node: string): void {
     this.forgetBefore(this.holderOf(node))
   }
 
-  /** The node does not answer any more. What it had comes back with it, and is announced then. */
+  /** The node does not answer any more. When it is back, it announces its sessions again. */
   nodeGone(node: string, now: number): void {
     const holder = this.holderOf(node)
     holder.generation++
@@ -171,7 +187,10 @@ export class DirectoryTable {
     this.linkDown(node, now)
   }
 
-  /** It will not say that a move to it has ended, nor hear of its claims. What it has it says anew when it is back. */
+  /**
+   * Without a link, the node cannot report the end of a move or get answers to its claims. When it is back, it
+   * announces its sessions again.
+   */
   linkDown(node: string, now: number): void {
     for (const [clientId, move] of this.moves) {
       move.waiting = move.waiting.filter(({ claimant }) => claimant !== node)
@@ -180,7 +199,7 @@ export class DirectoryTable {
     }
   }
 
-  /** Another member looks after it now. */
+  /** Another member is responsible for the client id now. */
   drop(clientId: string): void {
     if (!this.moves.has(clientId)) this.entries.delete(clientId)
   }
@@ -192,7 +211,7 @@ export class DirectoryTable {
     }
   }
 
-  /** Looks at so many entries. True: there is more to do. */
+  /** Checks `count` entries. Returns true if there are more. */
   sweep(count: number): boolean {
     for (let seen = 0; this.sweeping !== null && seen < count; seen++) {
       const { done, value } = this.sweeping.next()
@@ -234,7 +253,7 @@ export class DirectoryTable {
     const newest = move.waiting.pop()
     for (const older of move.waiting) this.orders.answer(older, 0, "")
     if (newest !== undefined) this.grant(newest, now)
-    // One starts a move, of which the others are rivals then.
+    // The first of them may start a move. Then the others wait for its end.
     for (const [node, token] of move.rivals) this.announce(clientId, node, token, now)
   }
 
@@ -246,7 +265,7 @@ export class DirectoryTable {
     if (former === undefined || former === claimant || !this.orders.reachable(former)) {
       return this.orders.answer(claim, token, "")
     }
-    // The answer first: what comes of the order must not meet a claimant who does not expect it.
+    // The answer goes first, so that the claimant expects the session when it arrives.
     this.orders.answer(claim, token, former)
     this.move(clientId, former, { to: claimant, token, wanted, now })
   }

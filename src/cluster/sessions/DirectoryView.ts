@@ -1,12 +1,14 @@
-// The members that client ids are assigned to, as this node sees them: those that it has a link to, so that a member that has just died is asked for
-// nothing. And whether each peer has told all that it has. Plain state. Invariant: who sees fewer members assigns to each of them at
-// least what those who see more assign to it; so a peer whose members are all seen here has announced whatever this node looks after.
+// The members that can be responsible for client ids, as this node sees them. These are the nodes with a link, so a
+// member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
+// Invariant: a node that sees fewer members assigns to each of them at least the client ids that it would get with more
+// members. So if this node sees all members that a peer sees, the peer has announced all client ids for which this node
+// is responsible.
 import type { Bus, Members } from "../Bus.ts"
 import { rendezvous } from "./rendezvous.ts"
 
-/** A node that has just started waits so long for the members that it has heard of, ms. */
+/** After its start, a node waits this long for the members that it knows of, in ms. */
 const startMillis = 2_000
-/** A peer that sees others than this node does, and goes on to: after so long it is not waited for, ms. */
+/** If a peer sees other members than this node for longer than this time, this node does not wait for it, in ms. */
 const steadyMillis = 3_000
 
 interface Told {
@@ -20,12 +22,12 @@ export interface DirectoryViewOptions {
   readonly members: Members
   /** ms since 1970. */
   readonly now: () => number
-  /** It was told of others when it was started. */
+  /** True if this node was started with addresses of other nodes. */
   readonly expectsPeers: () => boolean
 }
 
 export class DirectoryView {
-  /** Sorted, this node among them. */
+  /** The sorted names, including this node. */
   names: ReadonlyArray<string>
   private readonly options: DirectoryViewOptions
   private readonly startedAt: number
@@ -42,7 +44,7 @@ export class DirectoryView {
     return this.names.length < 2 ? this.options.members.self : rendezvous(this.names, clientId)
   }
 
-  /** True: they are others than before. */
+  /** Returns true if the members have changed. */
   refresh(): boolean {
     const names = this.seen()
     if (names.length === this.names.length && names.every((name, at) => name === this.names[at])) return false
@@ -52,14 +54,17 @@ export class DirectoryView {
     return true
   }
 
-  /** It has announced all that it has, for these members. True: that is all that this node looks after. */
+  /**
+   * The peer has announced all its sessions, as seen with these members. Returns true if this includes all client ids
+   * for which this node is responsible.
+   */
   tell(peer: string, names: ReadonlyArray<string>): boolean {
     const covered = this.covers(names)
     this.told.set(peer, { names, at: this.options.now(), covered })
     return covered
   }
 
-  /** All that this node looks after. */
+  /** Returns true if the peer has announced all client ids for which this node is responsible. */
   hasTold(peer: string): boolean {
     return this.told.get(peer)?.covered === true
   }
@@ -68,7 +73,7 @@ export class DirectoryView {
     this.told.delete(peer)
   }
 
-  /** Nobody has anything that he has not announced here, as far as can be known. */
+  /** True if all nodes have announced their sessions here, as far as this node can know. */
   get isTold(): boolean {
     const { bus: { peers }, expectsPeers, members } = this.options
     const now = this.options.now()

@@ -1,40 +1,41 @@
-// Client ids in this member's table that another member looks after since the members changed: they stay for a while, for claims of nodes that do not know
-// yet, then they are dropped. Plain state in the cluster's turns, a slice at a time. Invariant: none is dropped while a move of it is under way.
+// Client ids in this member's table for which another member is responsible now, because the members have changed. They
+// stay for a while, for claims of nodes that do not know the change yet. Then they are dropped. Plain state that is
+// handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move.
 import type { DirectoryTable } from "./DirectoryTable.ts"
 
-/** For claims of those who do not know yet, ms. */
+/** How long they stay for claims of nodes that do not know the change yet, in ms. */
 const keptMillis = 2_000
-/** Hashes of a client id with a member's name in one slice: some milliseconds. */
+/** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 20_000
 
 export interface FormerOptions {
   readonly table: DirectoryTable
   /** ms since 1970. */
   readonly now: () => number
-  /** This node looks after it. */
+  /** Returns true if this node is responsible for the client id. */
   readonly isOurs: (clientId: string) => boolean
   readonly memberCount: () => number
 }
 
 export class Former {
   private readonly options: FormerOptions
-  /** From `until` on they may go. */
+  /** Client ids that may be dropped from `until` on. */
   private marked = new Set<string>()
   private until = 0
   private going: Iterator<string> | null = null
-  /** Client ids of the table that are still to be looked at since the members changed. */
+  /** Client ids of the table that still have to be checked after a change of members. */
   private toLook: Iterator<string> | null = null
 
   constructor(options: FormerOptions) {
     this.options = options
   }
 
-  /** The members have changed: all of the table is looked at. */
+  /** The members have changed, so the whole table has to be checked. */
   lookAtAll(): void {
     this.toLook = this.options.table.clientIds()
   }
 
-  /** It has been put into the table by somebody who may see other members than this node. */
+  /** Checks a client id that another node has added to the table. That node may see other members than this one. */
   look(clientId: string): void {
     const { isOurs, now } = this.options
     if (isOurs(clientId)) return
@@ -42,7 +43,7 @@ export class Former {
     this.marked.add(clientId)
   }
 
-  /** A slice of what is to be done. True: there is more, and it need not wait. */
+  /** Does one slice of the work. Returns true if there is more that can be done at once. */
   some(): boolean {
     const { isOurs, memberCount, now, table } = this.options
     const count = Math.ceil(hashedPerSlice / memberCount())

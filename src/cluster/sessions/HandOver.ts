@@ -1,24 +1,25 @@
-// A node that leaves gives its sessions away: each is offered to one of the members that stay, a bounded number at a time, which claims it as if its client had
-// come there; so a client that comes somewhere meanwhile is served as ever. Plain code in the cluster's turns. Invariant: a session that no member has
-// taken stays here, on disk, and is counted.
+// Moves the sessions of a node that leaves the cluster. Each session is offered to one of the other members, a limited
+// number at a time. That member claims it as if the client had connected there. So clients that connect in the meantime
+// are served as usual. Plain code in the cluster's turns. Invariant: a session that no member takes stays here on disk
+// and is counted.
 import { rendezvous } from "./rendezvous.ts"
 
-/** Sessions on their way at the same time. */
+/** How many sessions are offered at the same time. */
 const atATime = 128
-/** A session is offered so often, each time to whoever is there then. */
+/** How often a session is offered. Each time the present members are considered. */
 const attempts = 3
 
 export interface HandOverOptions {
   readonly clientIds: Iterable<string>
-  /** Members that stay and have a link; asked anew for each session. */
+  /** The members that stay and have a link. Called again for each session. */
   readonly takers: () => ReadonlyArray<string>
-  /** It has a session here, or one that is on its way. */
+  /** Returns true if the session is still here or on its way. */
   readonly isHere: (clientId: string) => boolean
-  /** False: no link to it. */
+  /** Returns false if there is no link to the member. */
   readonly offer: (clientId: string, to: string) => boolean
   /** ms since 1970. */
   readonly now: () => number
-  /** After so long it is offered to another one. */
+  /** After this time the session is offered to another member. */
   readonly offerMillis: number
   readonly done: (result: { readonly moved: number; readonly stayed: number }) => void
 }
@@ -45,7 +46,7 @@ export class HandOver {
     this.fill()
   }
 
-  /** It has ended here, or was refused, or has stayed after all: it is looked at again. */
+  /** Checks a session again that has ended here, was refused, or has stayed. */
   look(clientId: string): void {
     const offered = this.offered.get(clientId)
     if (offered === undefined) return

@@ -1,19 +1,20 @@
-// Claims and questions about client ids that nobody has, as far as this member knows: somebody may not have said so yet. Plain state in the cluster's turns.
-// Invariants: each is run once, at the latest after `mostMillis`; one that waits for a node that goes on telling what it has waits no longer than for that.
+// Claims and questions about client ids that no node has, as far as this member knows. They wait, because some node may
+// not have announced its sessions yet. Plain state in the cluster's turns. Invariant: each of them runs once, after a
+// limited time at the latest.
 
-/** So long is waited for the word of all peers that they have said what they have, ms. */
+/** How long a claim waits until all peers have announced their sessions, in ms. */
 const parkedMillis = 2_000
-/** Who has said something of what he has within this time goes on to, ms. */
+/** A node that has announced sessions within this time is still announcing, in ms. */
 const progressMillis = 1_000
 
 export interface ParkedOptions {
   /** ms since 1970. */
   readonly now: () => number
-  /** After so long the claimant does without the answer. */
+  /** After this time the claimant continues without an answer. */
   readonly claimMillis: number
-  /** Somebody else than the claimant has it. */
+  /** Returns true if another node than the claimant has the session. */
   readonly isKnown: (clientId: string, claimant: string) => boolean
-  /** Everybody has said what he has. */
+  /** Returns true if all nodes have announced their sessions. */
   readonly isTold: () => boolean
 }
 
@@ -33,12 +34,15 @@ export class Parked {
     this.options = options
   }
 
-  /** A node that has not said all that it has goes on saying it. */
+  /** A node is still announcing its sessions. */
   heard(): void {
     this.heardAt = this.options.now()
   }
 
-  /** Once somebody has it, or everybody has said what he has; or after a while. */
+  /**
+   * Runs `run` when a node has the session or all nodes have announced theirs, but at the latest after the waiting
+   * time.
+   */
   whenKnown(clientId: string, claimant: string, run: () => void): void {
     const { isKnown, isTold, now } = this.options
     if (isKnown(clientId, claimant) || isTold()) return run()
@@ -49,7 +53,7 @@ export class Parked {
     if (this.waiting.length === 0) return
     const { claimMillis, isKnown, isTold, now } = this.options
     const at = now()
-    // The answer has to be there before the claimant does without it.
+    // The answer has to arrive before the claimant stops waiting.
     const most = at - this.heardAt < progressMillis ? Math.max(parkedMillis, claimMillis * 0.9) : parkedMillis
     const toldAll = isTold()
     const { waiting } = this

@@ -1,22 +1,23 @@
-// Orders to give a session to a node that this one has no link to: only the member that looks after its client id sees both. The claimant goes on with a new
-// session; the one that is here stays as it is, without its connection, and goes there once there is a link. Plain state in the cluster's turns.
-// Invariant: a session that waits here is not held, so that its client is asked for before it is served; and is held again when the other node has gone.
+// Orders to send a session to a node without a link to this one. Only the responsible member has a link to both. The
+// claimant continues with a new session. The session here loses its connection, and moves when there is a link. Plain
+// state in the cluster's turns. Invariant: while a session waits here, this node does not hold its client id. So it has
+// to claim the client id before it serves the client. It holds the client id again when the other node has gone.
 import type { Members } from "../Bus.ts"
 import type { Yield } from "./directoryFrames.ts"
 
 export interface PostponedOptions {
   readonly members: Pick<Members, "present">
-  /** Its connection is closed, nothing else. */
+  /** Closes the connection of the session and keeps the session. */
   readonly setAside: (clientId: string) => void
-  /** Nobody has to wait for this move. */
+  /** Reports that no node has to wait for this move. */
   readonly unreachable: (clientId: string, token: number) => void
-  /** Where the session is still here: it is held again. */
+  /** Holds the client id again, if its session is still here. */
   readonly keeps: (clientId: string) => void
 }
 
 export class Postponed {
   private readonly options: PostponedOptions
-  /** By the node that they are to go to, then by client id. */
+  /** By the node to which the sessions will move, then by client id. */
   private readonly waiting = new Map<string, Map<string, Yield>>()
 
   constructor(options: PostponedOptions) {
@@ -37,7 +38,7 @@ export class Postponed {
     return false
   }
 
-  /** There is a link now: what is to be done. */
+  /** There is a link to the peer now. Returns the orders that waited for it. */
   take(peer: string): ReadonlyArray<Yield> {
     const orders = this.waiting.get(peer)
     this.waiting.delete(peer)

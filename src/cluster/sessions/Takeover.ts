@@ -1,7 +1,9 @@
-// Sessions follow their clients from node to node: claims of the registry go to the directory, the session of the former holder comes here part by part
-// (Arrivals.ts), and ours go where they were claimed (Departures.ts). One part of the cluster, in its turns; the registry sees it as RemoteSessions.
-// Invariants: every claim is answered, with the session if it came in time; a session leaves only once nothing of it is on its way here.
-import type { Claimed, RemoteSessions } from "../../session/RemoteSessions.ts"
+// Moves sessions to the nodes where their clients connect. Claims of the registry go to the directory. Sessions of
+// other nodes arrive in parts (Arrivals.ts), and sessions of this node leave when another node claims them
+// (Departures.ts). A part of the cluster that runs in its turns. The registry sees it as RemoteSessions. Invariants:
+// every claim is answered, with the session if it arrives in time. A session leaves only when all of its parts have
+// arrived here.
+import type { Claimed, RemoteSessions } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
@@ -20,7 +22,7 @@ import { Postponed } from "./Postponed.ts"
 import { Unheld } from "./Unheld.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
 
-/** The last of a session that came late for one that has gone on since is refused: for so many client ids that is known. */
+/** Late messages are refused if their session has moved on from here. This is remembered for this many client ids. */
 const movedRemembered = 10_000
 const nowhere: SetVersion = { epoch: 0, version: 0 }
 
@@ -31,19 +33,21 @@ export interface TakeoverOptions {
   readonly journal: Journal
   /** ms since 1970. */
   readonly now: () => number
-  /** So long may a step of the other node take. */
+  /** The longest time that a step of the other node may take. */
   readonly moveMillis: number
-  /** To the cluster's turn; false: it has no room. */
+  /** Runs the task in a turn of the cluster. Returns false if the mailbox is full. */
   readonly post: (task: () => void) => boolean
-  /** What this node's sessions have subscribed to has been sent to all peers when it returns: up to this version of its routes. */
+  /**
+   * Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then.
+   */
   readonly flushRoutes: () => SetVersion
-  /** Whether so much of a peer's routes is known here. */
+  /** Returns true if this node knows this version of a peer's routes. */
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
-  /** Runs it, in a turn of the cluster, once the messages that this peer is owed now have been sent. */
+  /** Calls `run` in a turn of the cluster, when all current messages for this peer have been sent. */
   readonly afterMessages: (peer: string, run: () => void) => void
-  /** Told of sessions that come and go. */
+  /** Gets a call for each session that arrives or leaves. */
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
-  /** It takes no session that its client has not come for. */
+  /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
 }
 
@@ -62,24 +66,24 @@ export class Takeover implements BusPart, RemoteSessions {
   ]
   readonly departures: Departures
   readonly directory: Directory
-  /** Peers that are about to stop: no client finds room there. */
+  /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
   private readonly options: TakeoverOptions
   private readonly arrivals: Arrivals
-  /** Orders for sessions of which something is still on its way here. */
+  /** Orders for sessions that have not completely arrived here. */
   private readonly deferred = new Map<string, Array<Yield>>()
-  /** What comes is for a session that is here. */
+  /** Client ids whose arriving session is merged into a present one. */
   private readonly merging = new Set<string>()
-  /** Orders for nodes without a link to this one. */
+  /** Orders to move sessions to nodes without a link to this one. */
   private readonly postponed: Postponed
   private readonly unheld: Unheld
   private leaving: HandOver | null = null
-  /** What waits for the cluster's turn, in its order; a full mailbox loses none of it. */
+  /** Tasks that wait for a turn of the cluster, in their order. None is lost if the mailbox is full. */
   private waiting: Array<() => void> = []
   private posted = false
-  /** Of sessions that are over; the directory has not heard of it. */
+  /** Client ids whose sessions have ended, but the directory does not know it yet. */
   private readonly ending = new Set<string>()
-  /** Client ids that have gone from here lately. */
+  /** Client ids whose sessions have left this node recently. */
   private readonly movedOn = new Set<string>()
   private readonly body = new BodyWriter(1024)
 
@@ -141,25 +145,25 @@ export class Takeover implements BusPart, RemoteSessions {
       },
       onMarked: ({ clientId, to }, fenced) => options.gaps?.leaves(clientId, fenced, to),
       onTrails: ({ clientId, to }) => options.gaps?.hasLeft(clientId, to),
-      onEnded: ({ clientId, to }, session, group) => {
+      onEnded: ({ clientId, to }, session, batch) => {
         post(() => options.gaps?.hasLeft(clientId, to))
         this.moved(clientId)
-        whenCommitted(journal, group, () => post(() => this.say(to, FrameKind.SessionEnded, clientId, session, "")))
+        whenCommitted(journal, batch, () => post(() => this.say(to, FrameKind.SessionEnded, clientId, session, "")))
       }
     })
   }
 
-  /** Sessions that come or go. */
+  /** The number of sessions that are arriving or leaving. */
   get moving(): number {
     return this.arrivals.size + this.departures.size
   }
 
-  /** Moves that took too long: the client went on without its session, which is merged later. */
+  /** The number of moves that took too long. The client got a new session, and the old one is merged into it later. */
   get late(): number {
     return this.arrivals.late
   }
 
-  /** Before the first link is up: what the store had. */
+  /** Takes the sessions of the store, before the first link is up. */
   begin(): void {
     this.directory.restored(this.options.sessions.all())
   }
@@ -168,7 +172,7 @@ export class Takeover implements BusPart, RemoteSessions {
 
   holds(clientId: string): boolean {
     if (!this.directory.isSureOf(clientId) || this.ending.has(clientId)) return false
-    // What comes is merged into the one that is here.
+    // If there is a session here already, the arriving one is merged into it.
     return !this.arrivals.isComing(clientId) || this.options.sessions.get(clientId) !== undefined
   }
 
@@ -198,15 +202,15 @@ export class Takeover implements BusPart, RemoteSessions {
     )
   }
 
-  installed(clientId: string, token: number, group: number): void {
-    whenCommitted(this.options.journal, group, () =>
+  installed(clientId: string, token: number, batch: number): void {
+    whenCommitted(this.options.journal, batch, () =>
       this.post(() => {
         this.arrivals.installed(clientId, token)
         this.departures.recall(clientId)
       }))
   }
 
-  /** From here to another node. */
+  /** The session has moved from here to another node. */
   private moved(clientId: string): void {
     this.movedOn.add(clientId)
     for (const oldest of this.movedOn) {
@@ -224,7 +228,7 @@ export class Takeover implements BusPart, RemoteSessions {
     })
   }
 
-  /** To the cluster's turn, however full its mailbox is. */
+  /** Runs the task in a turn of the cluster, even if its mailbox is full now. */
   post(task: () => void): void {
     this.waiting.push(task)
     if (!this.posted) this.posted = this.options.post(() => this.takeWaiting())
@@ -238,7 +242,7 @@ export class Takeover implements BusPart, RemoteSessions {
     try {
       while (done < tasks.length) tasks[done++]?.()
     } finally {
-      // After a crash the others are for the next life.
+      // If a task throws, the others run after the restart.
       if (done < tasks.length) this.waiting = [...tasks.slice(done), ...this.waiting]
     }
   }
@@ -302,7 +306,8 @@ export class Takeover implements BusPart, RemoteSessions {
 
   private onFence(peer: string, clientId: string, token: number, from: string): void {
     const { afterMessages, bus } = this.options
-    // Both are told, behind what they were sent before: where the session was, and where it is.
+    // The former node and the present node of the session both get the confirmation, after all messages that were sent
+    // to them before.
     for (const name of [from, peer]) {
       if (name === bus.self.name) this.departures.fencePassed(peer, clientId, token)
       else afterMessages(name, () => this.say(name, FrameKind.FencePassed, clientId, token, from))
@@ -352,14 +357,14 @@ export class Takeover implements BusPart, RemoteSessions {
     const { bus, sessions } = this.options
     if (to === bus.self.name) return
     if (this.arrivals.has(clientId)) {
-      // It goes on when all of it is here.
+      // The session moves on when it has arrived completely.
       const waiting = this.deferred.get(clientId)
       if (waiting === undefined) this.deferred.set(clientId, [order])
       else waiting.push(order)
       return
     }
     const formerToken = this.directory.tokenOf(clientId)
-    // Ours is newer: the order was overtaken.
+    // This node has a newer token, so the order is out of date.
     if (order.token < formerToken) return this.departures.begin(order, null, formerToken)
     if (wanted !== Wanted.End && !bus.peers.has(to)) return this.postponed.add(order)
     this.directory.gaveUp(clientId)
@@ -381,7 +386,10 @@ export class Takeover implements BusPart, RemoteSessions {
 
   // --- a node leaves, or stops -------------------------------------------------------------------------------------
 
-  /** This node leaves: all its sessions go to members that stay. `done` in a turn of the cluster. */
+  /**
+   * This node leaves the cluster, and all its sessions move to members that stay. `done` is called in a turn of the
+   * cluster.
+   */
   handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"]): void {
     const { bus, moveMillis, now, sessions } = this.options
     this.leaving = new HandOver({
@@ -399,7 +407,7 @@ export class Takeover implements BusPart, RemoteSessions {
     this.leaving.begin()
   }
 
-  /** A node that leaves has it: this one claims it, as if its client had come here. */
+  /** A node that leaves the cluster offers a session. This node claims it as if the client had connected here. */
   private onOffer(from: string, clientId: string): void {
     const { bus, isFull } = this.options
     if (this.directory.holds(clientId) || this.directory.isClaiming(clientId)) return
@@ -409,14 +417,14 @@ export class Takeover implements BusPart, RemoteSessions {
       this.arrivals.granted(clientId, token, holder, (claimed) => {
         if (claimed._tag !== "Granted") return
         if (claimed.state === null) {
-          // Unless a client has come for it meanwhile, and has it under a token of its own.
+          // If a client has connected in the meantime, it has the client id with a newer token.
           if (this.directory.tokenOf(clientId) === claimed.token) this.directory.released(clientId)
         } else this.arrivals.adopt(claimed.state, claimed.token)
       })
     })
   }
 
-  /** Peers hear that this node is about to stop. */
+  /** Tells the peers that this node is about to stop. */
   sayClosing(): void {
     for (const name of this.options.bus.peers.keys()) this.options.bus.send(name, FrameKind.Closing, new Uint8Array(0))
   }

@@ -1,25 +1,26 @@
-// Sessions that are here and that the directory knows nothing of: after whatever has gone wrong. Looked for in slices, all the time; one that stays so is held
-// again, which ends in one session for the client, wherever else it has one. Plain code in the cluster's turns. Invariant: a session that is on
-// its way, or about to be, is left alone.
+// Finds sessions of this node that the directory does not know, for example after a defect. It searches all the time,
+// in slices. If a session stays unknown, this node holds its client id again. If the client also has a session on
+// another node, the two are then merged. Plain code in the cluster's turns. Invariant: sessions that are moving or
+// about to move are not touched.
 
-/** Client ids looked at in one tick: a million in less than a minute. */
+/** How many client ids are checked in one tick. A million take less than a minute. */
 const lookedAtPerTick = 2_000
-/** So long has it to be so, ms: longer than any turn of the registry. */
+/** How long a session has to be unknown, in ms. This is longer than any turn of the registry. */
 const unheldMillis = 2_000
 
 export interface UnheldOptions {
   readonly clientIds: () => Iterable<string>
-  /** It is held, or something of it is under way. */
+  /** Returns true if this node holds the client id, or if its session is moving. */
   readonly isKnown: (clientId: string) => boolean
   readonly hold: (clientId: string) => void
 }
 
 export class Unheld {
-  /** Held again. */
+  /** The number of sessions that were found and held again. */
   found = 0
   private readonly options: UnheldOptions
   private left: Iterator<string> | null = null
-  /** Since when, ms. */
+  /** The time at which each client id was found unknown, in ms. */
   private readonly since = new Map<string, number>()
 
   constructor(options: UnheldOptions) {

@@ -1,6 +1,7 @@
-// What the directory says to peers, and nobody says twice: answers, orders, releases. What a full queue refuses waits here and goes before what is said later.
-// Plain code in the cluster's turns. Invariants: a peer hears its words in the order in which they were said, as long as its link is up; at most
-// `mostWaiting` wait for one peer, what is beyond that is dropped and counted.
+// Sends frames of the directory that are not repeated later: answers, orders and releases. If the queue of a peer is
+// full, its frames wait here, before all later ones. Plain code in the cluster's turns. Invariants: while its link is
+// up, a peer gets the frames in the order in which they were sent. At most `mostWaiting` frames wait for one peer.
+// Further frames are dropped and counted.
 import type { Bus, FrameKind } from "../Bus.ts"
 
 const mostWaiting = 100_000
@@ -10,7 +11,7 @@ interface Word {
   readonly body: Uint8Array
 }
 
-/** What found no room here either. */
+/** Counts the frames that were dropped because too many waited. */
 export interface WordCounts {
   cluster_words_dropped_total: number
 }
@@ -25,7 +26,7 @@ export class Words {
     this.counts = counts
   }
 
-  /** The body is copied. False: there is no link to it. */
+  /** Sends a frame, or keeps a copy of it until there is room. Returns false if there is no link to the peer. */
   say(peer: string, kind: FrameKind, body: Uint8Array): boolean {
     const waiting = this.waiting.get(peer)
     if (waiting === undefined) {
@@ -37,7 +38,7 @@ export class Words {
     return true
   }
 
-  /** Its queue has room. */
+  /** The queue of the peer has room again. */
   writable(peer: string): void {
     const waiting = this.waiting.get(peer)
     if (waiting === undefined) return
@@ -46,7 +47,7 @@ export class Words {
     else if (refused > 0) this.waiting.set(peer, waiting.slice(refused))
   }
 
-  /** What was said before its link broke is not for the next one. */
+  /** Frames for a broken link must not be sent on the next one. */
   linkDown(peer: string): void {
     this.waiting.delete(peer)
   }

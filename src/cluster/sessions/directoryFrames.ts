@@ -1,4 +1,5 @@
-// The frames of the directory as bytes. Plain functions. A read beyond the end throws a RangeError, which closes the link.
+// The frames of the directory as bytes. Plain functions. A read beyond the end throws a RangeError, which closes the
+// link.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Wanted } from "./DirectoryTable.ts"
@@ -16,9 +17,9 @@ export interface Yield extends Holding {
 export interface Answer {
   readonly request: number
   readonly clientId: string
-  /** 0: superseded. */
+  /** 0: a newer claim has replaced this one. */
   readonly token: number
-  /** "": nobody has it. */
+  /** "": no node has the session. */
   readonly from: string
 }
 
@@ -53,14 +54,14 @@ export const readYield = (bytes: Buffer): Yield => {
   return { token: reader.uint64(), wanted: wantedOf(reader.uint8()), to: reader.text(), clientId: reader.text() }
 }
 
-/** Of Announce, Release and Settled: any number of client ids with their tokens. */
+/** The body of Announce, Release and Settled: any number of client ids with their tokens. */
 export const writeHoldings = (holdings: ReadonlyArray<Holding>) => {
   body.reset()
   for (const { clientId, token } of holdings) body.uint64(token).text(clientId)
   return body.written()
 }
 
-/** The same one by one, as long as there is room: 64 KiB. */
+/** Writes the same body one client id at a time, up to 64 KiB. */
 export class HoldingsFrame {
   private readonly body = new BodyWriter(65_536)
 
@@ -88,19 +89,22 @@ export const readHoldings = (bytes: Buffer): ReadonlyArray<Holding> => {
   return holdings
 }
 
-/** Of Told: the members that are seen. */
+/** The body of Told: the members that the sender sees. */
 export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
 
 export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()
 
-/** Before a claim that is for one user alone: whether the session is that user's, or nobody's. */
+/** Asked before a claim for one user: does the session belong to this user, or to no user? */
 export interface Question {
   readonly request: number
   readonly clientId: string
   readonly claimant: string
-  /** Of the user (session/userMark.ts). */
+  /** The mark of the user (session/userMark.ts). */
   readonly mark: string
-  /** By the member who looks after the client id, to the node that has the session: which answers, whatever it finds. */
+  /**
+   * True if the responsible member has passed the question on to the node that has the session. That node always
+   * answers it.
+   */
   readonly passedOn: boolean
 }
 

@@ -1,8 +1,9 @@
-// Which member looks after a key: each member's name is hashed with the key, the highest hash has it. Plain function. Invariant: when a member comes
-// or goes, only the keys that it gets or had move; all nodes that see the same members agree.
+// Chooses the member that is responsible for a key. Each member's name is hashed with the key, and the member with the
+// highest hash is chosen. Plain function. Invariants: when a member joins or leaves, only the keys that it gets or had
+// move. All nodes that see the same members choose the same one.
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
-/** Cost: one mix a member. `members`: not empty. */
+/** Computes one hash for each member. `members` must not be empty. */
 export const rendezvous = (members: ReadonlyArray<string>, key: string): string => {
   const keyHash = fnv1a(key)
   let best = ""

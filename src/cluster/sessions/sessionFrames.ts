@@ -1,8 +1,9 @@
-// A session on its way between two nodes as bytes: what it is, then what it is owed. Plain functions. The rows are those of the store, whose layouts
-// only grow with its version. A read beyond the end throws a RangeError, which closes the link.
+// The frames of a session that moves between two nodes: first its state, then its messages. Plain functions. The rows
+// are those of the store, whose layouts only grow with its version. A read beyond the end throws a RangeError, which
+// closes the link.
 import type { StoredDelivery } from "../../store/Engine.ts"
-import type { SessionHead } from "../../session/RemoteSessions.ts"
-import { readTaken, writeTaken } from "../../session/TakenNotes.ts"
+import type { SessionHead } from "../../session/move/RemoteSessions.ts"
+import { readTaken, writeTaken } from "../../session/move/TakenDeliveries.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import {
@@ -19,23 +20,25 @@ import {
 
 export interface SessionPart {
   readonly clientId: string
-  /** Of the claim that moves it. */
+  /** The token of the claim that moves the session. */
   readonly token: number
-  /** As the former holder's store numbers it, which it does not do twice; 0: it is in no store. */
+  /**
+   * The number of the session in the former holder's store, which is never used again. 0: the session is in no store.
+   */
   readonly session: number
-  /** There is nothing to move. */
+  /** True if there is no session to move. */
   readonly none: boolean
-  /** What came after its client had gone. */
+  /** True for messages that came after the session was sent. */
   readonly late: boolean
-  /** No more parts of the state, or of what came late. */
+  /** True for the last part of the session, and for the last part of its late messages. */
   readonly last: boolean
-  /** With the first part of the state. */
+  /** Only in the first part of the session. */
   readonly head: Omit<SessionHead, "subscriptions"> | null
   readonly subscriptions: SessionHead["subscriptions"]
   readonly deliveries: ReadonlyArray<StoredDelivery>
 }
 
-/** Deliveries beyond this go in a frame of their own, bytes. */
+/** When a frame has this many bytes, further deliveries go into the next one. */
 const partBytes = 65_536
 
 const none = 1
@@ -47,8 +50,9 @@ const withSubscriptions = 16
 const to = new RecordWriter(partBytes)
 
 /**
- * One frame, with as many of its subscriptions and then deliveries, counted through, from the one at `from` on as go into it; the head goes with the
- * first. `next`: where the next frame begins; beyond the last one when this was the last. The body is good until the next one is written.
+ * Writes one frame. Subscriptions and deliveries are counted together, and the frame begins with number `from`. The
+ * first frame also has the head. `next` is the number with which the next frame begins. The body is valid until the
+ * next one is written.
  */
 export const sessionFrame = (
   part: SessionPart,
@@ -89,7 +93,10 @@ export const sessionFrame = (
   return { body: to.written(), next }
 }
 
-/** The clocks of two nodes may be minutes apart: what is left of each time is kept. `now`: ms since 1970, here. */
+/**
+ * The clocks of two nodes may differ by minutes, so all times are shifted by the difference. `now` is in ms since 1970,
+ * by the clock of this node.
+ */
 export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   const from = new RecordReader(body)
   const token = from.float64()
@@ -148,7 +155,7 @@ const readHead = (from: RecordReader, ahead: number): Omit<SessionHead, "subscri
   return { row: { ...row, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
 }
 
-/** More than any session may have: not bytes of ours. */
+/** No session may have so many, so these bytes are not from a broker of ours. */
 const bounded = (count: number): number => {
   if (count > 1_048_576) throw new RangeError("a session with too many parts")
   return count

@@ -1,4 +1,4 @@
-// `[access]`: who may come in without a name.
+// `[access]`: which clients may connect without a user name.
 import type { Fields } from "../table.ts"
 import { choice, isTopicFilter, textList } from "../settingCodecs.ts"
 
@@ -6,13 +6,13 @@ export type AnonymousAccess = "loopback" | "anywhere" | "nowhere"
 
 export interface AccessSettings {
   /**
-   * Who may come in without a name. Refused: CONNACK 0x87 Not authorized (3.x: 5), and a log line that names this
-   * setting.
+   * Which clients may connect without a user name. Others get CONNACK 0x87 Not authorized (3.x: 5), and the log names
+   * this setting.
    */
   readonly anonymous: AnonymousAccess
   /**
-   * Topic filters (as clients write them, compared as text) that nobody may subscribe to: SUBACK 0x80 in every
-   * version.
+   * Topic filters to which no client may subscribe. They are compared as text. The answer is SUBACK 0x80 in all
+   * versions.
    */
   readonly refusedSubscriptions: ReadonlyArray<string>
 }

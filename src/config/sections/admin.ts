@@ -1,14 +1,14 @@
-// `[admin]`: how the administrator of this node reaches it.
+// `[admin]`: the management API of this node.
 import type { Fields } from "../table.ts"
-import { text } from "../settingCodecs.ts"
+import { filePath } from "../settingCodecs.ts"
 
 export interface AdminSettings {
-  /** Path of the socket file of the management API, relative to the data directory; "" for none. */
+  /** Path of the API's socket file, relative to the data directory; "" = none. */
   readonly socket: string
 }
 
 export const adminDefaults: AdminSettings = { socket: "emqttd.sock" }
 
 export const admin: Fields<AdminSettings> = {
-  socket: ["socket", text(`the path of a socket file, or "" for none`, (value) => !value.includes("\0"))]
+  socket: ["socket", filePath(`the path of a socket file, or "" for none`)]
 }

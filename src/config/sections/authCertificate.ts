@@ -1,11 +1,11 @@
-// `[auth_certificate]`: which client certificates let a client in by themselves.
+// `[auth_certificate]`: which client certificates are sufficient to connect.
 import { text, textList } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface AuthCertificateSettings {
-  /** Names of listeners; empty: all that verify client certificates. */
+  /** Names of listeners. Empty = all that verify client certificates. */
   readonly listeners: ReadonlyArray<string>
-  /** The whole common name; "" is any. */
+  /** Must match the whole common name; "" = any. */
   readonly commonNameRegex: string
 }
 

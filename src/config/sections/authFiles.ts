@@ -1,23 +1,23 @@
-// `[auth_client_id_file]` and `[auth_password_file]`: files of those who may come in.
+// `[auth_client_id_file]` and `[auth_password_file]`: files with the clients that may connect.
 import type { Fields } from "../table.ts"
-import { choice, text } from "../settingCodecs.ts"
+import { choice, filePath } from "../settingCodecs.ts"
 
 export interface AuthClientIdFileSettings {
-  /** The original's clients.config; "" is none. */
+  /** A file in the format of the original's clients.config; "" = none. */
   readonly path: string
-  /** What a client id comes to that is not there. */
+  /** The result for a client id that is not in the file. */
   readonly unknown: "ignore" | "deny"
 }
 
 export interface AuthPasswordFileSettings {
-  /** As mosquitto_passwd and `emqttd passwd` write it; "" is none. */
+  /** A file written by mosquitto_passwd or `emqttd passwd`; "" = none. */
   readonly path: string
 }
 
 export const authClientIdFileDefaults: AuthClientIdFileSettings = { path: "", unknown: "ignore" }
 export const authPasswordFileDefaults: AuthPasswordFileSettings = { path: "" }
 
-const path = text("a path", (value) => !value.includes("\0"))
+const path = filePath("a path")
 
 export const authClientIdFile: Fields<AuthClientIdFileSettings> = {
   path: ["path", path],

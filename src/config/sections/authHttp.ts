@@ -1,17 +1,18 @@
-// `[auth_http]`: an HTTP service that says who may come in, who is a superuser, and what clients may do (the original's auth_req, super_req
-// and acl_req). Used by the link "http" and by the rule source "http".
+// `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
+// requests are the original's auth_req, super_req and acl_req. Used by the authenticator "http" and the rule source
+// "http".
 import { Predicate, Redacted } from "effect"
 import { isSecret, type Secret } from "../Secret.ts"
-import { choice, codec, duration, integer, type SettingCodec, size, text } from "../settingCodecs.ts"
+import { choice, codec, duration, filePath, integer, type SettingCodec, size, text, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export type RequestMethod = "post" | "get" | "json"
 
 export interface AuthHttpSettings {
-  /** "" asks nobody. */
+  /** "" = no request. */
   readonly authReq: string
   readonly authReqMethod: RequestMethod
-  /** "clientid=%c,username=%u". */
+  /** Such as "clientid=%c,username=%u". */
   readonly authReqParams: string
   readonly superReq: string
   readonly superReqMethod: RequestMethod
@@ -19,23 +20,25 @@ export interface AuthHttpSettings {
   readonly aclReq: string
   readonly aclReqMethod: RequestMethod
   readonly aclReqParams: string
-  /** "name: value" each; secret. */
+  /** Each has the form "name: value". Secret. */
   readonly headers: ReadonlyArray<Secret>
-  /** PEM file; "" is the system's authorities. */
+  /** A PEM file; "" = the system's authorities. */
   readonly ca: string
-  /** 100 ms to 1 min, for one answer. */
+  /** True if HTTP_PROXY of the environment also applies to a service on this machine or in the local network. */
+  readonly proxyNearby: boolean
+  /** Time limit for one answer, 100 ms to 1 min. */
   readonly timeoutMillis: number
-  /** 1 to 1,000 requests at a time. */
+  /** Requests at the same time, 1 to 1,000. */
   readonly poolSize: number
-  /** 0 to 1,000,000 requests that wait for one of these; the next one fails. */
+  /** Requests that may wait, 0 to 1,000,000. A further request fails. */
   readonly maxWaiting: number
   /** 1 KiB to 1 MiB. */
   readonly maxAnswerBytes: number
-  /** 0 to 1,000 failures in a row after which nobody is asked for a while; 0: never. */
+  /** After this number of failures in a row, requests pause for a while. 0 to 1,000; 0 = never. */
   readonly breakerFailures: number
-  /** 100 ms to 10 min. */
+  /** Length of that pause, 100 ms to 10 min. */
   readonly breakerRestMillis: number
-  /** What the rule source comes to when there is no answer. */
+  /** The decision of the rule source if there is no answer. */
   readonly aclOnFailure: "deny" | "ignore"
 }
 
@@ -51,6 +54,7 @@ export const authHttpDefaults: AuthHttpSettings = {
   aclReqParams: "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t",
   headers: [],
   ca: "",
+  proxyNearby: false,
   timeoutMillis: 3_000,
   poolSize: 32,
   maxWaiting: 10_000,
@@ -66,8 +70,8 @@ const params = text("parameters as in name=%u,other=%c", (value) => !value.inclu
 
 const isHeaders = (value: unknown): value is ReadonlyArray<Secret> => Array.isArray(value) && value.every(isSecret)
 
-/** The name is shown, the value is not. */
-const headers: SettingCodec<ReadonlyArray<Secret>> = codec(
+/** The name of a header is shown, its value is hidden. */
+export const secretHeaders: SettingCodec<ReadonlyArray<Secret>> = codec(
   `a list of "name: value"`,
   isHeaders,
   (input) => {
@@ -89,8 +93,9 @@ export const authHttp: Fields<AuthHttpSettings> = {
   aclReq: ["acl_req", url],
   aclReqMethod: ["acl_req_method", method],
   aclReqParams: ["acl_req_params", params],
-  headers: ["headers", headers],
-  ca: ["ca", text("a file", (value) => !value.includes("\0"))],
+  headers: ["headers", secretHeaders],
+  ca: ["ca", filePath("a file")],
+  proxyNearby: ["proxy_nearby", truth],
   timeoutMillis: ["timeout", duration({ minimum: "100ms", maximum: "1m" })],
   poolSize: ["pool_size", integer(1, 1_000)],
   maxWaiting: ["max_waiting", integer(0, 1_000_000)],

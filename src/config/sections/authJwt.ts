@@ -1,6 +1,6 @@
-// `[auth_jwt]`: the tokens that let a client in, who signs them, and what their claims say.
+// `[auth_jwt]`: which tokens are accepted, who signs them, and what their claims mean.
 import { noSecret, type Secret } from "../Secret.ts"
-import { choice, duration, integer, secret, text, textList, truth } from "../settingCodecs.ts"
+import { choice, duration, filePath, integer, secret, text, textList, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export const secretAlgorithms = ["HS256", "HS384", "HS512"] as const
@@ -21,39 +21,39 @@ export const keyAlgorithms = [
 const jwtAlgorithms: ReadonlyArray<string> = [...secretAlgorithms, ...keyAlgorithms]
 
 export interface AuthJwtSettings {
-  /** Where the client hands the token over. */
+  /** The field of CONNECT with the token. */
   readonly from: "password" | "user_name"
-  /** For HS256, HS384 and HS512; 32 bytes at least. */
+  /** For HS256, HS384 and HS512. At least 32 bytes. */
   readonly secret: Secret
-  /** File with the secret; goes before `secret`. */
+  /** A file with the secret. It takes precedence over `secret`. */
   readonly secretFile: string
   readonly secretBase64: boolean
-  /** PEM file: a public key or a certificate. */
+  /** A PEM file with a public key or a certificate. */
   readonly publicKeyFile: string
   readonly jwksFile: string
   readonly jwksUrl: string
-  /** PEM file of the authorities for `jwksUrl`; "" is the system's. */
+  /** A PEM file with the authorities for `jwksUrl`; "" = those of the system. */
   readonly jwksCa: string
-  /** 1 s to 1 d: the keys are fetched anew after this. */
+  /** Time between two downloads of the keys, 1 s to 1 d. */
   readonly jwksRefreshMillis: number
-  /** 1 s to 1 h: the keys are fetched no more often than this, whatever is asked for. */
+  /** Shortest time between two downloads, even if a token has an unknown key. 1 s to 1 h. */
   readonly jwksCooldownMillis: number
-  /** 1 min to 30 d, or never: keys that could not be fetched anew for so long are trusted no more. */
+  /** Keys that could not be downloaded again for this time are no longer trusted. 1 min to 30 d, or never. */
   readonly jwksMaxAgeMillis: number
-  /** 100 ms to 1 min. */
+  /** Time limit of a download, 100 ms to 1 min. */
   readonly jwksTimeoutMillis: number
-  /** Empty: all that there is a secret or a key for. */
+  /** Empty = all algorithms for which there is a secret or a key. */
   readonly algorithms: ReadonlyArray<string>
-  /** Of which one has to be `iss`; empty: any. */
+  /** `iss` must be one of these; empty = any. */
   readonly issuer: ReadonlyArray<string>
-  /** Of which one has to be in `aud`; empty: any. */
+  /** `aud` must have one of these; empty = any. */
   readonly audience: ReadonlyArray<string>
-  /** 0 to 10 min, for `exp` and `nbf`. */
+  /** Tolerance for `exp` and `nbf`, 0 to 10 min. */
   readonly leewayMillis: number
   readonly requireExp: boolean
-  /** 256 to 65,535 bytes. */
+  /** In bytes, 256 to 65,535. */
   readonly maxTokenLength: number
-  /** A claim's name, or a way as in "/a/b"; "" is none. */
+  /** The name of a claim, or a path such as "/a/b"; "" = none. */
   readonly claimClientId: string
   readonly claimUserName: string
   readonly claimSuperuser: string
@@ -85,8 +85,8 @@ export const authJwtDefaults: AuthJwtSettings = {
   claimAcl: "acl"
 }
 
-const file = text("a file", (value) => !value.includes("\0"))
-const claim = text("the name of a claim, or a way as in /a/b", (value) => !value.includes("\0"))
+const file = filePath("a file")
+const claim = text("the name of a claim, or a path such as /a/b", (value) => !value.includes("\0"))
 const url = text("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/.test(value))
 const isAlgorithm = (value: string): boolean => jwtAlgorithms.includes(value)
 

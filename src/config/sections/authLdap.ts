@@ -1,20 +1,21 @@
-// `[auth_ldap]`: users in a directory. The client's password is tried by a bind, under a name made of a template or found by a search.
+// `[auth_ldap]`: users in an LDAP directory. The broker checks a password by a bind. The entry's name comes from a
+// template or from a search.
 import { text, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 import { backendDefaults, backendFields, type BackendSettings, template } from "./backend.ts"
 
-/** `password`: of bindDn. `tls`: StartTLS, where the address is no ldaps://. */
+/** `password` belongs to `bindDn`. `tls` turns on StartTLS if the address is not ldaps://. */
 export interface AuthLdapSettings extends BackendSettings {
-  /** "uid=%u,ou=people,dc=example,dc=org"; "" searches. */
+  /** A template such as "uid=%u,ou=people,dc=example,dc=org"; "" = search for the entry. */
   readonly dn: string
   readonly searchBase: string
-  /** "(uid=%u)" */
+  /** Such as "(uid=%u)". */
   readonly searchFilter: string
-  /** Who searches; "" is nobody. */
+  /** The entry that the broker uses to search; "" = anonymous. */
   readonly bindDn: string
-  /** Of the entry that was found: the user name from then on. "" leaves it as the client wrote it. */
+  /** This attribute of the found entry becomes the user name. "" keeps the name that the client sent. */
   readonly userNameAttribute: string
-  /** The entry of a group whose members are superusers; "" is none. */
+  /** The entry of a group whose members are superusers; "" = none. */
   readonly superGroup: string
 }
 

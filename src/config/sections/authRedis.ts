@@ -1,4 +1,5 @@
-// `[auth_redis]`: users and rules in Redis, by the original's three commands. Used by the link and by the rule source of that name.
+// `[auth_redis]`: users and rules in Redis, with the original's three commands. Used by the authenticator "redis" and
+// the rule source "redis".
 import type { Fields } from "../table.ts"
 import {
   backendDefaults,
@@ -12,13 +13,13 @@ import {
 } from "./backend.ts"
 
 export interface AuthRedisSettings extends BackendSettings, ClientRulesSettings {
-  /** Gives the password, or a list of it and the salt. */
+  /** Returns the password, or a list with password and salt. */
   readonly authCmd: string
-  /** As in passwordHash.ts. */
+  /** A format of passwordHash.ts. */
   readonly passwordHash: string
-  /** Gives 1. "" asks nobody. */
+  /** Returns 1 for a superuser. "" = no request. */
   readonly superCmd: string
-  /** Gives a hash of topics. */
+  /** Returns a hash of topics. */
   readonly aclCmd: string
 }
 

@@ -1,5 +1,5 @@
-// `[auth_postgres]` and `[auth_mysql]`: users and rules in a database, by the original's three queries. Used by the link and by the rule
-// source of that name.
+// `[auth_postgres]` and `[auth_mysql]`: users and rules in a database, with the original's three queries. Used by the
+// authenticators and the rule sources "postgres" and "mysql".
 import type { Fields } from "../table.ts"
 import {
   backendDefaults,
@@ -13,13 +13,13 @@ import {
 } from "./backend.ts"
 
 export interface AuthSqlSettings extends BackendSettings, ClientRulesSettings {
-  /** Gives the columns password, and where they are needed salt and username. */
+  /** Returns the column password, and salt and username if they are needed. */
   readonly authQuery: string
-  /** As in passwordHash.ts. */
+  /** A format of passwordHash.ts. */
   readonly passwordHash: string
-  /** Its first column: 1 or true. "" asks nobody. */
+  /** The first column is 1 or true for a superuser. "" = no query. */
   readonly superQuery: string
-  /** Gives allow, ipaddr, username, clientid, access, topic. "" is the original's. */
+  /** Returns allow, ipaddr, username, clientid, access, topic. "" = the original's query. */
   readonly aclQuery: string
 }
 

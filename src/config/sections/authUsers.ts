@@ -1,19 +1,20 @@
-// `[auth_users]` and `[auth_scram]`: the users that the node keeps itself, and how they may prove who they are without their password.
+// `[auth_users]` and `[auth_scram]`: the users in the node's own store, and how they can authenticate without sending a
+// password.
 import { type ScramMechanism, scramMechanisms } from "./scramMechanisms.ts"
 import type { Fields } from "../table.ts"
 import { choice, codec, integer, type SettingCodec } from "../settingCodecs.ts"
 
 export interface AuthUsersSettings {
-  /** What of a client is looked up. */
+  /** Which field of CONNECT identifies the user. */
   readonly key: "user_name" | "client_id"
-  /** 0 to 10,000,000: users that `emqttd ctl users add` takes. */
+  /** Limit of users for `emqttd ctl users add`, 0 to 10,000,000. */
   readonly maxUsers: number
 }
 
 export interface AuthScramSettings {
-  /** Offered to clients of MQTT 5; none: no enhanced authentication. */
+  /** Offered to MQTT 5 clients. Empty = no enhanced authentication. */
   readonly mechanisms: ReadonlyArray<ScramMechanism>
-  /** 4,096 to 1,000,000: for passwords that are set from now on. */
+  /** For new passwords, 4,096 to 1,000,000. */
   readonly iterations: number
 }
 
@@ -44,6 +45,6 @@ export const authUsers: Fields<AuthUsersSettings> = {
 
 export const authScram: Fields<AuthScramSettings> = {
   mechanisms: ["mechanisms", mechanisms],
-  // RFC 7677, section 4: 4,096 at the least
+  // RFC 7677, section 4: at least 4,096.
   iterations: ["iterations", integer(4_096, 1_000_000)]
 }

@@ -1,52 +1,61 @@
-// `[authentication]`: who is asked who a client is, in which order, and what holds when that fails.
+// `[authentication]`: which authenticators check a client, in which order, and what happens if one fails.
 import type { Fields } from "../table.ts"
+import { databaseTypes } from "./databases.ts"
 import { choice, codec, duration, integer, type SettingCodec } from "../settingCodecs.ts"
 
-export const linkTypes = [
+export const authenticatorTypes = [
   "client_id_file",
   "password_file",
   "users",
   "jwt",
   "http",
-  "postgres",
-  "mysql",
-  "redis",
+  ...databaseTypes,
   "ldap",
   "certificate",
   "anonymous"
 ] as const
 
-export type LinkType = typeof linkTypes[number]
+export type AuthenticatorType = typeof authenticatorTypes[number]
 
 export interface AuthenticationSettings {
-  /** Asked in this order until one allows or denies. */
-  readonly links: ReadonlyArray<LinkType>
-  /** What a link that fails or takes too long comes to. */
+  /** The authenticators are asked in this order until one allows or denies. */
+  readonly links: ReadonlyArray<AuthenticatorType>
+  /** The result of an authenticator that fails or takes too long. */
   readonly onFailure: "deny" | "ignore"
-  /** What becomes of who is connected and would not be let in any more after a reload. */
+  /** After a reload, connected clients that may no longer connect are disconnected or kept. */
   readonly whenRevoked: "disconnect" | "keep"
-  /** 100ms to 5m: for the answer of one link. */
+  /** Time limit for the answer of one authenticator, 100 ms to 5 min. */
   readonly timeoutMillis: number
-  /** 1 to 1,000,000: clients that wait for an answer at a time. The next one: CONNACK 0x89 Server busy. */
+  /**
+   * Clients that may wait for an answer at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server
+   * busy.
+   */
   readonly maxWaiting: number
-  /** 1 to 64: passwords that are checked at a time, each on a thread of its own. */
+  /** Passwords checked at the same time, each on its own thread. 1 to 64. */
   readonly hashesAtATime: number
-  /** 0 to 100,000: those that wait for it. The next one: CONNACK 0x89 Server busy. */
+  /** Passwords that may wait for a check, 0 to 100,000. A further client gets CONNACK 0x89 Server busy. */
   readonly hashesWaiting: number
-  /** 0 to 1,000,000: clients whose good password is remembered. */
+  /** The same limit for one address, 0 to 100,000. A further client gets CONNACK 0x89 Server busy. */
+  readonly hashesWaitingPerAddress: number
+  /** Clients whose correct password is remembered, 0 to 1,000,000. */
   readonly cacheSize: number
-  /** 0 or 1s to 1d: for so long. */
+  /** How long it is remembered, 1 s to 1 d, or 0. */
   readonly cacheTtlMillis: number
-  /** 0 to 10,000 different wrong passwords in the window, from one address, or for one client id; 0 is any number. */
+  /** How long the same wrong password is rejected without a check, 1 s to 1 min, or 0. */
+  readonly refusalTtlMillis: number
+  /**
+   * Different wrong passwords allowed within the window, from one address or for one client id. 0 to 10,000; 0 = any
+   * number.
+   */
   readonly failuresPerAddress: number
   readonly failuresPerClientId: number
-  /** 1s to 1d. */
+  /** Length of the window, 1 s to 1 d. */
   readonly failureWindowMillis: number
-  /** 1s to 1d: for so long it is not listened to then. */
+  /** After too many wrong passwords, further attempts are rejected for this time. 1 s to 1 d. */
   readonly failurePauseMillis: number
-  /** 100 to 1,000,000 addresses, and as many client ids. */
+  /** Addresses to remember, and the same number of client ids. 100 to 1,000,000. */
   readonly failuresRemembered: number
-  /** Who may come in with a client id whose session is there. */
+  /** "same_user" allows only the same user to take over the session of a client id. */
   readonly takeover: "anyone" | "same_user"
 }
 
@@ -57,9 +66,11 @@ export const authenticationDefaults: AuthenticationSettings = {
   timeoutMillis: 5_000,
   maxWaiting: 10_000,
   hashesAtATime: 2,
-  hashesWaiting: 128,
+  hashesWaiting: 256,
+  hashesWaitingPerAddress: 128,
   cacheSize: 10_000,
   cacheTtlMillis: 60_000,
+  refusalTtlMillis: 5_000,
   failuresPerAddress: 20,
   failuresPerClientId: 20,
   failureWindowMillis: 60_000,
@@ -68,19 +79,31 @@ export const authenticationDefaults: AuthenticationSettings = {
   takeover: "anyone"
 }
 
-const isLinks = (value: unknown): value is ReadonlyArray<LinkType> => Array.isArray(value)
+const isLinks = (value: unknown): value is ReadonlyArray<AuthenticatorType> => Array.isArray(value)
 
-const readLinks = (input: unknown): ReadonlyArray<LinkType> | undefined => {
+const readLinks = (input: unknown): ReadonlyArray<AuthenticatorType> | undefined => {
   const list = typeof input === "string" ? input.split(",").map((one) => one.trim()).filter((one) => one !== "") : input
   if (!Array.isArray(list) || list.length === 0 || new Set(list).size < list.length) return undefined
-  const links = list.flatMap((one) => linkTypes.find((type) => type === one) ?? [])
+  const links = list.flatMap((one) => authenticatorTypes.find((type) => type === one) ?? [])
   return links.length === list.length ? links : undefined
 }
 
-const links: SettingCodec<ReadonlyArray<LinkType>> = codec(
-  `a list of ${linkTypes.map((type) => `"${type}"`).join(", ").replace(/, ([^,]*)$/, " and $1")}, each once`,
+const linkNames = `a list of ${
+  authenticatorTypes.map((type) => `"${type}"`).join(", ").replace(/, ([^,]*)$/, " and $1")
+}`
+
+const links: SettingCodec<ReadonlyArray<AuthenticatorType>> = codec(
+  `${linkNames}, each once`,
   isLinks,
   readLinks,
+  (value) => value
+)
+
+/** For one listener. An empty list means `authentication.links`. */
+export const listenerLinks: SettingCodec<ReadonlyArray<AuthenticatorType>> = codec(
+  `${linkNames}, each once, or an empty list`,
+  isLinks,
+  (input) => input === "" || (Array.isArray(input) && input.length === 0) ? [] : readLinks(input),
   (value) => value
 )
 
@@ -92,8 +115,10 @@ export const authentication: Fields<AuthenticationSettings> = {
   maxWaiting: ["max_waiting", integer(1, 1_000_000)],
   hashesAtATime: ["hashes_at_a_time", integer(1, 64)],
   hashesWaiting: ["hashes_waiting", integer(0, 100_000)],
+  hashesWaitingPerAddress: ["hashes_waiting_per_address", integer(0, 100_000)],
   cacheSize: ["cache_size", integer(0, 1_000_000)],
   cacheTtlMillis: ["cache_ttl", duration({ minimum: "1s", maximum: "1d", zero: true })],
+  refusalTtlMillis: ["refusal_ttl", duration({ minimum: "1s", maximum: "1m", zero: true })],
   failuresPerAddress: ["failures_per_address", integer(0, 10_000)],
   failuresPerClientId: ["failures_per_client_id", integer(0, 10_000)],
   failureWindowMillis: ["failure_window", duration({ minimum: "1s", maximum: "1d" })],

@@ -2,50 +2,43 @@
 import type { Fields } from "../table.ts"
 import { choice, codec, duration, integer, type SettingCodec, truth } from "../settingCodecs.ts"
 import { isTree } from "../SettingsSource.ts"
+import { databaseTypes } from "./databases.ts"
 
-const sourceTypes = [
-  "default",
-  "acl_config",
-  "mosquitto",
-  "toml",
-  "built_in",
-  "jwt",
-  "http",
-  "postgres",
-  "mysql",
-  "redis"
-] as const
-/** Those that have no path. */
-const withoutPath: ReadonlySet<string> = new Set(["default", "built_in", "jwt", "http", "postgres", "mysql", "redis"])
+const fileTypes = ["acl_config", "mosquitto", "toml"] as const
+const serviceTypes = ["built_in", "jwt", "http", ...databaseTypes] as const
+const sourceTypes = ["default", ...fileTypes, ...serviceTypes] as const
 
 /**
- * "default" is the original's default file, "built_in" what `emqttd ctl acl` keeps in the store, "jwt" what a client
- * has brought along, "http" the service of `[auth_http]`, and so on.
+ * "default" has the original's default rules. "built_in" has the rules of `emqttd ctl acl` in the store. "jwt" has the
+ * rules in a client's token. "http" asks the service of `[auth_http]`. The databases work in the same way.
  */
 export type RuleSourceType = typeof sourceTypes[number]
 
 export interface RuleSource {
   readonly type: RuleSourceType
-  /** "" for those that are no file. */
+  /** "" for sources that are not files. */
   readonly path: string
 }
 
 export interface AuthorizationSettings {
-  /** Asked in this order; the first with a rule that matches decides. */
+  /** Asked in this order. The first source with a matching rule decides. */
   readonly sources: ReadonlyArray<RuleSource>
-  /** What holds when no rule matches. */
+  /** The decision if no rule matches. */
   readonly noMatch: "allow" | "deny"
-  /** What a denied PUBLISH of an MQTT 3.x client comes to. */
+  /** The reaction to a denied PUBLISH of an MQTT 3.x client. */
   readonly denyAction: "ignore" | "disconnect"
-  /** What a client comes to whose subscription the rules of a reload deny: it loses the subscription, or its connection. */
+  /** If a reload denies a subscription, its client loses the subscription or the connection. */
   readonly whenRevoked: "unsubscribe" | "disconnect"
-  /** Whether a denied topic denies every SUBSCRIBE that could bring its messages, not only those that the original denies. */
+  /**
+   * True if a denied topic denies every subscription that matches it. False if it denies only the subscriptions that
+   * the original denies.
+   */
   readonly denyCovers: boolean
-  /** 0 to 1,000,000: rules that `emqttd ctl acl add` takes. */
+  /** Limit of rules for `emqttd ctl acl add`, 0 to 1,000,000. */
   readonly maxBuiltInRules: number
-  /** 0 to 65,536: topics a connection remembers the answer for. */
+  /** Topics for which a connection remembers the decision, 0 to 65,536. */
   readonly cacheSize: number
-  /** 0 to 1 d: for so long a connection keeps what a source like "http" has answered. */
+  /** How long a connection keeps an answer of a queried source such as "http", 0 to 1 d. */
   readonly cacheTtlMillis: number
 }
 
@@ -60,15 +53,21 @@ export const authorizationDefaults: AuthorizationSettings = {
   cacheTtlMillis: 60_000
 }
 
+/** "a", "b" or "c" */
+const oneOf = (types: ReadonlyArray<string>): string =>
+  types.map((type) => `"${type}"`).join(", ").replace(/, ([^,]*)$/, " or $1")
+
 const isSources = (value: unknown): value is ReadonlyArray<RuleSource> => Array.isArray(value)
 
 const sourceOf = (type: unknown, path: unknown): RuleSource | undefined => {
   const known = sourceTypes.find((one) => one === type)
-  if (known === undefined || typeof path !== "string" || withoutPath.has(known) !== (path === "")) return undefined
+  if (known === undefined || typeof path !== "string") return undefined
+  const isFile = fileTypes.some((one) => one === known)
+  if (isFile === (path === "")) return undefined
   return { type: known, path }
 }
 
-/** A list of tables; from the environment and from flags: "acl_config:etc/acl.config, default". */
+/** A list of tables. In the environment and in flags it is a text such as "acl_config:etc/acl.config, default". */
 const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
   const list = typeof input === "string" ? input.split(",").map((one) => one.trim()).filter((one) => one !== "") : input
   if (!Array.isArray(list)) return undefined
@@ -87,7 +86,7 @@ const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
 }
 
 const ruleSources: SettingCodec<ReadonlyArray<RuleSource>> = codec(
-  `a list of { type = "default" }, { type = "built_in", "jwt", "http", "postgres", "mysql" or "redis" } and { type = "acl_config", "mosquitto" or "toml", path = "FILE" }`,
+  `a list of { type = "default" }, { type = ${oneOf(serviceTypes)} } and { type = ${oneOf(fileTypes)}, path = "FILE" }`,
   isSources,
   readSources,
   (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path })

@@ -1,30 +1,31 @@
-// What the tables of all databases have in common: where it is, TLS, how many sessions, how long, when it is given up for a while.
-// Used by auth_postgres, auth_mysql, auth_redis and auth_ldap. Invariant: the address holds no password, so that it may be shown.
+// The settings that all databases have in common: address, TLS, number of connections, time limits and pauses. Used by
+// auth_postgres, auth_mysql, auth_redis and auth_ldap.
+// Invariant: the address has no password, so it may be shown.
 import { Effect, Predicate, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { noSecret, type Secret } from "../Secret.ts"
-import { choice, duration, integer, secret, type SettingCodec, text, truth } from "../settingCodecs.ts"
+import { choice, duration, filePath, integer, secret, type SettingCodec, text, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface BackendSettings {
-  /** Without a password. "" where the back end is not used. */
+  /** Without a password. "" if the database is not used. */
   readonly url: string
   readonly password: Secret
   readonly tls: boolean
-  /** False: whoever answers is believed. */
+  /** False = any certificate of the server is accepted. */
   readonly tlsVerify: boolean
-  /** PEM files; "" is the runtime's authorities, or no certificate. */
+  /** PEM files. "" = the runtime's authorities, or no certificate. */
   readonly ca: string
   readonly certificate: string
   readonly key: string
-  /** 100 ms to 1 min: from a request to its answer, waiting and connecting among it. */
+  /** Time limit from a request to its answer, including waiting and connecting. 100 ms to 1 min. */
   readonly timeoutMillis: number
-  /** 1 to 256 sessions. */
+  /** Number of connections, 1 to 256. */
   readonly poolSize: number
-  /** 0 to 1,000,000 requests that wait for one of these; the next one fails. */
+  /** Requests that may wait for a connection, 0 to 1,000,000. A further request fails. */
   readonly maxWaiting: number
-  /** 0 to 1,000 failures in a row after which nobody is asked for a while; 0: never. */
+  /** After this number of failures in a row, requests pause for a while. 0 to 1,000; 0 = never. */
   readonly breakerFailures: number
-  /** 100 ms to 10 min. */
+  /** Length of that pause, 100 ms to 10 min. */
   readonly breakerRestMillis: number
 }
 
@@ -43,7 +44,7 @@ export const backendDefaults: BackendSettings = {
   breakerRestMillis: 10_000
 }
 
-/** Its fault does not quote what it got: there may be a password in it. */
+/** The error does not quote the value, because it may contain a password. */
 const address = (schemes: ReadonlyArray<string>, example: string): SettingCodec<string> => {
   const isAddress = (value: string): boolean => {
     if (value === "") return true
@@ -65,7 +66,7 @@ const address = (schemes: ReadonlyArray<string>, example: string): SettingCodec<
   ))
 }
 
-const file = text("a file", (value) => !value.includes("\0"))
+const file = filePath("a file")
 
 export const backendFields = (schemes: ReadonlyArray<string>, example: string): Fields<BackendSettings> => ({
   url: ["url", address(schemes, example)],
@@ -82,17 +83,19 @@ export const backendFields = (schemes: ReadonlyArray<string>, example: string): 
   breakerRestMillis: ["breaker_rest", duration({ minimum: "100ms", maximum: "10m" })]
 })
 
-/** What a query, a command or the name of an entry is made of. */
+/** The template of a query, a command or an entry's name. */
 export const template = text("a text with placeholders", (value) => !value.includes("\0"))
-export const passwordForm = text("a form of passwords, as in sha256 or salt,sha256", (value) => !value.includes("\0"))
+export const passwordForm = text("a password format, such as sha256 or salt,sha256", (value) => !value.includes("\0"))
 
-/** Of the rules that are fetched for one client. */
+/** Settings for rules that are read for each client. */
 export interface ClientRulesSettings {
-  /** 1 to 100,000 rules of one client; one who has more is let in with none of them, as aclOnFailure says. */
+  /** Limit of rules for one client, 1 to 100,000. If a client has more, `aclOnFailure` applies. */
   readonly maxRules: number
-  /** What holds for a client whose rules cannot be fetched: it stays out, or the source has no rules for it. */
+  /**
+   * If a client's rules cannot be read, "deny" rejects the client, and "ignore" continues without rules of this source.
+   */
   readonly aclOnFailure: "deny" | "ignore"
-  /** 1 s to 30 days: rules of those who are connected are fetched again; Infinity: only with a reload. */
+  /** Time between two reads of the rules of connected clients, 1 s to 30 d. Infinity = only after a reload. */
   readonly aclRefreshMillis: number
 }
 

@@ -1,19 +1,22 @@
-// `[bans]`: what becomes of who is banned, and who bans itself by coming and going.
+// `[bans]`: how bans work, and when a client that reconnects too often is banned.
 import { duration, integer, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface BansSettings {
-  /** 0 to 10,000,000 bans; full: another one is refused, and one for flapping is only logged. */
+  /** Limit of bans, 0 to 10,000,000. Above it a new ban is rejected, and one for flapping is only logged. */
   readonly maxBans: number
-  /** Whether a ban ends the connections of those whom it concerns. */
+  /** True if a new ban also disconnects connected clients. */
   readonly dropConnected: boolean
-  /** 0 to 100,000: so often within the window a client id may go before it is banned; 0 is off. */
+  /** A client id is banned after this number of disconnects within the window. 0 to 100,000; 0 = off. */
   readonly flappingDisconnects: number
-  /** 1 s to 24 h. */
+  /** Length of the window, 1 s to 24 h. */
   readonly flappingWindowMillis: number
-  /** 1 s to 3650 d: how long it is banned. */
+  /** Length of the ban, 1 s to 3650 d. */
   readonly flappingBanMillis: number
-  /** 16 to 10,000,000 client ids that are counted; full: the one that went first is forgotten. */
+  /**
+   * Client ids whose disconnects are counted, 16 to 10,000,000. Above it the one with the oldest disconnect is
+   * forgotten.
+   */
   readonly flappingTracked: number
 }
 

@@ -1,60 +1,80 @@
-// `[cluster]`: the other nodes that this one makes one broker with. Off as long as `listen`, `peers` and `discovery` are empty.
+// `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
 import { choice, duration, hiddenText, integer, size, text, textList, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface ClusterSettings {
-  /** 1 to 255 characters. Nodes of another name are not let in. */
+  /** 1 to 255 characters. Nodes with another cluster name are rejected. */
   readonly name: string
-  /** host:port where the other nodes reach this one, or unix:/path; "": see `listensOn`. */
+  /**
+   * host:port at which other nodes reach this one, or unix:/path. For "" see `clusterListensOn` in nodeAddresses.ts.
+   */
   readonly listen: string
-  /** host:port that the others are told; "": where it listens, or this machine's first address. */
+  /** host:port that other nodes are given. "" = the listening address, or this machine's first address. */
   readonly advertise: string
-  /** host:port of any members, host alone for port 4370, or unix:/path. */
+  /** host:port of some members, a host alone for port 4370, or unix:/path. */
   readonly peers: ReadonlyArray<string>
-  /** A DNS name whose addresses are members: `host:port` (A, AAAA) or `_service._tcp.name` (SRV); "": none. */
+  /** A DNS name whose addresses are members: `host:port` (A, AAAA) or `_service._tcp.name` (SRV); "" = none. */
   readonly discovery: string
-  /** 1 s to 1 h. How often it is asked, and the peers of the settings that are no members are tried. */
+  /**
+   * Time between two DNS queries, and between two attempts to reach configured peers that are not members. 1 s to 1 h.
+   */
   readonly discoveryIntervalMillis: number
-  /** All members have the same. "": only nodes of this machine. Secret. */
+  /** The same on all members. "" = only nodes of the same user on this machine. Secret. */
   readonly secret: string
-  /** A file that has it, instead of `secret`. */
+  /** A file with the secret, instead of `secret`. */
   readonly secretFile: string
-  /** TLS between the nodes, both sides with a certificate that `ca` has signed. */
+  /** For an upgrade: accepts nodes of release 0.1.0, whose links are neither encrypted nor authenticated. */
+  readonly allowProtocol1: boolean
+  /** TLS between the nodes. Both sides need a certificate signed by `ca`. */
   readonly tls: boolean
   readonly certificate: string
   readonly key: string
   readonly ca: string
-  /** What a node does for clients while it sees no more than half of the members. */
+  /** Whether the node serves clients while it can reach no more than half of the members. */
   readonly minority: "serve" | "refuse"
-  /** 1 min to 3650 d. How long a dead member is remembered, and what it is owed is kept. */
+  /** How long a dead member is remembered, with the messages that wait for it. 1 min to 3650 d. */
   readonly forgetAfterMillis: number
-  /** 2 to 10,000 members, dead ones among them; one more is not let in. */
+  /** Limit of members, dead ones included. 2 to 10,000. Further nodes are rejected. */
   readonly maxMembers: number
-  /** 100 ms to 1 min. */
+  /** Time between two probes of members, 100 ms to 1 min. */
   readonly probeIntervalMillis: number
-  /** 50 ms to 1 min. An answer that takes longer is asked for by way of others. */
+  /** After this time without an answer, other members are asked to probe too. 50 ms to 1 min. */
   readonly probeTimeoutMillis: number
-  /** 500 ms to 10 min. So long has a suspected member to be heard of before it counts as dead. */
+  /** A suspected member that does not answer within this time counts as dead. 500 ms to 10 min. */
   readonly suspicionTimeoutMillis: number
-  /** 500 ms to 1 min. A link that is silent for five of them is closed. */
+  /** Time between two heartbeats of a link, 500 ms to 1 min. A link that is silent for five of them is closed. */
   readonly heartbeatIntervalMillis: number
-  /** 500 ms to 1 min. TCP, TLS and the handshake of a link. */
+  /** Time limit for TCP, TLS and the handshake of a link, 500 ms to 1 min. */
   readonly connectTimeoutMillis: number
-  /** 100 ms to 1 h. The longest pause between two attempts to reach a member. */
+  /** Unauthenticated connections allowed from one address (IPv6: from one /64 network), 8 to 512. */
+  readonly maxHandshakesPerAddress: number
+  /** The longest pause between two attempts to reach a member, 100 ms to 1 h. */
   readonly maxBackoffMillis: number
-  /** 256 KiB to 512 MiB. A longer frame ends its link. */
+  /** 256 KiB to 512 MiB. A longer frame closes its link. */
   readonly maxFrameBytes: number
-  /** 100 ms to 1 min. A CONNECT that no member answers for is served without asking the others. */
+  /**
+   * If no member confirms a client id within this time, the node serves the CONNECT without the others. 100 ms to 1
+   * min.
+   */
   readonly claimTimeoutMillis: number
-  /** 1 s to 10 min. A step of a session's move to another node that takes longer is given up; the session stays where it was. */
+  /**
+   * Time limit for each step when a session moves to another node. After it the session stays where it was. 1 s to 10
+   * min.
+   */
   readonly takeoverTimeoutMillis: number
-  /** 0 s to 5 min. So long at most a node that stops stays in the cluster for the sessions of clients that come back elsewhere. */
+  /**
+   * How long a stopping node stays in the cluster at most, so that other nodes can take over its sessions. 0 s to 5
+   * min.
+   */
   readonly drainTimeoutMillis: number
-  /** 1 MiB to 4 GiB. What waits for one peer; beyond it the senders' own policies hold. */
+  /** Limit of bytes that wait for one peer, 1 MiB to 4 GiB. Above it each sender applies its own policy. */
   readonly maxSendQueueBytes: number
-  /** 100 ms to 10 min. A QoS 1 or 2 message that a node has not acknowledged is kept for it after this, and its publisher answered. */
+  /**
+   * If a node does not acknowledge a QoS 1 or 2 message within this time, the message is stored for it and the
+   * publisher gets its acknowledgement. 100 ms to 10 min.
+   */
   readonly forwardTimeoutMillis: number
-  /** 1 to 10,000,000 messages, and 1 MiB to 64 GiB, that are kept for one node. */
+  /** Limits of what is stored for one node: 1 to 10,000,000 messages, and 1 MiB to 64 GiB. */
   readonly outboxMessages: number
   readonly outboxBytes: number
   readonly outboxWhenFull: "drop_oldest" | "drop_newest"
@@ -73,6 +93,7 @@ export const clusterDefaults: ClusterSettings = {
   discoveryIntervalMillis: 30 * SECOND,
   secret: "",
   secretFile: "",
+  allowProtocol1: false,
   tls: false,
   certificate: "",
   key: "",
@@ -85,6 +106,7 @@ export const clusterDefaults: ClusterSettings = {
   suspicionTimeoutMillis: 5 * SECOND,
   heartbeatIntervalMillis: 2 * SECOND,
   connectTimeoutMillis: 5 * SECOND,
+  maxHandshakesPerAddress: 64,
   maxBackoffMillis: 10 * SECOND,
   claimTimeoutMillis: 5 * SECOND,
   takeoverTimeoutMillis: 10 * SECOND,
@@ -101,11 +123,11 @@ export const clusterPort = 4370
 
 export interface NodeAddress {
   readonly host: string
-  /** 0 on a Unix socket, and where the system is to choose. */
+  /** 0 on a Unix socket, or if the system should choose a port. */
   readonly port: number
 }
 
-/** host, host:port, [v6]:port, [v6], or unix:/path; undefined: none of them. */
+/** Parses host, host:port, [v6]:port, [v6] or unix:/path. Returns undefined for any other text. */
 export const nodeAddressOf = (text: string): NodeAddress | undefined => {
   if (text.startsWith("unix:")) {
     return text.length > "unix:".length && !text.includes("\0") ? { host: text, port: 0 } : undefined
@@ -129,6 +151,7 @@ export const cluster: Fields<ClusterSettings> = {
   discoveryIntervalMillis: ["discovery_interval", duration({ minimum: "1s", maximum: "1h" })],
   secret: ["secret", hiddenText("a text of at most 1,024 characters", (value) => value.length <= 1_024)],
   secretFile: ["secret_file", file],
+  allowProtocol1: ["allow_protocol_1", truth],
   tls: ["tls", truth],
   certificate: ["certificate", file],
   key: ["key", file],
@@ -141,6 +164,7 @@ export const cluster: Fields<ClusterSettings> = {
   suspicionTimeoutMillis: ["suspicion_timeout", duration({ minimum: "500ms", maximum: "10m" })],
   heartbeatIntervalMillis: ["heartbeat_interval", duration({ minimum: "500ms", maximum: "1m" })],
   connectTimeoutMillis: ["connect_timeout", duration({ minimum: "500ms", maximum: "1m" })],
+  maxHandshakesPerAddress: ["max_handshakes_per_address", integer(8, 512)],
   maxBackoffMillis: ["max_backoff", duration({ minimum: "100ms", maximum: "1h" })],
   claimTimeoutMillis: ["claim_timeout", duration({ minimum: "100ms", maximum: "1m" })],
   takeoverTimeoutMillis: ["takeover_timeout", duration({ minimum: "1s", maximum: "10m" })],
@@ -153,6 +177,6 @@ export const cluster: Fields<ClusterSettings> = {
   outboxWhenFull: ["outbox_when_full", choice(["drop_oldest", "drop_newest"])]
 }
 
-/** Nothing of the cluster is started where this is false. */
+/** If this is false, no part of the cluster is started. */
 export const isClustered = ({ discovery, listen, peers }: ClusterSettings): boolean =>
   listen !== "" || discovery !== "" || peers.length > 0

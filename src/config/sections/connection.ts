@@ -1,56 +1,72 @@
-// `[connection]`: what one client may send, and what it is told at CONNECT.
+// `[connection]`: what a client may send, and what CONNACK announces.
 import type { Fields } from "../table.ts"
 import { choice, decimal, duration, integer, mqttText, size, truth } from "../settingCodecs.ts"
 
 export interface ConnectionSettings {
-  /** 100 ms to 10 min. From the accepted socket to its whole CONNECT; later: closed. */
+  /** Time limit from accepting a socket to its complete CONNECT, 100 ms to 10 min. After it the socket is closed. */
   readonly connectTimeoutMillis: number
   /**
-   * Bytes, 128 to 268,435,460. Announced to MQTT 5; a larger packet: DISCONNECT 0x95 Packet too large, before its body
-   * is kept.
+   * In bytes, 128 to 268,435,460. Announced to MQTT 5 clients. A larger packet gets DISCONNECT 0x95 Packet too large
+   * before its body is stored. The default is smaller in a cluster, see `fitPacketSize`.
    */
   readonly maxPacketSize: number
   /**
-   * Bytes, 128 to 268,435,460; `maxPacketSize` where that is smaller. Of a CONNECT, and of what follows until it is answered: what one whom nobody
-   * knows yet can make the broker hold.
+   * Limit in bytes for a CONNECT and for the packets after it until it is answered. It bounds the memory that an
+   * unknown client can use. 128 to 268,435,460, or `maxPacketSize` if that is smaller.
    */
   readonly maxConnectSize: number
-  /** Bytes, 23 to 65535. Longer: CONNACK 0x85 Client Identifier not valid (3.x: 2). */
+  /** In bytes, 23 to 65535. A longer client id gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
   readonly maxClientIdLength: number
-  /** 1 to 10; 1.5 is the specification's. No packet for so many keep alives: DISCONNECT 0x8D Keep Alive timeout. */
+  /**
+   * A client that is silent for this number of keep alives gets DISCONNECT 0x8D Keep Alive timeout. 1 to 10; the
+   * specification has 1.5.
+   */
   readonly keepAliveMultiplier: number
-  /** 0 to 65535; 0 is any. A longer or absent Keep Alive is replaced by this, told to MQTT 5 as Server Keep Alive. */
+  /**
+   * In seconds, 0 to 65535; 0 = any. Replaces a longer or absent Keep Alive. MQTT 5 clients get it as Server Keep
+   * Alive.
+   */
   readonly maxKeepAliveSeconds: number
-  /** 1 to 1024. Deeper: DISCONNECT 0x90 Topic Name invalid (PUBLISH), SUBACK 0x8F Topic Filter invalid. */
+  /** 1 to 1024. Deeper topics get DISCONNECT 0x90 Topic Name invalid (PUBLISH) or SUBACK 0x8F Topic Filter invalid. */
   readonly maxTopicLevels: number
-  /** Bytes, 1 to 65535. Longer: as maxTopicLevels. */
+  /** In bytes, 1 to 65535. Longer topics get the same answers as with `maxTopicLevels`. */
   readonly maxTopicLength: number
   /**
-   * 0 to 65535: topic aliases a client may set here, announced to MQTT 5. Above it: DISCONNECT 0x94 Topic Alias
-   * invalid.
+   * Topic aliases that a client may set, 0 to 65535. Announced to MQTT 5 clients. A higher alias gets DISCONNECT 0x94
+   * Topic Alias invalid.
    */
   readonly topicAliasMaximum: number
-  /** 0 to 65535: topic aliases we set towards a client (at most its own Topic Alias Maximum); 0: none. */
+  /** Topic aliases that the broker sets, 0 to 65535, but never more than the client's Topic Alias Maximum. 0 = none. */
   readonly outgoingTopicAliasMaximum: number
   /**
-   * 1 to 65535, at most session.maxAwaitingPubrel; unfinished QoS 1/2 PUBLISH of a client. Above it: DISCONNECT 0x93.
+   * Unfinished QoS 1 and 2 PUBLISH packets allowed for a client, 1 to 65535, at most session.maxAwaitingPubrel. Above
+   * it: DISCONNECT 0x93.
    */
   readonly receiveMaximum: number
-  /** Bytes, 4 KiB to 1 GiB. More waiting in a socket: QoS 0 is dropped (counted), QoS 1 and 2 wait in the queue. */
+  /**
+   * In bytes, 4 KiB to 1 GiB. If more waits in a socket, QoS 0 messages are dropped and counted, and QoS 1 and 2
+   * messages wait in the queue.
+   */
   readonly writeHighWatermarkBytes: number
-  /** Bytes read and not yet worked on, 1 KiB to 16 MiB. Full: the socket is not read until all is done; one read brings 512 KiB at most. */
+  /**
+   * Limit of received bytes that are not handled yet, 1 KiB to 16 MiB. When it is reached, the socket is not read until
+   * all of them are handled. One read brings at most 512 KiB.
+   */
   readonly mailboxBytes: number
-  /** Where MQTT 5 clients are sent when the node shuts down or is too busy (Server Reference); "" is nowhere. */
+  /**
+   * The server to which MQTT 5 clients are redirected when the node shuts down or is overloaded (Server Reference); ""
+   * = none.
+   */
   readonly serverReference: string
-  /** The answer to Request Response Information; "" is no answer. */
+  /** The answer to Request Response Information; "" = none. */
   readonly responseInformation: string
-  /** false: CONNACK says so; a retained PUBLISH or Will is answered with 0x9A Retain not supported. */
+  /** If false, CONNACK says so, and a retained PUBLISH or Will gets 0x9A Retain not supported. */
   readonly retainAvailable: boolean
-  /** false: SUBACK 0xA2 Wildcard Subscriptions not supported. */
+  /** If false, wildcard filters get SUBACK 0xA2 Wildcard Subscriptions not supported. */
   readonly wildcardAvailable: boolean
-  /** false: SUBACK 0x9E Shared Subscriptions not supported. */
+  /** If false, shared filters get SUBACK 0x9E Shared Subscriptions not supported. */
   readonly sharedAvailable: boolean
-  /** A PUBLISH or Will above it: 0x9B QoS not supported. SUBSCRIBE is granted at most this. */
+  /** A PUBLISH or Will with a higher QoS gets 0x9B QoS not supported. Subscriptions are granted at most this QoS. */
   readonly maximumQoS: 0 | 1 | 2
 }
 
@@ -60,7 +76,7 @@ const MIB = 1024 * 1024
 
 export const connectionDefaults: ConnectionSettings = {
   connectTimeoutMillis: 10 * SECOND,
-  maxPacketSize: MIB,
+  maxPacketSize: 16 * MIB,
   maxConnectSize: 128 * KIB,
   maxClientIdLength: 1024,
   keepAliveMultiplier: 1.5,

@@ -5,21 +5,29 @@ import type { Fields } from "../table.ts"
 const GIB = 1024 * 1024 * 1024
 
 export interface LimitsSettings {
-  /** PUBLISH packets a second of one connection, 0 to 10,000,000; 0 is no limit. */
+  /** PUBLISH packets per second of one connection, 0 to 10,000,000; 0 = no limit. */
   readonly messageRate: number
-  /** 0 to 10,000,000: after a rest so many may come at once; 0: those of one second. */
+  /** Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = those of one second. */
   readonly messageBurst: number
-  /** Bytes of PUBLISH packets a second of one connection, 0 to 1 GiB; 0 is no limit. */
+  /** Bytes of PUBLISH packets per second of one connection, 0 to 1 GiB; 0 = no limit. */
   readonly byteRate: number
-  /** 0 to 1 GiB; 0: those of one second. */
+  /** Bytes that a client may send at once after a pause, 0 to 1 GiB. 0 = those of one second. */
   readonly byteBurst: number
-  /** What a client above them comes to: it is read slower, its messages are refused (0x97), it is sent away (0x97). */
+  /**
+   * The reaction to a client above a limit: the broker reads it more slowly, rejects its messages (0x97), or
+   * disconnects it (0x97).
+   */
   readonly whenExceeded: "slow" | "refuse" | "disconnect"
-  /** New connections a second from one address (IPv6: one /64), 0 to 1,000,000; 0 is no limit. Above: CONNACK 0x9F (3.x: 3). */
+  /**
+   * New connections per second from one address (IPv6: from one /64 network), 0 to 1,000,000; 0 = no limit. Above it:
+   * CONNACK 0x9F (3.x: 3).
+   */
   readonly connectionRatePerAddress: number
-  /** 0 to 1,000,000; 0: those of one second. */
+  /** Connections that an address may open at once after a pause, 0 to 1,000,000. 0 = those of one second. */
   readonly connectionBurstPerAddress: number
-  /** 16 to 10,000,000: addresses whose rate is known; full: the one that has been quiet the longest is forgotten. */
+  /**
+   * Addresses whose rate is remembered, 16 to 10,000,000. Above it the address that was inactive longest is forgotten.
+   */
   readonly trackedAddresses: number
 }
 
@@ -34,7 +42,7 @@ export const limitsDefaults: LimitsSettings = {
   trackedAddresses: 65_536
 }
 
-/** Of one client; a zone may have its own. */
+/** The limits of one client. A zone may change them. */
 export const clientLimits: Fields<
   Pick<LimitsSettings, "messageRate" | "messageBurst" | "byteRate" | "byteBurst" | "whenExceeded">
 > = {

@@ -1,71 +1,84 @@
-// `[listeners.<name>]`: one address on which clients are accepted, what is spoken there, and who may knock.
+// `[listeners.<name>]`: an address on which clients are accepted, its protocol, and which clients may connect.
 import type { Fields } from "../table.ts"
 import { choice, cidrList, duration, integer, text, textList, truth } from "../settingCodecs.ts"
+import { type AuthenticatorType, listenerLinks } from "./authentication.ts"
 import { webSocketDefaults, webSocketFields, type WebSocketSettings } from "./webSocket.ts"
 
 export const listenerTypes = ["tcp", "tls", "ws", "wss"] as const
 export type ListenerType = (typeof listenerTypes)[number]
 
-/** The ports of the original; a listener without a port takes the one of its type. */
+/** The default port of each type, as in the original. */
 export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 1883, tls: 8883, ws: 8083, wss: 8084 }
 
 export const certificateNames = ["none", "user_name_cn", "user_name_dn", "client_id_cn", "client_id_dn"] as const
 
 export interface ListenerSettings extends WebSocketSettings {
-  /** The key in the file: `[listeners.<name>]`. Letters, digits, `_` and `-`. */
+  /** The name in `[listeners.<name>]`: letters, digits, `_` and `-`. */
   readonly name: string
-  /** By default the name, if it is one of the types, else tcp. */
+  /** Default: the listener's name if it is one of the types, otherwise tcp. */
   readonly type: ListenerType
-  /** An IP address or host name; `0.0.0.0` is every IPv4 interface, `::` every IPv6 (and IPv4) one; or `unix:` and a path. */
+  /**
+   * An IP address, a host name, or `unix:` and a path. `0.0.0.0` means all IPv4 interfaces, `::` all IPv6 and IPv4
+   * interfaces.
+   */
   readonly address: string
-  /** 0 to 65535; 0 lets the system choose. In use or not permitted: exit 69. Of no meaning with `unix:`. */
+  /**
+   * 0 to 65535; 0 = the system chooses. If the port is in use or not permitted, the broker exits with code 69. Ignored
+   * with `unix:`.
+   */
   readonly port: number
-  /** Permissions of a Unix socket's file, octal. */
+  /** Permissions of a Unix socket's file, in octal. */
   readonly unixMode: string
-  /** 1 to 10,000,000. The next one is refused: CONNACK 0x97 Quota exceeded (3.x: 3). */
+  /** 1 to 10,000,000. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
   readonly maxConnections: number
   /**
-   * New connections a second, 0 to 1,000,000; 0 is no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3).
+   * New connections per second, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3).
    */
   readonly maxConnectionRate: number
-  /** 0 to 1,000,000: after a rest so many may come at once; 0: those of one second. */
+  /** Connections that may arrive at once after a pause, 0 to 1,000,000. 0 = those of one second. */
   readonly maxConnectionBurst: number
-  /** 1 to 65535; connections the kernel keeps until they are accepted (the system's own maximum applies too). */
+  /** Connections that the kernel holds until they are accepted, 1 to 65535. The system has its own maximum. */
   readonly backlog: number
+  /**
+   * After this time without traffic the kernel checks whether the client's host still answers. 10 s to 2 h; 0 = never.
+   */
+  readonly tcpKeepAliveMillis: number
   readonly enabled: boolean
-  /** 100 ms to 10 min; 0: as connection.connect_timeout. */
+  /** 100 ms to 10 min; 0 = connection.connect_timeout. */
   readonly connectTimeoutMillis: number
-  /** Networks whose clients may come in; empty: all. */
+  /** Networks whose clients may connect; empty = all. */
   readonly allow: ReadonlyArray<string>
-  /** Networks whose clients are closed at once; goes before `allow`. */
+  /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
   readonly deny: ReadonlyArray<string>
-  /** Put before every topic of these clients; `%c` is the client id, `%u` the user name; "" is none. */
+  /** A prefix for every topic of these clients. `%c` is the client id, `%u` the user name; "" = none. */
   readonly mountpoint: string
-  /** The table [zones.<name>] whose limits hold for these clients; "" is none. */
+  /** The table [zones.<name>] whose limits apply to these clients; "" = none. */
   readonly zone: string
-  /** Whether a PROXY header, version 1 or 2, comes first; a connection without one is closed then. */
+  /** The authenticators for these clients, in their order. Empty = `authentication.links`. */
+  readonly authentication: ReadonlyArray<AuthenticatorType>
+  /** True if each connection begins with a PROXY header, version 1 or 2. A connection without one is closed. */
   readonly proxyProtocol: boolean
-  /** 100 ms to 10 min, for the PROXY header to be there. */
+  /** Time limit for the PROXY header, 100 ms to 10 min. */
   readonly proxyProtocolTimeoutMillis: number
-  /** PEM file, the certificate and those that lead to its root. */
+  /** A PEM file with the certificate and its chain. */
   readonly certificate: string
-  /** PEM file. */
+  /** A PEM file. */
   readonly key: string
-  /** `server name=certificate file:key file`, for clients that ask for that name (SNI). */
+  /** `server name=certificate file:key file`, for clients that request this name (SNI). */
   readonly sniCertificates: ReadonlyArray<string>
-  /** PEM file of the authorities whose client certificates are good. */
+  /** A PEM file with the authorities that sign client certificates. */
   readonly ca: string
-  /** PEM file of revoked certificates; "" is none. */
+  /** A PEM file with revoked certificates; "" = none. */
   readonly crl: string
   readonly clientCertificate: "off" | "optional" | "required"
-  /** What a client certificate's name becomes. */
+  /** How the name in a client certificate is used. */
   readonly certificateAs: (typeof certificateNames)[number]
   readonly tlsVersions: ReadonlyArray<string>
-  /** As OpenSSL writes them; "" is the runtime's choice. */
+  /** As a list for OpenSSL; "" = the runtime's default. */
   readonly ciphers: string
-  /** 100 ms to 10 min. */
+  /** Time limit of a TLS handshake, 100 ms to 10 min. */
   readonly handshakeTimeoutMillis: number
-  /** 1 to 1,000,000 TLS handshakes at the same time; the next one is closed. */
+  /** TLS handshakes at the same time, 1 to 1,000,000. A further connection is closed. */
   readonly maxHandshakes: number
 }
 
@@ -79,12 +92,14 @@ export const defaultListener: ListenerSettings = {
   maxConnectionRate: 50_000,
   maxConnectionBurst: 0,
   backlog: 4096,
+  tcpKeepAliveMillis: 600_000,
   enabled: true,
   connectTimeoutMillis: 0,
   allow: [],
   deny: [],
   mountpoint: "",
   zone: "",
+  authentication: [],
   proxyProtocol: false,
   proxyProtocolTimeoutMillis: 5_000,
   certificate: "",
@@ -101,7 +116,7 @@ export const defaultListener: ListenerSettings = {
   ...webSocketDefaults
 }
 
-/** There beside `tcp` as long as nothing is said about listeners. */
+/** This listener exists besides `tcp` as long as the settings mention no listener. */
 export const defaultWebSocketListener: ListenerSettings = {
   ...defaultListener,
   name: "ws",
@@ -109,7 +124,7 @@ export const defaultWebSocketListener: ListenerSettings = {
   port: usualPorts.ws
 }
 
-/** `unix:/run/emqttd.sock` → the path; undefined: not a Unix socket. */
+/** The path in `unix:/run/emqttd.sock`, or undefined if the address is not a Unix socket. */
 export const unixPathOf = (address: string): string | undefined =>
   address.startsWith("unix:") ? address.slice("unix:".length) : undefined
 
@@ -134,6 +149,7 @@ export const listener: Fields<Omit<ListenerSettings, "name">> = {
   maxConnectionRate: ["max_connection_rate", integer(0, 1_000_000)],
   maxConnectionBurst: ["max_connection_burst", integer(0, 1_000_000)],
   backlog: ["backlog", integer(1, 65_535)],
+  tcpKeepAliveMillis: ["tcp_keep_alive", duration({ minimum: "10s", maximum: "2h", zero: true })],
   enabled: ["enabled", truth],
   connectTimeoutMillis: ["connect_timeout", duration({ ...seconds, zero: true })],
   allow: ["allow", cidrList],
@@ -143,6 +159,7 @@ export const listener: Fields<Omit<ListenerSettings, "name">> = {
     text("a topic of at most 1,024 bytes without + and #, not beginning with $", isMountpoint)
   ],
   zone: ["zone", anyText],
+  authentication: ["authentication", listenerLinks],
   proxyProtocol: ["proxy_protocol", truth],
   proxyProtocolTimeoutMillis: ["proxy_protocol_timeout", duration(seconds)],
   certificate: ["certificate", anyText],

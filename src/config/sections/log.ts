@@ -1,4 +1,4 @@
-// `[log]`: what is logged, and how.
+// `[log]`: which events are logged, and in which format.
 import type { Fields } from "../table.ts"
 import { choice, duration } from "../settingCodecs.ts"
 
@@ -9,11 +9,11 @@ export type LogFormat = typeof logFormats[number]
 
 export interface LogSettings {
   readonly level: LogLevel
-  /** `auto`: pretty on a terminal, logfmt otherwise. Always to stderr. */
+  /** `auto` = pretty on a terminal, otherwise logfmt. The log always goes to stderr. */
   readonly format: LogFormat
   /**
-   * 0 s to 1 h. The line that tells of a limit reached is written at most once in this time, with the count of those
-   * left out.
+   * The log has at most one line about the same reached limit in this time, with the number of events since the last
+   * one. 0 s to 1 h.
    */
   readonly repeatIntervalMillis: number
 }

@@ -1,22 +1,28 @@
-// `[node]`: who this node is and where its state lies.
+// `[node]`: the name of this node, its data directory and its resources.
 import type { Fields } from "../table.ts"
-import { decimal, duration, integer, text } from "../settingCodecs.ts"
+import { decimal, duration, filePath, integer, text } from "../settingCodecs.ts"
 
 export interface NodeSettings {
-  /** `name@host`; unique in a cluster. 3 to 255 characters. */
+  /** `name@host`, unique in a cluster, 3 to 255 characters. */
   readonly name: string
-  /** Directory of everything the node keeps; made if missing. Not writable: exit 74. */
-  readonly dataDir: string
-  /** 0 s to 10 min. On SIGTERM: how long clients and flushes are waited for before the process ends all the same. */
-  readonly shutdownTimeoutMillis: number
   /**
-   * Share (0 to 1) of the memory the process may have (the container's limit, else the machine's); 0 is off. Above it new
-   * connections are refused with 0x89 Server busy (3.x: 3) until memory is below it again.
+   * The directory of all stored data. Created if it is missing. If it is not writable, the broker exits with code 74.
+   */
+  readonly dataDir: string
+  /** How long a stopping broker waits for clients and the store, 0 s to 10 min. After that the process ends anyway. */
+  readonly shutdownTimeoutMillis: number
+  /** Time between the signal to stop and the end of the listeners, 0 s to 10 min. /readyz fails in it. */
+  readonly shutdownDelayMillis: number
+  /**
+   * A share (0 to 1) of the memory that the process may use: the container's limit or the machine's memory. 0 = off.
+   * Above it new connections get 0x89 Server busy (3.x: 3) until enough memory is free again.
    */
   readonly memoryHighWatermark: number
-  /** 1 to 256 processes behind the same ports, each a node of one cluster. A change needs a restart. */
+  /**
+   * Number of processes that share the same ports, 1 to 256. Each is a node of one cluster. A change needs a restart.
+   */
   readonly workers: number
-  /** 0; in a process that was started for `workers` its number, from 1 on. Nobody sets it. */
+  /** The number of a worker process, from 1 on; 0 if this is not a worker. The parent sets it, never the user. */
   readonly worker: number
 }
 
@@ -26,6 +32,7 @@ export const nodeDefaults: NodeSettings = {
   name: "emqttd@127.0.0.1",
   dataDir: "./data",
   shutdownTimeoutMillis: 10 * SECOND,
+  shutdownDelayMillis: 0,
   memoryHighWatermark: 0.8,
   workers: 1,
   worker: 0
@@ -39,8 +46,9 @@ export const node: Fields<NodeSettings> = {
       (value) => value.length <= 255 && /^[\w.-]+@[\w.:-]+$/.test(value)
     )
   ],
-  dataDir: ["data_dir", text("the path of a directory", (value) => value !== "" && !value.includes("\0"))],
+  dataDir: ["data_dir", filePath("the path of a directory", true)],
   shutdownTimeoutMillis: ["shutdown_timeout", duration({ minimum: "0s", maximum: "10m" })],
+  shutdownDelayMillis: ["shutdown_delay", duration({ minimum: "0s", maximum: "10m" })],
   memoryHighWatermark: ["memory_high_watermark", decimal(0, 1)],
   workers: ["workers", integer(1, 256)],
   worker: ["worker", integer(0, 256)]

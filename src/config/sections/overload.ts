@@ -1,17 +1,20 @@
-// `[overload]`: the marks above which new clients are refused, so that those who are in keep their service.
+// `[overload]`: limits above which the node rejects new clients, so that connected clients keep their service.
 import type { Fields } from "../table.ts"
 import { choice, duration, integer } from "../settingCodecs.ts"
 
 export interface OverloadSettings {
-  /** Connections of all listeners together, 0 to 10,000,000; 0: only the listeners' own limits hold. Above: 0x97 (3.x: 3). */
+  /**
+   * Connections of all listeners together, 0 to 10,000,000. 0 = only the limits of the listeners apply. Above it: 0x97
+   * (3.x: 3).
+   */
   readonly maxConnections: number
-  /** Connections whose CONNECT is not answered yet, 1 to 1,000,000. Above: 0x97 (3.x: 3). */
+  /** Connections whose CONNECT has no answer yet, 1 to 1,000,000. Above it: 0x97 (3.x: 3). */
   readonly maxHandshakes: number
-  /** Of those, from one address (IPv6: one /64), 0 to 1,000,000; 0 is no limit. Above: 0x97 (3.x: 3). */
+  /** The same limit for one address (IPv6: one /64 network), 0 to 1,000,000; 0 = no limit. Above it: 0x97 (3.x: 3). */
   readonly maxHandshakesPerAddress: number
-  /** How late the event loop may be, smoothed over some 400 ms: 10 ms to 1 min; 0 is off. Above: 0x89 (3.x: 3). */
+  /** Delay of the event loop, smoothed over about 400 ms: 10 ms to 1 min; 0 = off. Above it: 0x89 (3.x: 3). */
   readonly maxEventLoopLagMillis: number
-  /** What MQTT 5 clients get instead of 0x97 and 0x89 where connection.server_reference names another node. */
+  /** The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node. */
   readonly redirect: "use_another_server" | "server_moved" | "none"
 }
 

@@ -1,21 +1,51 @@
-// `[queue]`: what waits for one client.
+// `[queue]`: messages that wait for clients.
 import type { Fields } from "../table.ts"
-import { choice, integer, truth } from "../settingCodecs.ts"
+import { choice, integer, size, truth } from "../settingCodecs.ts"
 
 export type WhenQueueFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
 
 export interface QueueSettings {
-  /** 1 to 10,000,000 messages per session, beside those in flight. Full: `whenFull`, counted. */
+  /**
+   * Waiting messages of one session, without those in flight. 1 to 10,000,000. At this limit, `whenFull` applies, and
+   * dropped messages are counted.
+   */
   readonly capacity: number
+  /**
+   * Bytes of the waiting packets of one session, in memory or on disk. 64 KiB to 1 TiB. At this limit, `whenFull`
+   * applies, and dropped messages are counted. A single message always fits.
+   */
+  readonly maxBytes: number
+  /**
+   * Memory for the waiting messages of all sessions, 0 to 1 TiB. 0 = a third of what node.memory_high_watermark allows.
+   * At this limit, the sessions with the most messages leave them on disk, or drop some by `whenFull`, which is
+   * counted.
+   */
+  readonly maxMemoryBytes: number
   readonly whenFull: WhenQueueFull
-  /** Whether QoS 0 is kept for a session whose client is away. */
+  /** True if QoS 0 messages are kept while the client is offline. */
   readonly storeQoS0: boolean
 }
 
-export const queueDefaults: QueueSettings = { capacity: 1000, whenFull: "drop_oldest_qos0_first", storeQoS0: true }
+const KIB = 1024
+const GIB = 1024 * 1024 * 1024
 
-export const queue: Fields<QueueSettings> = {
+export const queueDefaults: QueueSettings = {
+  capacity: 1000,
+  maxBytes: GIB,
+  maxMemoryBytes: 0,
+  whenFull: "drop_oldest_qos0_first",
+  storeQoS0: true
+}
+
+/** The limits of one session. A zone may change them. */
+export const sessionQueue: Fields<Omit<QueueSettings, "maxMemoryBytes">> = {
   capacity: ["capacity", integer(1, 10_000_000)],
+  maxBytes: ["max_bytes", size(64 * KIB, 1024 * GIB)],
   whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
   storeQoS0: ["store_qos0", truth]
+}
+
+export const queue: Fields<QueueSettings> = {
+  ...sessionQueue,
+  maxMemoryBytes: ["max_memory", size(0, 1024 * GIB)]
 }

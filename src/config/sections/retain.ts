@@ -1,20 +1,26 @@
-// `[retain]`: the bounds of retained messages.
+// `[retain]`: limits of retained messages.
 import type { Fields } from "../table.ts"
 import { duration, integer, size } from "../settingCodecs.ts"
 
 export interface RetainSettings {
   /**
-   * 0 to 100,000,000. Full: a message for a new topic is refused whole with PUBACK, PUBREC 0x97; QoS 0 and 3.x: delivered, not
-   * retained, counted.
+   * Number of retained messages, 0 to 100,000,000. When it is reached, a message for a new topic is rejected with 0x97
+   * in PUBACK or PUBREC. Messages with QoS 0 or from 3.x clients are delivered but not retained, and counted.
    */
   readonly maxMessages: number
-  /** Bytes of one payload, 0 to 256 MiB. Larger: as maxMessages. */
+  /** Bytes of one payload, 0 to 256 MiB. Larger messages are treated as with `maxMessages`. */
   readonly maxPayloadBytes: number
-  /** Bytes of all payloads, 0 to 1 TiB. Full: as maxMessages. */
+  /**
+   * Bytes of all packets, 0 to 1 TiB, but at most half of what node.memory_high_watermark allows. Above it messages are
+   * treated as with `maxMessages`.
+   */
   readonly maxTotalBytes: number
-  /** Life of a retained message without Message Expiry Interval; Infinity is for ever. */
+  /** Lifetime of a retained message without Message Expiry Interval. Infinity = for ever. */
   readonly expiryMillis: number
-  /** 16 to 1,048,576 retained messages waiting to be stored. Full: as maxMessages. */
+  /**
+   * Retained messages that may wait to be handled, 16 to 1,048,576. Above it messages are treated as with
+   * `maxMessages`.
+   */
   readonly mailboxCapacity: number
 }
 
@@ -22,7 +28,7 @@ const MIB = 1024 * 1024
 
 export const retainDefaults: RetainSettings = {
   maxMessages: 1_000_000,
-  maxPayloadBytes: MIB,
+  maxPayloadBytes: 16 * MIB,
   maxTotalBytes: 1024 * MIB,
   expiryMillis: Infinity,
   mailboxCapacity: 65_536

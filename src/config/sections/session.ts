@@ -4,45 +4,51 @@ import { duration, integer } from "../settingCodecs.ts"
 
 export interface SessionSettings {
   /**
-   * Life of a session of MQTT 3.x with clean session 0 after its connection has gone, at most maxExpiry; Infinity is
-   * for ever.
+   * How long a session of an MQTT 3.x client with clean session 0 lives after the connection ends, at most
+   * `maxExpiryMillis`. Infinity = for ever.
    */
   readonly persistentExpiryMillis: number
-  /** The longest Session Expiry Interval granted (told in CONNACK); Infinity is any. */
+  /** The longest Session Expiry Interval that is granted and told in CONNACK. Infinity = any. */
   readonly maxExpiryMillis: number
-  /** 1 to 65535: unacknowledged QoS 1/2 towards a client (its Receive Maximum if smaller). More wait in the queue. */
+  /**
+   * Unacknowledged QoS 1 and 2 messages sent to a client, 1 to 65535, or its Receive Maximum if that is smaller. Others
+   * wait in the queue.
+   */
   readonly maxInflight: number
   /**
-   * 1 to 65535: QoS 2 from a client between PUBREC and PUBREL. Above it: closed (MQTT 5 is held to receiveMaximum:
-   * 0x93).
+   * QoS 2 messages of a client between PUBREC and PUBREL, 1 to 65535. Above it the connection is closed. MQTT 3.x has
+   * no such limit, so by default all are allowed. MQTT 5 clients must respect `receiveMaximum` (0x93).
    */
   readonly maxAwaitingPubrel: number
-  /** 1 s to 24 h. Older ones make room when the bound is reached, counted; their PUBREL then gets PUBCOMP 0x92. */
+  /** When the limit is reached, exchanges older than this are dropped and counted. 1 s to 24 h. */
   readonly awaitPubrelTimeoutMillis: number
-  /** 0 or 1 s to 1 h. Resend on a live connection to MQTT 3.x clients; 0 is never (MQTT 5 forbids it). */
+  /**
+   * Time after which a message is sent again on the same connection, for MQTT 3.x clients only. 1 s to 1 h; 0 = never.
+   * MQTT 5 forbids it.
+   */
   readonly retryIntervalMillis: number
-  /** 1 to 1,000,000 per session. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
+  /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
   readonly maxSubscriptions: number
-  /** 1 to 100,000,000 in the node. Above it a new one is refused: CONNACK 0x97 Quota exceeded (3.x: 3). */
+  /** Sessions of the node, 1 to 100,000,000. Above it a new client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
   readonly maxSessions: number
   /**
-   * 512 to 1,048,576 deliveries not looked at yet. Full: the session runs next; at twice as many the newest is dropped,
-   * counted.
+   * Deliveries that may wait to be handled, 512 to 1,048,576. At this limit, the session runs next. At twice this
+   * number new deliveries are dropped and counted.
    */
   readonly mailboxCapacity: number
 }
 
 const MINUTE = 60_000
-const HOUR = 3_600_000
+const DAY = 24 * 3_600_000
 
 export const sessionDefaults: SessionSettings = {
-  persistentExpiryMillis: 2 * HOUR,
+  persistentExpiryMillis: 90 * DAY,
   maxExpiryMillis: Infinity,
   maxInflight: 32,
-  maxAwaitingPubrel: 100,
+  maxAwaitingPubrel: 65_535,
   awaitPubrelTimeoutMillis: 5 * MINUTE,
   retryIntervalMillis: 0,
-  maxSubscriptions: 1000,
+  maxSubscriptions: 100_000,
   maxSessions: 1_000_000,
   mailboxCapacity: 4096
 }

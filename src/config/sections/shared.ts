@@ -1,4 +1,4 @@
-// `[shared]`: how shared subscriptions choose.
+// `[shared]`: how a shared subscription chooses the subscriber for a message.
 import type { Fields } from "../table.ts"
 import { choice } from "../settingCodecs.ts"
 

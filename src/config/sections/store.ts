@@ -1,4 +1,4 @@
-// `[store]`: what survives a restart, and where it is kept.
+// `[store]`: which data survives a restart, and where it is stored.
 import { choice, duration, integer, size, text } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
@@ -6,17 +6,33 @@ export type StoreEngine = "sqlite" | "postgres" | "memory"
 export type Durability = "fsync" | "process" | "memory"
 
 export interface StoreSettings {
-  /** `sqlite`: a file in node.data_dir; `postgres`: `url`; `memory`: nothing survives. */
+  /** `sqlite` = a file in node.data_dir; `postgres` = the database in `url`; `memory` = nothing survives. */
   readonly engine: StoreEngine
-  /** What an acknowledgement survives: `fsync` a power cut, `process` a kill -9, `memory` nothing (and nothing is written). */
+  /**
+   * The events that acknowledged data survives: `fsync` a power failure, `process` a kill -9, `memory` nothing (nothing
+   * is written).
+   */
   readonly durability: Durability
-  /** postgres://user:password@host:port/database; secret. */
+  /** postgres://user:password@host:port/database. Secret. */
   readonly url: string
-  /** 100 ms to 10 min. A group that the store did not take is tried again after this. */
+  /** A PEM file with the authority that signed the certificate of the server in `url`. */
+  readonly ca: string
+  /** The pause before a failed batch of changes is tried again, 100 ms to 10 min. */
   readonly retryIntervalMillis: number
-  /** 1 MiB to 1 GiB of changes that wait for the group before theirs. Full: see the manual. */
+  /**
+   * Size on disk, 1 MiB to 1 TiB; 0 = no limit. When it is reached, messages that must be stored are rejected. Only for
+   * SQLite.
+   */
+  readonly maxBytes: number
+  /**
+   * Changes that may wait while the previous batch is written, 1 MiB to 1 GiB. etc/emqttd.toml says what happens when
+   * it is reached.
+   */
   readonly maxPendingBytes: number
-  /** 1 to 65,535 answers of one connection that wait for the store, and acknowledgements of its client. Reached: it is not read. */
+  /**
+   * Answers of one connection that may wait for the store, and acknowledgements of its client, 1 to 65,535. When it is
+   * reached, the connection is not read.
+   */
   readonly maxHeldAnswers: number
 }
 
@@ -26,7 +42,9 @@ export const storeDefaults: StoreSettings = {
   engine: "sqlite",
   durability: "fsync",
   url: "",
+  ca: "",
   retryIntervalMillis: 1_000,
+  maxBytes: 0,
   maxPendingBytes: 8 * MIB,
   maxHeldAnswers: 1_024
 }
@@ -35,7 +53,9 @@ export const store: Fields<StoreSettings> = {
   engine: ["engine", choice(["sqlite", "postgres", "memory"])],
   durability: ["durability", choice(["fsync", "process", "memory"])],
   url: ["url", text("the address of a PostgreSQL database", (value) => !value.includes("\0"))],
+  ca: ["ca", text("the path of a file", (value) => !value.includes("\0"))],
   retryIntervalMillis: ["retry_interval", duration({ minimum: "100ms", maximum: "10m" })],
+  maxBytes: ["max_size", size(0, 1024 * 1024 * MIB)],
   maxPendingBytes: ["max_pending", size(MIB, 1024 * MIB)],
   maxHeldAnswers: ["max_held_answers", integer(1, 65_535)]
 }

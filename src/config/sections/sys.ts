@@ -3,15 +3,15 @@ import { choice, duration, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface SysSettings {
-  /** 1 s to 24 h, or 0: nothing but presence. Between two reports of all statistics and counters. */
+  /** Time between two reports of all statistics and counters, 1 s to 24 h. 0 = only presence messages. */
   readonly intervalMillis: number
-  /** 1 s to 1 h: between two of uptime and datetime, and between two looks for the highest values. */
+  /** Time between two messages with uptime and datetime, and between two checks for highest values. 1 s to 1 h. */
   readonly heartbeatMillis: number
-  /** Whether a message says of each client that it has connected, and that it has gone. */
+  /** True if a message is published for each client that connects or disconnects. */
   readonly presence: boolean
-  /** Of those messages. */
+  /** The QoS of these messages. */
   readonly presenceQoS: 0 | 1 | 2
-  /** Whether the tree of Mosquitto, `$SYS/broker/…`, is there too. */
+  /** True if the topics of Mosquitto, `$SYS/broker/…`, are published too. */
   readonly mosquitto: boolean
 }
 

@@ -3,7 +3,7 @@ import type { Fields } from "../table.ts"
 import { duration } from "../settingCodecs.ts"
 
 export interface WillSettings {
-  /** The longest Will Delay Interval; a longer one is cut to it. Infinity is any. */
+  /** The longest Will Delay Interval. A longer one is reduced to it. Infinity = any. */
   readonly maxDelayMillis: number
 }
 

@@ -1,76 +1,96 @@
-// A WebSocket connection as a TcpSocket: the listener and its connections do not know the difference. It lies between the handlers of
-// the platform and those of the listener; before the upgrade it collects a request, afterwards it takes frames apart and puts one frame
-// around each write. Invariant: the inner handlers see what platform/Tcp.ts promises, the bytes of MQTT alone.
-import type { PeerCertificate, TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
-import { closeFrame, longestFrameHeader, pongFrame, putHeaderBefore } from "./encodeFrame.ts"
-import { CloseCode, FrameDecoder } from "./FrameDecoder.ts"
+// Makes a WebSocket connection look like a TcpSocket, so that listeners and connections need not know the difference.
+// It is between the handlers of the platform and those of the listener. Before the upgrade it collects the request.
+// After it, it decodes frames and puts each write into one frame.
+// Invariant: the inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
+import { GrowingBytes } from "../../platform/GrowingBytes.ts"
+import { type PeerCertificate, type TcpHandlers, type TcpSocket, unknownAddress } from "../../platform/Tcp.ts"
 import {
-  answerUpgrade,
-  endOfHead,
-  headTooLarge,
-  notHttp,
-  type Refused,
-  unfinished,
-  type UpgradeRules
-} from "./upgrade.ts"
+  closeFrame,
+  longestFrameHeader,
+  pingFrame,
+  pongFrame,
+  putHeaderBefore
+} from "../../platform/websocket/encodeFrame.ts"
+import { CloseCode, FrameDecoder } from "../../platform/websocket/FrameDecoder.ts"
+import { endOfHead } from "../../platform/httpHead.ts"
+import { answerUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
 
 export interface WebSocketOptions {
   readonly rules: UpgradeRules
-  readonly isLoopback: (address: string) => boolean
-  /** Bytes of a message, in one frame or in fragments. */
+  /** Size limit of a message in bytes, for one frame and for all its fragments. */
   readonly maxMessageSize: number
-  /** Bytes of the head of the request. */
+  /** Size limit of the request head in bytes. */
   readonly maxHeaderSize: number
-  /** A request was answered with an HTTP status; for the log. */
+  /** Called for the log when a request was rejected with an HTTP status. */
   readonly onRefused: (refused: Refused, socket: TcpSocket) => void
-  /** Frames against the rules: the client gets the code. */
+  /** Called when a proxy on this machine names a remote client but its headers are not trusted. */
+  readonly onUntrustedProxy: () => void
+  /** Called for an invalid frame. The client gets the code. */
   readonly onFault: (code: number, fault: string, socket: TcpSocket) => void
-  /** Calls `onTimer` once some seconds have passed, unless the answer is called before. */
-  readonly linger: (timed: { onTimer(): void }) => () => void
+  /**
+   * The broker sends a Ping after this time without sending anything, in ms; 0 = never. Otherwise proxies may close the
+   * connection.
+   */
+  readonly pingMillis: number
+  /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
+  readonly after: (millis: number, timed: { onTimer(): void }) => () => void
 }
 
-/** What all connections of a listener share. */
-interface Door<S> {
+/** Data that all connections of a listener share. */
+interface Shared<S> {
   readonly options: WebSocketOptions
   readonly inner: TcpHandlers<S>
-  /** Sockets that have their last answer and are waited for; those above are closed at once. */
+  /**
+   * Number of sockets that have got their last answer and may still close in order. Above `lingeringAtATime`, sockets
+   * are closed at once.
+   */
   lingering: number
 }
 
 export const lingeringAtATime = 64
+/** A client that does not close its socket after the last answer is disconnected after this time, in ms. */
+const lingerMillis = 5_000
 
-/** A write up to this many bytes is copied behind its header, so that it is one call of the system; above it two calls are cheaper. */
+/**
+ * Up to this size a write is copied behind its frame header, to need only one system call. For larger writes two calls
+ * are cheaper.
+ */
 const copiedUpTo = 32_768
-/** Its bytes are taken before `write` returns, so one is enough. */
+/** All connections share this buffer, because `write` uses its bytes before it returns. */
 const scratch = Buffer.allocUnsafeSlow(longestFrameHeader + copiedUpTo)
 const nothing = Buffer.alloc(0)
 
 export class WebSocketSocket<S> implements TcpSocket {
   private readonly raw: TcpSocket
-  private readonly door: Door<S>
+  private readonly shared: Shared<S>
   private readonly state: S
-  /** Until the request is whole. */
-  private head: Buffer | undefined = nothing
+  /** The start of an incomplete request. */
+  private head: GrowingBytes | undefined = undefined
   private frames: FrameDecoder | undefined = undefined
-  private forwardedFor: string | undefined = undefined
-  /** Nothing is sent any more, and what comes is not looked at. */
+  /** The address of a client behind a proxy. */
+  private clientAddress: string | undefined = undefined
+  /** After this is true, nothing is sent and received bytes are ignored. */
   private ending = false
-  /** The inner handlers have seen `close`. */
+  /** True after `close` of the inner handlers was called. */
   private told = false
-  private stopLingering: (() => void) | undefined = undefined
+  /** Cancels the timer of the next Ping, or of the wait for the client to close. */
+  private stopTimer: (() => void) | undefined = undefined
+  private isLingering = false
+  /** True if nothing was sent since the timer was set. */
+  private isSilent = false
 
-  constructor(raw: TcpSocket, door: Door<S>) {
+  constructor(raw: TcpSocket, shared: Shared<S>) {
     this.raw = raw
-    this.door = door
-    this.state = door.inner.open(this)
+    this.shared = shared
+    this.state = shared.inner.open(this)
   }
 
   get remoteAddress(): string {
-    return this.forwardedFor ?? this.raw.remoteAddress
+    return this.clientAddress ?? this.raw.remoteAddress
   }
 
   get remotePort(): number {
-    return this.forwardedFor === undefined ? this.raw.remotePort : 0
+    return this.clientAddress === undefined ? this.raw.remotePort : 0
   }
 
   get bufferedBytes(): number {
@@ -84,6 +104,7 @@ export class WebSocketSocket<S> implements TcpSocket {
   write(buffer: Buffer, start: number, end: number): boolean {
     const length = end - start
     if (this.ending || length <= 0 || this.frames === undefined) return this.raw.bufferedBytes === 0
+    this.isSilent = false
     if (length <= copiedUpTo) {
       buffer.copy(scratch, longestFrameHeader, start, end)
       return this.raw.write(
@@ -119,68 +140,81 @@ export class WebSocketSocket<S> implements TcpSocket {
   data(chunk: Buffer): void {
     if (this.ending) return
     if (this.frames !== undefined) return this.onFrames(this.frames, chunk)
-    const before = this.head ?? nothing
-    const wrong = before.length === 0 ? notHttp(chunk[0] ?? 0, this.door.options.rules.path) : undefined
-    if (wrong !== undefined) return this.refuse(wrong)
-    const head = before.length === 0 ? chunk : Buffer.concat([before, chunk])
-    const end = endOfHead(head, before.length)
-    const { maxHeaderSize } = this.door.options
-    if (end > maxHeaderSize || end === 0 && head.length >= maxHeaderSize) {
-      return this.refuse(headTooLarge(maxHeaderSize))
-    }
-    if (end === 0) {
-      this.head = head
-      return
-    }
-    this.onRequest(head.subarray(0, end), head.subarray(end))
+    this.onHead(this.head ??= new GrowingBytes(), chunk)
   }
 
   drain(): void {
     if (this.told) return
     if (this.frames?.ping !== undefined && !this.ending) this.pong(this.frames)
-    this.door.inner.drain(this.state)
+    this.shared.inner.drain(this.state)
   }
 
   close(error: string | undefined): void {
     this.ending = true
-    if (this.stopLingering !== undefined) {
-      this.stopLingering()
-      this.stopLingering = undefined
-      this.door.lingering--
-    }
+    this.stopTimer?.()
+    this.stopTimer = undefined
+    if (this.isLingering) this.shared.lingering--
+    this.isLingering = false
     this.tell(error)
   }
 
-  /** It has had its last answer and has not closed. */
   onTimer(): void {
-    this.raw.destroy()
+    if (this.isLingering) return this.raw.destroy()
+    if (this.ending) return
+    // A client that does not read must not get more bytes to read.
+    if (this.isSilent && this.raw.bufferedBytes === 0) this.raw.write(pingFrame, 0, pingFrame.length)
+    this.awaitSilence()
   }
 
   // --- inside ------------------------------------------------------------------------------------------------------
 
+  private onHead(head: GrowingBytes, chunk: Buffer): void {
+    const { maxHeaderSize, rules } = this.shared.options
+    const before = head.length
+    const wrong = before === 0 ? notHttp(chunk[0] ?? 0, rules.paths) : undefined
+    if (wrong !== undefined) return this.refuse(wrong)
+    head.append(chunk)
+    const { bytes } = head
+    const end = endOfHead(bytes, before)
+    if (end > maxHeaderSize || end === 0 && bytes.length >= maxHeaderSize) {
+      return this.refuse(headTooLarge(maxHeaderSize))
+    }
+    if (end > 0) this.onRequest(bytes.subarray(0, end), bytes.subarray(end))
+  }
+
   private onRequest(head: Buffer, rest: Buffer): void {
-    const { options } = this.door
-    const answer = answerUpgrade(head, options.rules, {
-      isLoopback: (forwardedFor) => options.isLoopback(forwardedFor ?? this.raw.remoteAddress)
-    })
+    const { options } = this.shared
+    const { peerCertificate, remoteAddress } = this.raw
+    const answer = answerUpgrade(head, options.rules, { remoteAddress, hasCertificate: peerCertificate !== undefined })
     if (answer._tag === "Refused") return this.refuse(answer)
     this.head = undefined
     this.frames = new FrameDecoder(options.maxMessageSize)
-    this.forwardedFor = answer.forwardedFor
+    this.clientAddress = answer.address
+    if (answer.address === unknownAddress) options.onUntrustedProxy()
     this.raw.write(answer.response, 0, answer.response.length)
+    this.awaitSilence()
     if (rest.length > 0) this.onFrames(this.frames, rest)
   }
 
+  /** Checks twice in each `pingMillis`, so that the connection is never silent for longer. */
+  private awaitSilence(): void {
+    const { after, pingMillis } = this.shared.options
+    if (pingMillis === 0) return
+    this.isSilent = true
+    this.stopTimer = after(pingMillis / 2, this)
+  }
+
   private onFrames(frames: FrameDecoder, chunk: Buffer): void {
-    const length = frames.decode(chunk)
-    // [MQTT-6.0.0-2] [MQTT5-6.0.0-2] packets and frames have nothing to do with each other
-    if (length > 0) this.door.inner.data(this.state, length === chunk.length ? chunk : chunk.subarray(0, length))
+    const payload = frames.decode(chunk)
+    // [MQTT-6.0.0-2] [MQTT5-6.0.0-2] A frame may have several packets or parts of them.
+    if (payload.length > 0) this.shared.inner.data(this.state, payload)
     if (this.ending) return
-    // Only the last Ping is answered (RFC 6455 section 5.5.3), and not while the client does not read: pongs cannot pile up.
+    // Only the last Ping is answered (RFC 6455 section 5.5.3), and only while the client reads. So Pongs cannot pile
+    // up.
     if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong(frames)
     const { end } = frames
     if (end === undefined) return
-    if (end.fault !== undefined) this.door.options.onFault(end.code, end.fault, this)
+    if (end.fault !== undefined) this.shared.options.onFault(end.code, end.fault, this)
     this.finish(closeFrame(end.code, end.fault), end.fault)
   }
 
@@ -192,24 +226,29 @@ export class WebSocketSocket<S> implements TcpSocket {
 
   private refuse(refused: Refused): void {
     this.head = undefined
-    this.door.options.onRefused(refused, this)
+    this.shared.options.onRefused(refused, this)
     this.finish(refused.response, refused.reason)
   }
 
-  /** The last bytes, and the end of this direction. */
+  /** Sends the last bytes and half-closes the connection. */
   private sayLast(bytes: Buffer): void {
     this.ending = true
     this.raw.write(bytes, 0, bytes.length)
     this.raw.end()
   }
 
-  /** It is over from our side: the inner handlers are done with it, the client gets some seconds to read why. */
+  /**
+   * Ends the connection from our side. The inner handlers get `close`, and the client has some seconds to read the
+   * reason.
+   */
   private finish(last: Buffer, error: string | undefined): void {
     this.sayLast(last)
-    if (this.door.lingering >= lingeringAtATime) this.raw.destroy()
+    if (this.shared.lingering >= lingeringAtATime) this.raw.destroy()
     else {
-      this.door.lingering++
-      this.stopLingering = this.door.options.linger(this)
+      this.shared.lingering++
+      this.isLingering = true
+      this.stopTimer?.()
+      this.stopTimer = this.shared.options.after(lingerMillis, this)
     }
     this.tell(error)
   }
@@ -217,18 +256,18 @@ export class WebSocketSocket<S> implements TcpSocket {
   private tell(error: string | undefined): void {
     if (this.told) return
     this.told = true
-    this.door.inner.close(this.state, error)
+    this.shared.inner.close(this.state, error)
   }
 }
 
-/** The handlers to give to the platform, so that `inner` is given MQTT's bytes. */
+/** Returns the handlers for the platform. `inner` then gets the MQTT bytes. */
 export const webSocketHandlers = <S>(
   options: WebSocketOptions,
   inner: TcpHandlers<S>
 ): TcpHandlers<WebSocketSocket<S>> => {
-  const door: Door<S> = { options, inner, lingering: 0 }
+  const shared: Shared<S> = { options, inner, lingering: 0 }
   return {
-    open: (socket) => new WebSocketSocket(socket, door),
+    open: (socket) => new WebSocketSocket(socket, shared),
     data: (socket, chunk) => socket.data(chunk),
     drain: (socket) => socket.drain(),
     close: (socket, error) => socket.close(error)

@@ -1,36 +1,45 @@
-// The HTTP request with which a WebSocket begins (RFC 6455 section 4), judged and answered. Pure: the head of a request in, the bytes of
-// an answer out. Whoever is not let in reads in plain words what this port is; the operator gets the same as one line.
-// Invariant: nothing that the client sent stands in an answer, but the subprotocol, which is one of ours.
-import { createHash } from "node:crypto"
-import { isIP } from "node:net"
+// Checks and answers the HTTP request that opens a WebSocket (RFC 6455 section 4). Pure: it turns the head of a request
+// into the bytes of an answer. A rejected client gets a text that explains the port, and the operator gets one line in
+// the log.
+// Invariant: an answer contains nothing that the client sent, except the subprotocol, which must be a known one.
+import { isLoopback } from "../../access/addresses.ts"
+import { unknownAddress } from "../../platform/Tcp.ts"
+import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
+import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
+import { listOf } from "../../platform/httpHead.ts"
+import { acceptanceOf } from "../../platform/websocket/acceptanceOf.ts"
 
 export interface UpgradeRules {
-  /** Of the request's target, without its query: "/mqtt". */
-  readonly path: string
-  /** Whether a client that offers no subprotocol is refused, as MQTT wants it. */
+  /** The paths of the listener, without a query, such as "/mqtt". */
+  readonly paths: ReadonlyArray<string>
+  /** True if clients must offer a subprotocol, as MQTT requires. */
   readonly requireSubprotocol: boolean
-  /** Origins of web pages that may connect, "https://example.com"; empty: all. */
+  /**
+   * The origins of web pages that may connect, such as "https://example.com". Empty = all, with the exceptions below.
+   */
   readonly allowedOrigins: ReadonlyArray<string>
-  /** Whether X-Forwarded-For says who the client is. */
+  /** True if X-Forwarded-For has the client's address. */
   readonly trustForwardedFor: boolean
   /**
-   * Whether clients on this machine may do what others may not. A browser on it connects for any page that it has open, so pages
-   * from elsewhere have to be in `allowedOrigins` then.
+   * True if clients on this machine have more rights than others. Any web page can make a browser connect. So pages of
+   * other sites must then be in `allowedOrigins`.
    */
   readonly favoursLoopback: boolean
 }
 
-/** Who asks, as the socket knows it. Asked for only when there is need. */
+/** The socket of the request. */
 export interface UpgradePeer {
-  readonly isLoopback: (forwardedFor: string | undefined) => boolean
+  readonly remoteAddress: string
+  /** True if the client has a verified certificate. */
+  readonly hasCertificate: boolean
 }
 
 export type UpgradeAnswer =
   | {
     readonly _tag: "Accepted"
     readonly response: Buffer
-    /** The client's address as the proxy in front gives it. */
-    readonly forwardedFor: string | undefined
+    /** The client's address if it is not the address of the socket. */
+    readonly address: string | undefined
   }
   | Refused
 
@@ -42,7 +51,7 @@ export interface Refused {
   readonly reason: string
 }
 
-/** MQTT section 6 has "mqtt"; the other two are what clients of 3.1 and 3.1.1 used to say. */
+/** Section 6 of MQTT requires "mqtt". Older clients of 3.1 and 3.1.1 use the other two. */
 export const subprotocols: ReadonlyArray<string> = ["mqtt", "mqttv3.1.1", "mqttv3.1"]
 
 const statusTexts: ReadonlyMap<number, string> = new Map([
@@ -74,93 +83,50 @@ const refused = (
   ].join("\r\n"))
 })
 
-/** Before the head was whole: the client went on for too long, or the broker is stopping. */
-export const unfinished: Refused = refused(408, "no whole request", "The request for a WebSocket did not come in time.")
+/** Sent if the request is incomplete after the time limit, or when the broker stops. */
+export const unfinished: Refused = refused(408, "incomplete request", "The WebSocket request did not arrive in time.")
 
 export const headTooLarge = (maximum: number): Refused =>
-  refused(431, `a request of more than ${maximum} bytes`, `The head of a request may have ${maximum} bytes here.`)
+  refused(431, `a request of more than ${maximum} bytes`, `The head of a request may have at most ${maximum} bytes.`)
 
-const whatThisIs = (path: string): string =>
-  `This port speaks MQTT over WebSocket at ${path}: connect with an MQTT client to ws://…${path} ` +
+const whatThisIs = (paths: ReadonlyArray<string>): string =>
+  `This port speaks MQTT over WebSocket at ${paths.join(" and ")}: connect with an MQTT client to ws://…${paths[0]} ` +
   `(wss:// where it has TLS), subprotocol "mqtt".`
 
 const spokenInstead: ReadonlyMap<number, string> = new Map([
-  [0x10, "MQTT without WebSocket: the client wants a tcp or tls listener"],
-  [0x16, "TLS: this listener has none"]
+  [0x10, "MQTT without WebSocket: the client needs a listener of type tcp or tls"],
+  [0x16, "TLS, which this listener does not support"]
 ])
 
-/** What begins like this is no HTTP request; undefined: it may become one. */
-export const notHttp = (firstByte: number, path: string): Refused | undefined =>
+/** Rejects a connection whose first byte cannot begin an HTTP request. Returns undefined if it can. */
+export const notHttp = (firstByte: number, paths: ReadonlyArray<string>): Refused | undefined =>
   firstByte >= 0x41 && firstByte <= 0x5a
     ? undefined
-    : refused(400, spokenInstead.get(firstByte) ?? "no HTTP request", whatThisIs(path))
+    : refused(400, spokenInstead.get(firstByte) ?? "not an HTTP request", whatThisIs(paths))
 
-/** Where the head ends, its empty line included; 0: not yet. `from` bytes have been looked at before. */
-export const endOfHead = (bytes: Buffer, from: number): number => {
-  const found = bytes.indexOf("\r\n\r\n", Math.max(0, from - 3), "latin1")
-  return found < 0 ? 0 : found + 4
-}
-
-const tokens = (value: string | undefined): ReadonlyArray<string> =>
-  (value ?? "").split(",").map((token) => token.trim()).filter((token) => token !== "")
 const has = (value: string | undefined, token: string): boolean =>
-  tokens(value).some((one) => one.toLowerCase() === token)
+  listOf(value).some((one) => one.toLowerCase() === token)
 
-/** Lower-case names; a header that comes again is joined to the first by a comma. Undefined: not the form of a head. */
-const headersOf = (lines: ReadonlyArray<string>): ReadonlyMap<string, string> | undefined => {
-  const headers = new Map<string, string>()
-  for (const line of lines) {
-    const [, given, value = ""] = /^([!#$%&'*+\-.^_`|~0-9A-Za-z]+):[ \t]*(.*?)[ \t]*$/.exec(line) ?? []
-    if (given === undefined) return undefined
-    const name = given.toLowerCase()
-    const before = headers.get(name)
-    headers.set(name, before === undefined ? value : `${before}, ${value}`)
-  }
-  return headers
-}
-
-/** `head`: a request up to and with its empty line. */
+/** `head` is a request up to its empty line. */
 export const answerUpgrade = (head: Buffer, rules: UpgradeRules, peer: UpgradePeer): UpgradeAnswer => {
-  const { path } = rules
-  const [requestLine = "", ...lines] = head.toString("latin1", 0, head.length - 4).split("\r\n")
-  const [, method, target = ""] = /^([A-Z]+) (\S+) HTTP\/1\.1$/.exec(requestLine) ?? []
-  const headers = headersOf(lines)
-  if (method === undefined || headers === undefined) return refused(400, "no HTTP/1.1 request", whatThisIs(path))
-  if (!has(headers.get("upgrade"), "websocket") || !has(headers.get("connection"), "upgrade")) {
-    return refused(426, "plain HTTP", whatThisIs(path), ["Connection: Upgrade, close", "Upgrade: websocket"])
-  }
-  if (method !== "GET") {
-    return refused(405, "not a GET request", whatThisIs(path), ["Connection: close", "Allow: GET"])
-  }
-  const asked = target.split("?", 1)[0] ?? ""
-  if (asked !== path) return refused(404, `path ${asked.slice(0, 64)}`, whatThisIs(path))
-  if (headers.get("sec-websocket-version") !== "13") {
-    return refused(426, "another version of WebSocket", "This port speaks version 13 of WebSocket (RFC 6455).", [
-      "Connection: Upgrade, close",
-      "Upgrade: websocket",
-      "Sec-WebSocket-Version: 13"
-    ])
-  }
-  const key = headers.get("sec-websocket-key") ?? ""
-  if (!/^[+/0-9A-Za-z]{22}==$/.test(key)) {
-    return refused(400, "no good Sec-WebSocket-Key", "Sec-WebSocket-Key must be 16 bytes in base 64.")
-  }
-  const origin = headers.get("origin")
-  if (origin !== undefined && !originAllowed(origin, rules.allowedOrigins)) {
-    return refused(403, `origin ${origin.slice(0, 64)}`, "Pages of this origin may not connect here.")
-  }
-  const client = rules.trustForwardedFor ? forwardedFor(headers.get("x-forwarded-for")) : undefined
-  if (origin !== undefined && isForeign(origin, rules) && peer.isLoopback(client)) {
+  const request = parseRequest(head)
+  if (request?.version !== "1.1") return refused(400, "not an HTTP/1.1 request", whatThisIs(rules.paths))
+  const key = request.header("sec-websocket-key") ?? ""
+  const against = notWebSocket(request, key, rules)
+  if (against !== undefined) return against
+  const address = addressBehindProxy(request, rules, peer)
+  if (address === null) {
     return refused(
-      403,
-      `origin ${
-        origin.slice(0, 64)
-      }: it is not in ws_allowed_origins, and access.anonymous = "loopback" would let its pages in`,
-      "Pages of this origin may not connect from the broker's own machine."
+      400,
+      "trust_forwarded_for is set, and X-Forwarded-For names no address",
+      "The proxy in front of this port must send the client's address in X-Forwarded-For."
     )
   }
-  const offered = tokens(headers.get("sec-websocket-protocol"))
-  // [MQTT-6.0.0-3] [MQTT5-6.0.0-3] clients offer it; [MQTT-6.0.0-4] [MQTT5-6.0.0-4] the one of ours that the client names first
+  const foreign = foreignPage(request, rules, peer, address ?? peer.remoteAddress)
+  if (foreign !== undefined) return foreign
+  const offered = listOf(request.header("sec-websocket-protocol"))
+  // [MQTT-6.0.0-3] [MQTT5-6.0.0-3] Clients offer subprotocols.
+  // [MQTT-6.0.0-4] [MQTT5-6.0.0-4] The broker chooses the first one that it knows.
   const chosen = offered.find((one) => subprotocols.includes(one))
   if (chosen === undefined && (offered.length > 0 || rules.requireSubprotocol)) {
     return refused(
@@ -169,34 +135,95 @@ export const answerUpgrade = (head: Buffer, rules: UpgradeRules, peer: UpgradePe
       'The client must offer the subprotocol "mqtt" (Sec-WebSocket-Protocol: mqtt).'
     )
   }
-  return {
-    _tag: "Accepted",
-    response: accepted(key, chosen),
-    forwardedFor: client
+  return { _tag: "Accepted", response: accepted(key, chosen), address }
+}
+
+const notWebSocket = (request: HttpRequest, key: string, { paths }: UpgradeRules): Refused | undefined => {
+  const { method, target } = request
+  if (!has(request.header("upgrade"), "websocket") || !has(request.header("connection"), "upgrade")) {
+    return refused(426, "plain HTTP", whatThisIs(paths), ["Connection: Upgrade, close", "Upgrade: websocket"])
   }
+  if (method !== "GET") {
+    return refused(405, "not a GET request", whatThisIs(paths), ["Connection: close", "Allow: GET"])
+  }
+  const path = target.split("?", 1)[0] ?? ""
+  if (!paths.includes(path)) return refused(404, `path ${path.slice(0, 64)}`, whatThisIs(paths))
+  if (request.header("sec-websocket-version") !== "13") {
+    return refused(426, "unsupported WebSocket version", "This port speaks version 13 of WebSocket (RFC 6455).", [
+      "Connection: Upgrade, close",
+      "Upgrade: websocket",
+      "Sec-WebSocket-Version: 13"
+    ])
+  }
+  return /^[+/0-9A-Za-z]{22}==$/.test(key)
+    ? undefined
+    : refused(400, "invalid Sec-WebSocket-Key", "Sec-WebSocket-Key must be 16 bytes in base 64.")
 }
 
 const accepted = (key: string, subprotocol: string | undefined): Buffer => {
-  const accept = createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`, "latin1").digest("base64")
   const choice = subprotocol === undefined ? "" : `Sec-WebSocket-Protocol: ${subprotocol}\r\n`
   return Buffer.from(
     "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-      `Sec-WebSocket-Accept: ${accept}\r\n${choice}\r\n`,
+      `Sec-WebSocket-Accept: ${acceptanceOf(key)}\r\n${choice}\r\n`,
     "latin1"
   )
 }
 
-const originAllowed = (origin: string, allowed: ReadonlyArray<string>): boolean =>
-  allowed.length === 0 || allowed.some((one) => one.toLowerCase() === origin.toLowerCase())
+/**
+ * Returns the client's address if it differs from the address of the socket. Returns null if the proxy should have sent
+ * one and did not. A remote client must never count as a local one because its proxy runs on this machine.
+ */
+const addressBehindProxy = (
+  request: HttpRequest,
+  { trustForwardedFor }: UpgradeRules,
+  { remoteAddress }: UpgradePeer
+): string | undefined | null => {
+  if (!trustForwardedFor) return isLoopback(remoteAddress) && comesFromElsewhere(request) ? unknownAddress : undefined
+  const client = forwardedFor(request)
+  if (client === undefined) return null
+  // If a remote proxy names a loopback address, that is an address of the proxy's machine.
+  return isLoopback(client) ? undefined : client
+}
 
-/** A page that has not come from this machine; `null` is a page of nowhere, such as a file or a frame in a sandbox. */
-const isForeign = (origin: string, { allowedOrigins, favoursLoopback }: UpgradeRules): boolean =>
-  favoursLoopback && allowedOrigins.length === 0 &&
-  !/^https?:\/\/(?:localhost|[\w.-]+\.localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i.test(origin)
+/**
+ * Rejects web pages of other sites. Browsers send the origin of the page that connects; other clients send none and
+ * always pass.
+ */
+const foreignPage = (
+  request: HttpRequest,
+  { allowedOrigins, favoursLoopback }: UpgradeRules,
+  { hasCertificate }: UpgradePeer,
+  address: string
+): Refused | undefined => {
+  const origin = request.header("origin")
+  if (origin === undefined) return undefined
+  const shown = origin.slice(0, 64)
+  if (allowedOrigins.length > 0) {
+    const isAllowed = allowedOrigins.some((one) => one.toLowerCase() === origin.toLowerCase())
+    return isAllowed ? undefined : refused(403, `origin ${shown}`, "Pages of this origin may not connect here.")
+  }
+  if (hasCertificate && !isOwnOrigin(origin, request.header("host"))) {
+    return refused(
+      403,
+      `origin ${shown}: it is not in ws_allowed_origins, and the browser's certificate would allow its pages to connect`,
+      "Pages of this origin may not connect with a client certificate."
+    )
+  }
+  if (favoursLoopback && isLoopback(address) && !ofThisMachine.test(origin)) {
+    return refused(
+      403,
+      `origin ${shown}: it is not in ws_allowed_origins, and access.anonymous = "loopback" would allow its pages to connect`,
+      "Pages of this origin may not connect from the broker's own machine."
+    )
+  }
+  return undefined
+}
 
-/** The last address: what the proxy next to us has seen. Those before it are what somebody told that proxy. */
-const forwardedFor = (value: string | undefined): string | undefined => {
-  const last = tokens(value).at(-1) ?? ""
-  const address = /^\[([^\]]*)\](?::\d+)?$/.exec(last)?.[1] ?? /^(\d+\.\d+\.\d+\.\d+):\d+$/.exec(last)?.[1] ?? last
-  return isIP(address) === 0 ? undefined : address
+/** The origin `null` does not match. It belongs to pages without a site, such as a file or a sandboxed frame. */
+const ofThisMachine = /^https?:\/\/(?:localhost|[\w.-]+\.localhost|127\.\d+\.\d+\.\d+|\[::1\])(?::\d+)?$/i
+
+/** True if scheme, host and port are those of the request, which came over TLS. Browsers omit port 443. */
+const isOwnOrigin = (origin: string, host: string | undefined): boolean => {
+  const withoutPort = (text: string): string => text.toLowerCase().replace(/:443$/, "")
+  return host !== undefined && withoutPort(origin) === `https://${withoutPort(host)}`
 }

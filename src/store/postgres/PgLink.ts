@@ -1,30 +1,41 @@
-// One session of PostgreSQL that comes back: connected when it is needed, dropped when it fails, prepared anew each time.
-// Invariant: what fails is one clear line; a session that has failed is never used again.
+// A connection to PostgreSQL that reconnects. It connects when it is needed, closes after a failure, and is prepared
+// again each time.
+// Invariant: each failure has one clear line, and a failed connection is never used again.
 import * as PgConnection from "@effect/sql-pg/PgConnection"
 import { Effect, Exit, Redacted, Scope, Semaphore } from "effect"
+import { readFile } from "node:fs/promises"
+import { decodePem } from "../../config/decodeText.ts"
 import type { SqlError } from "effect/sql/SqlError"
-import { type StoreFailure, storeFailure, type StoreFailureKind } from "../Engine.ts"
+import { type StoreFailure, storeFailure } from "../Engine.ts"
+import type { PgAddress } from "./address.ts"
+import { failureOf } from "./failures.ts"
 
-export interface PgLinkOptions {
-  readonly url: string
-  /** "postgres://host/database", without the password. */
-  readonly name: string
-  readonly prepare: (connection: PgConnection.PgConnection) => Effect.Effect<void, SqlError | StoreFailure>
-}
+export type Prepare = (
+  connection: PgConnection.PgConnection,
+  isPooled: boolean
+) => Effect.Effect<void, SqlError | StoreFailure>
 
-/** A statement that takes longer has lost its server. */
+/** A statement without an answer after this time counts as a lost connection. */
 const answerWithin = "30 seconds"
 
 export class PgLink {
-  private readonly options: PgLinkOptions
+  /**
+   * True if a pooler such as PgBouncer is between the broker and the server. Then a server connection belongs to one
+   * transaction only, and session settings do not last. This is known after the first connect, because a pooler reports
+   * a process id of its own.
+   */
+  isPooled = false
+  private readonly address: PgAddress
+  private readonly prepare: Prepare
   private readonly turn = Semaphore.makeUnsafe(1)
   private held: { readonly connection: PgConnection.PgConnection; readonly scope: Scope.Closeable } | undefined
 
-  constructor(options: PgLinkOptions) {
-    this.options = options
+  constructor(address: PgAddress, prepare: Prepare) {
+    this.address = address
+    this.prepare = prepare
   }
 
-  /** One at a time. */
+  /** Runs one piece of work at a time. */
   use<A>(
     work: (connection: PgConnection.PgConnection) => Effect.Effect<A, SqlError | StoreFailure>
   ): Effect.Effect<A, StoreFailure> {
@@ -33,11 +44,11 @@ export class PgLink {
       Effect.timeoutOrElse({
         duration: answerWithin,
         orElse: () =>
-          Effect.fail(storeFailure("unreachable", `store ${this.options.name}: no answer in ${answerWithin}`))
+          Effect.fail(storeFailure("unreachable", `store ${this.address.name}: no answer in ${answerWithin}`))
       }),
-      // In the middle of a transaction, perhaps: a new session begins without one.
+      // The failure may have left a transaction open. A new connection starts without one.
       Effect.onExit((exit) => Exit.isFailure(exit) ? this.drop() : Effect.void),
-      Effect.mapError((error) => this.failureOf(error)),
+      Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(this.address.name, error)),
       this.turn.withPermits(1)
     )
   }
@@ -54,43 +65,52 @@ export class PgLink {
     return Effect.suspend(() => {
       if (this.held !== undefined) return Effect.succeed(this.held.connection)
       const scope = Scope.makeUnsafe()
-      return PgConnection.make({
-        url: Redacted.make(this.options.url),
-        applicationName: "emqttd",
-        keepAlive: "10 seconds",
-        maxMessageSize: 512 * 1024 * 1024
+      const before = this.isPooled
+      return Effect.gen({ self: this }, function* () {
+        const connection = yield* this.connect()
+        if (this.isPooled !== before) return undefined
+        yield* this.prepare(connection, this.isPooled)
+        this.held = { connection, scope }
+        return connection
       }).pipe(
         Scope.provide(scope),
-        Effect.tap((connection) => this.options.prepare(connection)),
-        Effect.tap((connection) => Effect.sync(() => this.held = { connection, scope })),
-        Effect.onExit((exit) => Exit.isFailure(exit) ? Scope.close(scope, exit) : Effect.void)
+        Effect.onExit(() => this.held?.scope === scope ? Effect.void : Scope.close(scope, Exit.void)),
+        // The connection was made with the wrong options for a pooler, or for a direct server. This connects again.
+        Effect.flatMap((connection) => connection === undefined ? this.connected() : Effect.succeed(connection))
       )
     })
   }
 
-  private failureOf(error: SqlError | StoreFailure): StoreFailure {
-    if (error._tag === "StoreFailure") return error
-    const { reason } = error
-    const detail = causesOf(reason.cause, reason.message)
-    return storeFailure(kindOf(reason._tag, detail), `store ${this.options.name}: ${detail}`)
+  private connect(): Effect.Effect<PgConnection.PgConnection, SqlError | StoreFailure, Scope.Scope> {
+    const { address } = this
+    return Effect.gen({ self: this }, function* () {
+      const ssl = address.ca === "" ? undefined : { ca: yield* authorityIn(address) }
+      const connection = yield* PgConnection.make({
+        url: Redacted.make(address.url),
+        applicationName: "emqttd",
+        keepAlive: "10 seconds",
+        maxMessageSize: 512 * 1024 * 1024,
+        // Behind a pooler, a statement prepared on one connection does not exist on the next.
+        prepare: !this.isPooled,
+        ...(ssl === undefined ? {} : { ssl })
+      })
+      const { rows: [row] } = yield* connection.query("SELECT pg_backend_pid() AS pid", [], false)
+      this.isPooled = Number(row?.["pid"]) !== connection.processId
+      return connection
+    })
   }
 }
 
-const kindOf = (tag: string, detail: string): StoreFailureKind => {
-  if (/No space left on device|disk full|could not extend file/i.test(detail)) return "full"
-  if (/read-only transaction/.test(detail)) return "read_only"
-  if (tag === "ConnectionError" || tag === "AuthenticationError") return "unreachable"
-  if (/terminating connection|shutting down|starting up|recovery mode|too many clients/.test(detail)) {
-    return "unreachable"
-  }
-  return "other"
-}
-
-/** The innermost message says what it is: "connect ECONNREFUSED …", "password authentication failed …". */
-const causesOf = (cause: unknown, outer: string | undefined): string => {
-  const texts = outer === undefined || outer === "" ? [] : [outer]
-  for (let at = cause; at instanceof Error && texts.length < 4; at = at.cause) {
-    if (at.message !== "" && !texts.includes(at.message)) texts.push(at.message)
-  }
-  return texts.length === 0 ? "failed" : texts.join(": ").replace(/\s+/g, " ")
-}
+/** Read again for each connection, so that a renewed file takes effect. */
+const authorityIn = ({ ca, name }: PgAddress): Effect.Effect<string, StoreFailure> =>
+  Effect.flatMap(
+    Effect.tryPromise({
+      try: () => readFile(ca),
+      catch: () => storeFailure("unreachable", `store ${name}: store.ca: ${ca} cannot be read`)
+    }),
+    (bytes) =>
+      Effect.mapError(
+        Effect.fromResult(decodePem(bytes)),
+        ({ line, message }) => storeFailure("unreachable", `store ${name}: store.ca: ${ca}:${line}: ${message}`)
+      )
+  )

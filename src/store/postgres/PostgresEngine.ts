@@ -1,9 +1,8 @@
-// The engine that keeps everything in a PostgreSQL database: one session that writes and holds the lock, one that reads.
-// Invariant: who holds the advisory lock of the schema is the only one who writes it; a writer that comes back takes the lock again first.
+// The engine that stores everything in a PostgreSQL database, with one connection for writing and one for reading.
+// Invariant: only the broker that has the schema's lease (Lease.ts) can commit. Every commit checks the lease.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import type { SqlError } from "effect/sql/SqlError"
 import {
   type Changes,
   type DeliveryPage,
@@ -19,16 +18,29 @@ import {
   storeFailure
 } from "../Engine.ts"
 import type { OpenReader, StoreReader } from "../StoreReader.ts"
-import { packGroup } from "../records/packGroup.ts"
+import { packBatch } from "../records/packBatch.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { readDelivery, readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
-import { applyGroup } from "./applyGroup.ts"
+import { parseAddress } from "./address.ts"
+import { recordKeyText } from "./recordKeyText.ts"
+import { applyBatch } from "./applyBatch.ts"
+import { beatSeconds, Lease, leaseKind } from "./Lease.ts"
 import { PgLink } from "./PgLink.ts"
-import { migrationsFor, statementsFor, storeVersion } from "./schema.ts"
+import { prepareWriter, synchronous, versionOf } from "./prepareWriter.ts"
 
 export interface PostgresOptions {
   /** postgres://user:password@host:port/database?schema=emqttd */
   readonly url: string
+  /**
+   * A PEM file with the authority of the server's certificate. "" = the system's authorities, and TLS only if the
+   * address requires it.
+   */
+  readonly ca?: string
+  readonly durability: "fsync" | "process"
+}
+
+interface Writing {
+  readonly lease: Lease
   readonly durability: "fsync" | "process"
 }
 
@@ -43,7 +55,7 @@ const bytesIn = (row: Row, column: string): Uint8Array => {
   const value = row[column]
   return value instanceof Uint8Array ? value : new Uint8Array(0)
 }
-/** Of a page of deliveries: how large they are says how many follow at once. */
+/** The first rows of a page of deliveries. Their size determines how many more rows are read at once. */
 const rowsToBegin = 32
 
 const deliveryIn = (session: number, one: Row): StoredDelivery => {
@@ -61,14 +73,24 @@ class PostgresEngine implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   private readonly schema: string
-  /** False: a schema of version 1, which is only looked at. */
+  /** False for a schema of version 1, which can only be read. */
   private readonly hasRecords: boolean
   private readonly writer: PgLink
   private readonly reader: PgLink
-  /** The last message that upkeep has looked at; 0: it begins anew. */
+  /** The last message that maintenance has checked; 0 = start again from the first. */
   private tidied = 0
+  /** Undefined if the engine only reads. */
+  private readonly writing: Writing | undefined
 
-  constructor(description: string, found: Found, schema: string, writer: PgLink, reader: PgLink) {
+  constructor(
+    description: string,
+    found: Found,
+    schema: string,
+    writer: PgLink,
+    reader: PgLink,
+    writing?: Writing
+  ) {
+    this.writing = writing
     this.description = description
     this.highest = found.highest
     this.hasRecords = found.version > 1
@@ -77,15 +99,22 @@ class PostgresEngine implements Engine {
     this.reader = reader
   }
 
-  commit(changes: Changes, now: number) {
+  commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure> {
     return Effect.suspend(() => {
-      const group = packGroup(changes, now)
-      return this.writer.use((connection) =>
-        connection.query("BEGIN").pipe(
-          Effect.andThen(applyGroup(connection, this.schema, group)),
-          Effect.andThen(connection.query("COMMIT")),
-          Effect.asVoid
-        )
+      const { schema, writer, writing } = this
+      if (writing === undefined) {
+        return Effect.fail(storeFailure("read_only", `${this.description}: opened for reading only`))
+      }
+      const { durability, lease } = writing
+      const batch = packBatch(changes, now)
+      return writer.use((connection) =>
+        Effect.gen(function* () {
+          yield* connection.query("BEGIN")
+          // Behind a pooler, a session setting would affect other clients of the pooler.
+          if (writer.isPooled) yield* connection.query(`SET LOCAL synchronous_commit = ${synchronous(durability)}`)
+          yield* applyBatch(connection, schema, batch, lease)
+          yield* connection.query("COMMIT")
+        })
       )
     })
   }
@@ -158,7 +187,7 @@ class PostgresEngine implements Engine {
         if (last === undefined || first.length < rowsToBegin || limit <= rowsToBegin) {
           return pageOf(first, first.length >= Math.min(limit, rowsToBegin))
         }
-        // As many more as have room, if they are as large.
+        // Reads as many more rows as fit into the page if they have the same average size.
         const each = first.reduce((sum, { stored }) => sum + stored.packet.length + 1, 0) / first.length
         const count = Math.min(limit - rowsToBegin, Math.floor(deliveryPageBytes / each) - rowsToBegin)
         if (count <= 0) return pageOf(first, true)
@@ -206,7 +235,7 @@ class PostgresEngine implements Engine {
         connection.query(
           `SELECT body FROM ${schema}.record WHERE kind = $1 AND left(key, 600) >= left($2 COLLATE "C", 600) AND key > $2 ` +
             "ORDER BY left(key, 600), key LIMIT $3",
-          [PgTypes.text(kind), PgTypes.text(after), integer(limit)]
+          [PgTypes.text(kind), PgTypes.text(recordKeyText(after)), integer(limit)]
         ),
         ({ rows }) => rows.map((row) => readRecord(new RecordReader(bytesIn(row, "body"))))
       )
@@ -217,13 +246,13 @@ class PostgresEngine implements Engine {
     const { schema } = this
     return !this.hasRecords ? Effect.succeed([]) : this.reader.use((connection) =>
       Effect.map(
-        connection.query(`SELECT DISTINCT kind FROM ${schema}.record ORDER BY kind`),
+        connection.query(`SELECT DISTINCT kind FROM ${schema}.record WHERE kind <> '${leaseKind}' ORDER BY kind`),
         ({ rows }) => rows.map((row) => String(row["kind"]))
       )
     )
   }
 
-  /** PostgreSQL gives space back by itself; what nothing refers to goes here, so many messages looked at in one step. */
+  /** Removes messages without deliveries, in small steps. PostgreSQL frees the space itself. */
   get tidy() {
     const { schema } = this
     return this.writer.use((connection) =>
@@ -258,7 +287,7 @@ class PostgresEngine implements Engine {
           } AS deliveries, ` +
             `${count("message")} + ${count("delivery", "WHERE message IS NULL")} AS messages, ${
               count("retained")
-            } AS retained, ${this.hasRecords ? count("record") : "0"} AS records, ` +
+            } AS retained, ${this.hasRecords ? count("record", `WHERE kind <> '${leaseKind}'`) : "0"} AS records, ` +
             `(${tables.map(size).join(" + ")})::float8 AS bytes`
         ),
         ({ rows: [row] }) => ({
@@ -278,29 +307,6 @@ class PostgresEngine implements Engine {
 const grouped = (rows: ReadonlyArray<Row>): ReadonlyMap<number, ReadonlyArray<Row>> =>
   Map.groupBy(rows, (row) => Number(row["session"]))
 
-/** The address without `schema`, which is ours; the schema; and what may be shown. */
-const addressOf = (
-  url: string
-): { readonly url: string; readonly schema: string; readonly name: string } | undefined => {
-  if (!URL.canParse(url)) return undefined
-  const parsed = new URL(url)
-  const schema = parsed.searchParams.get("schema") ?? "emqttd"
-  if (!/^postgres(ql)?:$/.test(parsed.protocol) || !/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) return undefined
-  parsed.searchParams.delete("schema")
-  const host = parsed.host === "" ? parsed.searchParams.get("host") ?? "" : parsed.host
-  return { url: parsed.href, schema, name: `postgres://${host}${parsed.pathname}?schema=${schema}` }
-}
-
-const parse = (url: string) =>
-  Effect.suspend(() => {
-    const address = addressOf(url)
-    return address === undefined
-      ? Effect.fail(
-        storeFailure("other", "store.url: expected postgres://user:password@host:port/database?schema=name")
-      )
-      : Effect.succeed(address)
-  })
-
 const readFound = (link: PgLink, schema: string) =>
   link.use((connection) =>
     Effect.map(
@@ -316,92 +322,56 @@ const readFound = (link: PgLink, schema: string) =>
     )
   )
 
-const requireVersion = (connection: PgConnection, schema: string, name: string) =>
+export const openPostgres = ({ ca = "", durability, url }: PostgresOptions): OpenEngine =>
   Effect.gen(function* () {
-    const { rows } = yield* connection.query(`SELECT version FROM ${schema}.highest`)
-    const version = Number(rows[0]?.["version"] ?? 0)
-    if (version > storeVersion) {
-      return yield* Effect.fail(storeFailure(
-        "newer_version",
-        `store ${name}: written by a newer emqttd (store version ${version}, this one knows ${storeVersion})`
-      ))
-    }
-    return version
-  })
-
-const lockWithin = "3s"
-
-const prepareWriter =
-  (schema: string, name: string, durability: "fsync" | "process") =>
-  (connection: PgConnection): Effect.Effect<void, SqlError | StoreFailure> =>
-    Effect.gen(function* () {
-      yield* connection.query(`SET synchronous_commit = ${durability === "fsync" ? "on" : "off"}`)
-      yield* connection.query("SET client_min_messages = warning")
-      // So that the session of a machine that lost power ends, and its lock with it.
-      yield* connection.query("SET tcp_keepalives_idle = 10")
-      yield* connection.query("SET tcp_keepalives_interval = 5")
-      yield* connection.query("SET tcp_keepalives_count = 3")
-      // A broker that was killed has its session ended in a moment: its successor waits for that.
-      yield* connection.query(`SET lock_timeout = '${lockWithin}'`)
-      yield* connection.query("SELECT pg_advisory_lock(hashtext($1), 1883)", [PgTypes.text(`emqttd ${schema}`)]).pipe(
-        Effect.catchIf(
-          ({ reason }) => reason._tag === "LockTimeoutError",
-          () =>
-            Effect.fail(
-              storeFailure(
-                "locked",
-                `store ${name}: another emqttd uses it; give this one another ?schema= in store.url`
-              )
-            )
-        )
-      )
-      yield* connection.query("SET lock_timeout = 0")
-      const found = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
-        PgTypes.text(`${schema}.highest`)
-      ])
-      if (found.rows[0]?.["there"] !== true) {
-        yield* connection.query("BEGIN")
-        for (const statement of statementsFor(schema)) yield* connection.query(statement)
-        yield* connection.query("COMMIT")
-      }
-      const version = yield* requireVersion(connection, schema, name)
-      if (version === storeVersion) return
-      yield* connection.query("BEGIN")
-      for (const statement of migrationsFor(schema, version)) yield* connection.query(statement)
-      yield* connection.query("COMMIT")
-    })
-
-export const openPostgres = ({ durability, url }: PostgresOptions): OpenEngine =>
-  Effect.gen(function* () {
-    const address = yield* parse(url)
+    const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const writer = new PgLink({ url: address.url, name, prepare: prepareWriter(schema, name, durability) })
-    const reader = new PgLink({ url: address.url, name, prepare: () => Effect.void })
+    const lease = new Lease(schema, name)
+    const writer = new PgLink(address, prepareWriter({ schema, name, lease }, durability))
+    const reader = new PgLink(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))
     const found = yield* readFound(writer, schema)
-    return new PostgresEngine(`postgres ${name}`, found, schema, writer, reader)
+    yield* Effect.addFinalizer(() => leaving(writer, lease))
+    yield* Effect.forkScoped(beating(writer, reader, lease))
+    return new PostgresEngine(`postgres ${name}`, found, schema, writer, reader, { lease, durability })
   })
 
-/** Looks at what was committed when it was opened, without the lock. */
-export const openPostgresReader = (url: string): OpenReader =>
+/** Uses the connection for reading, because a long commit must not make the broker look dead. */
+const beating = (writer: PgLink, reader: PgLink, lease: Lease): Effect.Effect<never> =>
+  Effect.forever(Effect.andThen(
+    Effect.sleep(`${beatSeconds} seconds`),
+    Effect.suspend(() =>
+      writer.isPooled ? Effect.ignore(reader.use((connection) => lease.beat(connection, true))) : Effect.void
+    )
+  ))
+
+/** Releases the lease, so that the next broker behind the same pooler does not have to wait. */
+const leaving = (writer: PgLink, lease: Lease): Effect.Effect<void> =>
+  Effect.suspend(() =>
+    writer.isPooled
+      ? writer.use((connection) => lease.beat(connection, true, true)).pipe(
+        Effect.timeoutOption("2 seconds"),
+        Effect.ignore
+      )
+      : Effect.void
+  )
+
+/** Reads everything that was committed when it was opened. It needs no lock. */
+export const openPostgresReader = (url: string, ca = ""): OpenReader =>
   Effect.gen(function* () {
-    const address = yield* parse(url)
+    const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const reader = new PgLink({
-      url: address.url,
-      name,
-      prepare: (connection) =>
-        Effect.gen(function* () {
-          const { rows } = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
-            PgTypes.text(`${schema}.highest`)
-          ])
-          if (rows[0]?.["there"] !== true) {
-            return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store`))
-          }
-          yield* requireVersion(connection, schema, name)
-          yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
-        })
-    })
+    const reader = new PgLink(address, (connection) =>
+      Effect.gen(function* () {
+        const { rows } = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
+          PgTypes.text(`${schema}.highest`)
+        ])
+        if (rows[0]?.["there"] !== true) {
+          return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))
+        }
+        yield* versionOf(connection, schema, name)
+        yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+      }))
     yield* Effect.addFinalizer(() => reader.drop())
     const engine = new PostgresEngine(`postgres ${name}`, yield* readFound(reader, schema), schema, reader, reader)
     const opened: StoreReader = {

@@ -1,6 +1,7 @@
-// Reads what RecordWriter wrote. A read beyond the end throws a RangeError: whoever reads what may be damaged has checked it before.
+// Reads the format of RecordWriter. Reading beyond the end throws a RangeError, so check bytes that may be damaged
+// before you read them.
 
-// With a byte order mark kept: it is a character of a topic like any other.
+// Keeps a byte order mark, because it is an ordinary character of a topic.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
 export class RecordReader {
@@ -53,12 +54,12 @@ export class RecordReader {
     return text
   }
 
-  /** A copy: the page that it came in is not held for it. */
+  /** Returns a copy, so that the result does not keep the whole page in memory. */
   data(): Uint8Array<ArrayBuffer> {
     return this.take(this.uint32()).slice()
   }
 
-  /** Without a copy. */
+  /** Returns a view without a copy. */
   take(size: number): Uint8Array {
     if (this.offset + size > this.bytes.length) throw new RangeError("a record ends too early")
     this.offset += size

@@ -1,5 +1,5 @@
-// A growing run of bytes into which rows are written: little-endian numbers, texts and bytes with their length before them.
-// Invariant: what was written is never moved within the run, only the run as a whole into a larger one.
+// Writes rows into a growing buffer: little-endian numbers, and texts and bytes with their length before them.
+// Invariant: written bytes keep their offset, even when a larger buffer replaces the old one.
 
 const encoder = new TextEncoder()
 
@@ -65,17 +65,17 @@ export class RecordWriter {
     this.bytes[offset] = value
   }
 
-  /** Writes a number over one that stands already at `offset`. */
+  /** Overwrites the number at `offset`. */
   overwriteUint32(offset: number, value: number): void {
     this.view.setUint32(offset, value, true)
   }
 
-  /** What was written, in a buffer of its own that holds nothing else and may be transferred. */
+  /** Returns a copy of the written bytes in its own buffer, which may be transferred. */
   finish(): Uint8Array<ArrayBuffer> {
     return this.bytes.slice(0, this.length)
   }
 
-  /** What was written, without a copy: good until the next write. */
+  /** Returns a view of the written bytes. It is valid until the next write. */
   written(): Uint8Array<ArrayBuffer> {
     return this.bytes.subarray(0, this.length)
   }

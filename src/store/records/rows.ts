@@ -1,12 +1,13 @@
-// Each row of the store as bytes, the same for every engine; the key of the row stands beside them, not in them.
-// Invariant: what is written here is read by every later version; a change of a layout is a new store version.
+// Encodes each row of the store as bytes, in the same way for all engines. The key of a row is stored beside these
+// bytes.
+// Invariant: every later version can read these rows. A different layout needs a new store version.
 import type { DeliveryRow, DeliveryState, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 
 export type RetainedMessage = Omit<MessageRow, "message">
 
-/** What came later stands at the end, behind a flag of its own: a row without it is as it always was. */
+/** Fields of later versions are at the end, each with its own flag. A row without them has the original layout. */
 export const writeSession = (to: RecordWriter, row: SessionRow) => {
   const { clientId, connected, expiresAt, expiryMillis, token = 0, userName, will, zone = "" } = row
   const by = will?.by ?? ""
@@ -102,7 +103,7 @@ export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   for (const identifier of row.subscriptionIdentifiers) to.uint32(identifier)
 }
 
-/** State and packet identifier as one number: 0 is queued, without an identifier. */
+/** State and packet identifier as one number. 0 means queued, without a packet identifier. */
 export const exchangeOf = ({ packetIdentifier, state }: Pick<DeliveryRow, "packetIdentifier" | "state">): number =>
   packetIdentifier * 4 + state
 

@@ -1,6 +1,6 @@
-// The engine that keeps everything in one SQLite database, written by a thread of its own (writer.ts).
-// The event loop packs a group into bytes, hands them over and decodes what comes back.
-// Invariant: a thread that dies fails what was asked of it, and the next question starts another.
+// The engine that stores everything in one SQLite database. A separate thread (writer.ts) uses the database; the event
+// loop only encodes batches and decodes answers.
+// Invariant: if the thread dies, its open requests fail, and the next request starts a new thread.
 import { Effect } from "effect"
 import * as path from "node:path"
 import { Worker } from "node:worker_threads"
@@ -15,12 +15,13 @@ import {
   storeFailure,
   type StoreStats
 } from "../Engine.ts"
-import { packGroup } from "../records/packGroup.ts"
+import { packBatch } from "../records/packBatch.ts"
 import type { Answer, Ask, FromWriter, OpenOptions } from "./protocol.ts"
+import { networkFileSystem } from "./networkFileSystem.ts"
 import { decodeDeliveries, decodeRecords, decodeRetained, decodeSessions } from "./decodePages.ts"
 
 export interface SqliteOptions {
-  /** The database, "./data/store.sqlite". */
+  /** The path of the database, such as "./data/store.sqlite". */
   readonly file: string
   readonly durability: "fsync" | "process"
   readonly log: LogSink
@@ -36,7 +37,7 @@ class Writer {
   private thread: Worker | undefined
   private readonly waiting = new Map<number, Resume>()
   private lastId = 0
-  /** What a thread was asked that has not said anything yet; null: it has. */
+  /** Requests to a new thread that has not answered yet. Null once it has answered. */
   private unheard: Array<{ readonly id: number; readonly ask: Ask; readonly isGone: boolean }> | null = null
   private starts = 0
 
@@ -54,7 +55,7 @@ class Writer {
     })
   }
 
-  /** Lets the thread end by itself, or ends it. */
+  /** Ends the thread. */
   async end(): Promise<void> {
     const { thread } = this
     this.thread = undefined
@@ -73,7 +74,11 @@ class Writer {
     this.thread.postMessage({ id, ask }, transfer)
   }
 
-  /** True: a thread that has not come up (Deno now and then cannot read a module while another thread ends) is started again, and asked the same. */
+  /**
+   * Starts a thread again that ended before its first answer, with the same requests. Deno sometimes cannot read a
+   * module while another thread ends. Returns false if there were too many attempts, or if a request cannot be
+   * repeated.
+   */
   private startedAgain(): boolean {
     const asked = this.unheard
     if (asked === null || this.starts >= mostStarts || asked.some(({ isGone }) => isGone)) return false
@@ -105,7 +110,7 @@ class Writer {
     this.thread = undefined
     const asked = [...this.waiting.values()]
     this.waiting.clear()
-    const failure = storeFailure("other", `store ${this.options.name}: its thread ended (${reason})`)
+    const failure = storeFailure("other", `store ${this.options.name}: the writer's thread ended (${reason})`)
     for (const resume of asked) resume(Effect.fail(failure))
   }
 }
@@ -116,6 +121,7 @@ const bytesOf = (answer: Answer): Uint8Array =>
 class SqliteEngine implements Engine {
   readonly description: string
   readonly highest: StoredHighest
+  usedBytes: number | undefined
   private readonly writer: Writer
 
   constructor(description: string, highest: StoredHighest, writer: Writer) {
@@ -126,8 +132,10 @@ class SqliteEngine implements Engine {
 
   commit(changes: Changes, now: number) {
     return Effect.suspend(() => {
-      const { buffer, length } = packGroup(changes, now)
-      return Effect.asVoid(this.writer.ask({ _tag: "Commit", group: buffer, length }, [buffer]))
+      const { buffer, length } = packBatch(changes, now)
+      return Effect.map(this.writer.ask({ _tag: "Commit", batch: buffer, length }, [buffer]), (used) => {
+        this.usedBytes = Number(used)
+      })
     })
   }
 
@@ -192,7 +200,7 @@ const isStats = (answer: Answer): answer is StoreStats =>
 const isHighest = (answer: Answer): answer is StoredHighest =>
   typeof answer === "object" && answer !== null && "committedAt" in answer
 
-/** The scope's end closes the database: what was committed is moved out of the log. */
+/** When the scope ends, the database is closed, and SQLite moves its log into the database file. */
 export const openSqlite = (options: SqliteOptions): OpenEngine =>
   Effect.gen(function* () {
     const open: OpenOptions = {
@@ -205,6 +213,17 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       (writer) => Effect.promise(() => writer.end())
     )
     const found = yield* writer.ask({ _tag: "Open", options: open })
+    const network = networkFileSystem(path.dirname(open.file))
+    if (network !== undefined) {
+      options.log(
+        "warning",
+        "store: the data directory is on a network file system, which may lose data; use a local disk or PostgreSQL",
+        {
+          file: options.file,
+          file_system: network
+        }
+      )
+    }
     yield* Effect.addFinalizer(() => Effect.ignore(writer.ask({ _tag: "Close" })))
     const highest = isHighest(found) ? found : { session: 0, message: 0, committedAt: 0 }
     return new SqliteEngine(`sqlite ${options.file}`, highest, writer)

@@ -1,7 +1,7 @@
-// The prepared statements of one connection, made when first asked for; many rows go into one statement.
+// The prepared statements of one connection. Each is created on first use. One INSERT statement writes many rows.
 import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite"
 
-/** Rows of one INSERT: more cost memory and save nothing. */
+/** Number of rows in one INSERT. More rows need more memory and save no time. */
 const rowsAtOnce = 32
 
 export class Statements {

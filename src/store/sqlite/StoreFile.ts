@@ -1,8 +1,10 @@
-// The database of one node, in the writer's thread: opened, locked, written in transactions, checkpointed between them.
-// Invariant: while it is open, no other process has the same file open for writing (the lock file beside it).
+// The database of one node, in the writer's thread. It opens and locks the file, writes transactions, and runs
+// checkpoints between them.
+// Invariant: while it is open, no other process can open the same file for writing. The lock file beside it ensures
+// that.
 import { DatabaseSync } from "node:sqlite"
 import type { StoredHighest, StoreStats } from "../Engine.ts"
-import { applyGroup } from "./applyGroup.ts"
+import { applyBatch } from "./applyBatch.ts"
 import { countRows, pragma } from "./countRows.ts"
 import { StoreTrouble, troubleOf } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
@@ -23,9 +25,9 @@ import { takeLock } from "./takeLock.ts"
 
 export type Notice = (message: string, fields: Readonly<Record<string, string | number>>) => void
 
-/** Pages of the log beyond which a checkpoint is due: 16 MiB. */
+/** Number of pages in SQLite's log that makes a checkpoint due: 16 MiB. */
 const checkpointPages = 4096
-/** Pages given back to the file system in one step of upkeep. */
+/** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
 const unreferencedAtOnce = 1_000
 
@@ -39,6 +41,7 @@ export class StoreFile {
   private commitsSinceCheckpoint = 0
   private checkpointAfter = 16
   private tidiedMessage = 0
+  private pageBytes = 0
 
   constructor(options: OpenOptions, notice: Notice) {
     this.options = options
@@ -58,7 +61,7 @@ export class StoreFile {
   highest(): StoredHighest {
     const row = this.guarded(() => this.statements.get("SELECT session, message, committed_at FROM highest").get())
     if (row === undefined) {
-      throw new StoreTrouble("damaged", `store ${this.options.name}: its highest numbers are missing`)
+      throw new StoreTrouble("damaged", `store ${this.options.name}: the row with the highest numbers is missing`)
     }
     return {
       session: Number(row["session"]),
@@ -67,13 +70,15 @@ export class StoreFile {
     }
   }
 
-  commit(group: Uint8Array): void {
+  /** Returns the size of the used pages in bytes. */
+  commit(batch: Uint8Array): number {
     this.guarded(() =>
       this.within(() => {
-        this.sharing = applyGroup(this.statements, group, this.sharing)
+        this.sharing = applyBatch(this.statements, batch, this.sharing)
       })
     )
     this.commitsSinceCheckpoint++
+    return (pragma(this.statements, "page_count") - pragma(this.statements, "freelist_count")) * this.pageBytes
   }
 
   readSessions(after: number, limit: number): Uint8Array<ArrayBuffer> {
@@ -101,7 +106,9 @@ export class StoreFile {
     return this.guarded(() => readRecordKinds(this.statements))
   }
 
-  /** Removes messages that nothing names, gives pages back. True: there is more to do. */
+  /**
+   * Removes messages without deliveries and returns free pages to the file system. Returns true if there is more to do.
+   */
   tidy(): boolean {
     return this.guarded(() => this.tidyOnce())
   }
@@ -125,9 +132,9 @@ export class StoreFile {
     }
     this.tidiedMessage = rows.length === unreferencedAtOnce ? last : 0
     if (pragma(this.statements, "freelist_count") > 0) {
-      // It gives a page back at each row that is asked of it; Deno's `exec` asks for one.
+      // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
       this.database.prepare(`PRAGMA incremental_vacuum(${vacuumPages})`).all()
-      // The file shrinks only with a checkpoint.
+      // The file shrinks only with a checkpoint, so one becomes due.
       this.commitsSinceCheckpoint++
     }
     this.checkpoint()
@@ -142,7 +149,7 @@ export class StoreFile {
     return this.commitsSinceCheckpoint >= this.checkpointAfter
   }
 
-  /** Moves the log into the database. Learns how many commits fill the log. */
+  /** Moves the log into the database, and estimates how many commits fill the log. */
   checkpoint(): void {
     if (this.commitsSinceCheckpoint === 0) return
     const pages = Number(this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()?.["log"] ?? 0)
@@ -161,10 +168,11 @@ export class StoreFile {
 
   private prepare(): void {
     prepareSchema(this.database, this.options.name, this.options.sync)
+    this.pageBytes = pragma(this.statements, "page_size")
     this.sharing = this.statements.get("SELECT 1 FROM message LIMIT 1").get() !== undefined
   }
 
-  /** Does it, or does it again with what could be saved of a damaged file. */
+  /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
   private guarded<A>(work: () => A): A {
     try {
       return work()
@@ -174,7 +182,7 @@ export class StoreFile {
     this.database.close()
     try {
       const { damaged, gaps, kept, rows } = salvage(this.options, new Date().toISOString().replaceAll(":", "-"))
-      this.notice(`store ${this.options.name}: the file was damaged; what could be read is in a new one`, {
+      this.notice(`store ${this.options.name}: the file was damaged; all readable rows are in a new file`, {
         rows_saved: rows,
         rows_damaged: damaged,
         unreadable_places: gaps,
@@ -200,12 +208,12 @@ export class StoreFile {
     }
   }
 
-  /** SQLite has rolled back by itself after some failures. */
+  /** SQLite may have rolled back already after the failure. */
   private rollback(): void {
     try {
       this.database.exec("ROLLBACK")
     } catch {
-      // There was nothing left to roll back.
+      // There was no open transaction.
     }
   }
 
@@ -230,7 +238,7 @@ export class StoreFile {
     }
   }
 
-  /** A damaged row moves to the table `damaged`, where it harms nobody and can be looked at. */
+  /** Moves damaged rows to the table `damaged`. They do no harm there, and an operator can inspect them. */
   private setAside(rows: ReadonlyArray<DamagedRow>): void {
     this.within(() => {
       for (const { key, table } of rows) {
@@ -247,7 +255,7 @@ export class StoreFile {
       }
     })
     for (const { key, table } of rows) {
-      this.notice(`store ${this.options.name}: a damaged row was set aside in its table "damaged"`, {
+      this.notice(`store ${this.options.name}: a damaged row was moved to the table "damaged"`, {
         table,
         key: key.join(" ")
       })
@@ -255,7 +263,7 @@ export class StoreFile {
   }
 }
 
-/** Nobody can ask any more for what belonged to it. */
+/** Rows that belong to a session. Without the session nobody can use them. */
 const belongings = [["subscription", "topic_filter"], ["delivery", "sequence"], [
   "awaiting_pubrel",
   "packet_identifier"

@@ -1,10 +1,12 @@
-// Backups: a copy of the database as of one moment, taken while a broker writes it, and its way back.
-// Invariant: the file that was asked for is there only when it is whole; what is replaced is kept.
+// Creates and restores backups. A backup is a copy of the database at one moment. A broker may write to the database at
+// the same time.
+// Invariant: the target file appears only when it is complete. A replaced store is kept.
 import { Effect } from "effect"
 import * as fs from "node:fs"
+import type { DatabaseSync } from "node:sqlite"
+import { createFreshDataFile } from "../../platform/dataFiles.ts"
 import { storeFailure } from "../Engine.ts"
 import { attempt, openDatabase } from "./openReader.ts"
-import { ownerOnly } from "./ownerOnly.ts"
 import { takeLock } from "./takeLock.ts"
 
 const syncFile = (file: string): void => {
@@ -13,9 +15,20 @@ const syncFile = (file: string): void => {
   fs.closeSync(handle)
 }
 
+/** Copies `database` into an empty file. If that fails, for example on a full disk, the incomplete copy is deleted. */
+const copyInto = (unfinished: string, database: DatabaseSync): void => {
+  try {
+    database.prepare("VACUUM INTO ?").run(unfinished)
+    syncFile(unfinished)
+  } catch (error) {
+    for (const ending of ["", "-journal"]) fs.rmSync(unfinished + ending, { force: true })
+    throw error
+  }
+}
+
 const isFree = (file: string) =>
   Effect.suspend(() =>
-    fs.existsSync(file) ? Effect.fail(storeFailure("other", `${file}: it is there already`)) : Effect.void
+    fs.existsSync(file) ? Effect.fail(storeFailure("other", `${file}: this file exists already`)) : Effect.void
   )
 
 export const backupSqlite = (file: string, to: string) =>
@@ -25,14 +38,14 @@ export const backupSqlite = (file: string, to: string) =>
     yield* attempt(to, () => {
       const unfinished = `${to}.unfinished`
       fs.rmSync(unfinished, { force: true })
-      ownerOnly(unfinished)
-      database.prepare("VACUUM INTO ?").run(unfinished)
-      syncFile(unfinished)
+      // Only the user who asked for the backup may read it, because other users may have access to the directory.
+      fs.writeFileSync(unfinished, "", { flag: "wx", mode: 0o600 })
+      copyInto(unfinished, database)
       fs.renameSync(unfinished, to)
     })
   }).pipe(Effect.scoped)
 
-/** Answers where the store that was there before is kept; undefined: there was none. */
+/** Returns the path of the replaced store, or undefined if there was none. */
 export const restoreSqlite = (from: string, file: string, stamp: string) =>
   Effect.gen(function* () {
     yield* Effect.acquireRelease(
@@ -42,10 +55,8 @@ export const restoreSqlite = (from: string, file: string, stamp: string) =>
     const backup = yield* openDatabase(from, true)
     return yield* attempt(file, () => {
       const unfinished = `${file}.restored`
-      fs.rmSync(unfinished, { force: true })
-      ownerOnly(unfinished)
-      backup.prepare("VACUUM INTO ?").run(unfinished)
-      syncFile(unfinished)
+      createFreshDataFile(unfinished, "", fs.statSync(file, { throwIfNoEntry: false }))
+      copyInto(unfinished, backup)
       const kept = fs.existsSync(file) ? `${file}.replaced-${stamp}` : undefined
       for (const ending of ["", "-wal", "-shm"]) {
         if (kept !== undefined && fs.existsSync(file + ending)) fs.renameSync(file + ending, kept + ending)

@@ -1,11 +1,11 @@
-// How much is in the database.
+// Counts the rows of the database and its size.
 import type { StoreStats } from "../Engine.ts"
 import type { Statements } from "./Statements.ts"
 
 export const pragma = (statements: Statements, name: string): number =>
   Number(Object.values(statements.get(`PRAGMA ${name}`).get() ?? {})[0])
 
-/** A store of version 1 has none; who only reads meets it as it is. */
+/** A store of version 1 has no records. A reader does not migrate it. */
 export const hasRecords = (statements: Statements): boolean =>
   statements.get("SELECT 1 FROM sqlite_schema WHERE name = 'record'").get() !== undefined
 

@@ -1,4 +1,4 @@
-// What readRows wrote, as rows again, on the event loop.
+// Decodes the pages of readRows.ts into rows, on the event loop.
 import { type DeliveryPage, pageOf, type RecordRow, type StoredDelivery, type StoredSession } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import {

@@ -1,8 +1,9 @@
-// What went wrong in SQLite, as the broker's kinds of failure. By the text: Deno's node:sqlite gives no number.
+// Turns errors of SQLite into the broker's kinds of failure, by result codes and system error codes.
 import * as fs from "node:fs"
+import { checkDataFile, createDataFile, NotOwnFile } from "../../platform/dataFiles.ts"
 import type { StoreFailureKind } from "../Engine.ts"
 
-/** A failure that already has its kind and its line. */
+/** A failure whose kind and text are final. */
 export class StoreTrouble extends Error {
   readonly kind: StoreFailureKind
   constructor(kind: StoreFailureKind, message: string) {
@@ -11,44 +12,89 @@ export class StoreTrouble extends Error {
   }
 }
 
-const kinds: ReadonlyArray<readonly [RegExp, StoreFailureKind, string]> = [
-  [/database or disk is full/, "full", "no space left on the device"],
-  [/readonly database|read-only/, "read_only", "it cannot be written (read-only)"],
-  [/malformed|not a database|damaged/, "damaged", "the file is damaged"],
-  [/database is locked/, "locked", "another process uses it"],
-  [/disk I\/O error/, "other", "input/output error"],
-  [/unable to open database file/, "other", "it cannot be opened"]
-]
+type Trouble = readonly [kind: StoreFailureKind, reason: string]
 
-export const troubleOf = (name: string, error: unknown): StoreTrouble => {
-  if (error instanceof StoreTrouble) return error
-  const text = error instanceof Error ? error.message : String(error)
-  for (const [pattern, kind, reason] of kinds) {
-    if (pattern.test(text)) return new StoreTrouble(kind, `store ${name}: ${reason}`)
-  }
-  return new StoreTrouble("other", `store ${name}: ${text}`)
-}
+/** Primary result codes of SQLite. All other codes concern the change itself. */
+const troubles: ReadonlyMap<number, Trouble> = new Map<number, Trouble>([
+  [3, ["read_only", "permission denied"]],
+  [5, ["locked", "another process uses it"]],
+  [6, ["locked", "another process uses it"]],
+  [7, ["failing", "out of memory"]],
+  [8, ["read_only", "it cannot be written (read-only)"]],
+  [9, ["failing", "interrupted"]],
+  // Some file systems report an exceeded user quota with this code.
+  [10, ["failing", "input/output error"]],
+  [11, ["damaged", "the file is damaged"]],
+  [13, ["full", "no space left on the device"]],
+  [14, ["failing", "it cannot be opened"]],
+  [15, ["locked", "another process uses it"]],
+  [17, ["failing", "its tables have changed"]],
+  [24, ["damaged", "the file is damaged"]],
+  [26, ["damaged", "the file is damaged"]]
+])
 
-const openReasons: ReadonlyMap<string, readonly [kind: StoreFailureKind, reason: string]> = new Map([
+/**
+ * SQLite's own texts for its codes, which are never translated. In some places Deno reports only the text and no
+ * number.
+ */
+const codesByText: ReadonlyMap<string, number> = new Map([
+  ["access permission denied", 3],
+  ["database is locked", 5],
+  ["database table is locked", 6],
+  ["out of memory", 7],
+  ["attempt to write a readonly database", 8],
+  ["interrupted", 9],
+  ["disk I/O error", 10],
+  ["database disk image is malformed", 11],
+  ["database or disk is full", 13],
+  ["unable to open database file", 14],
+  ["locking protocol", 15],
+  ["file is not a database", 26]
+])
+
+/** System errors from opening or creating a file. */
+const systemTroubles: ReadonlyMap<string, Trouble> = new Map<string, Trouble>([
   ["EROFS", ["read_only", "it cannot be written (read-only)"]],
   ["EACCES", ["read_only", "permission denied"]],
   ["EPERM", ["read_only", "permission denied"]],
   ["ENOSPC", ["full", "no space left on the device"]],
   ["EDQUOT", ["full", "the disk quota is used up"]],
-  ["ENOENT", ["other", "its folder is not there"]],
-  ["EISDIR", ["other", "it is a directory"]]
+  ["EIO", ["failing", "input/output error"]],
+  ["ENOENT", ["failing", "its directory does not exist"]],
+  ["EISDIR", ["failing", "it is a directory"]]
 ])
 
-/** SQLite only says that it cannot open a file: the system knows why. */
+const ofTheSystem = (error: unknown): Trouble | undefined =>
+  error instanceof Error && "code" in error ? systemTroubles.get(String(error.code)) : undefined
+
+const cannotOpen = 14
+
+const codeOf = (error: Error): number | undefined => {
+  if ("errcode" in error && typeof error.errcode === "number") return error.errcode & 0xff
+  // Deno adds the name of the file.
+  return codesByText.get(error.message.replace(/: .*$/s, ""))
+}
+
+export const troubleOf = (name: string, error: unknown): StoreTrouble => {
+  if (error instanceof StoreTrouble) return error
+  if (error instanceof NotOwnFile) return new StoreTrouble("failing", `store ${name}: ${error.message}`)
+  const code = error instanceof Error ? codeOf(error) : undefined
+  const [kind, reason] = troubles.get(code ?? 0) ?? ofTheSystem(error) ??
+    ["other", error instanceof Error ? error.message : String(error)]
+  return new StoreTrouble(kind, `store ${name}: ${reason}`)
+}
+
+/** SQLite only says that it cannot open a file. This function finds out the reason from the system. */
 export const troubleOpening = (name: string, file: string, error: unknown): StoreTrouble => {
   const trouble = troubleOf(name, error)
-  if (!trouble.message.endsWith("it cannot be opened")) return trouble
+  if (!(error instanceof Error) || codeOf(error) !== cannotOpen) return trouble
   try {
-    fs.closeSync(fs.openSync(file, "a"))
+    checkDataFile(file)
+    if (!createDataFile(file)) fs.closeSync(fs.openSync(file, "r+"))
     return trouble
   } catch (reason) {
     const code = reason instanceof Error && "code" in reason ? String(reason.code) : ""
-    const [kind, text] = openReasons.get(code) ?? ["other", `it cannot be opened (${code})`]
+    const [kind, text] = ofTheSystem(reason) ?? ["failing", `it cannot be opened (${code})`]
     return new StoreTrouble(kind, `store ${name}: ${text}`)
   }
 }

@@ -1,4 +1,4 @@
-// The database as a command sees it: one connection that only reads, on the caller's thread, in one transaction.
+// Opens the database for a command: one read-only connection on the caller's thread, in one transaction.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
@@ -18,7 +18,7 @@ import {
 import { requireStore } from "./schema.ts"
 import { Statements } from "./Statements.ts"
 
-/** Problems that `integrity_check` names at most. */
+/** Limit of problems that `integrity_check` lists. */
 const faultsAtMost = 20
 
 export const attempt = <A>(name: string, work: () => A): Effect.Effect<A, StoreFailure> =>

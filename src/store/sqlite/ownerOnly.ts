@@ -1,8 +1,12 @@
-// Messages are nobody's business but the broker's: its files are made readable for its user only, whatever the umask. SQLite gives the log
-// the permissions of the database.
-import * as fs from "node:fs"
+// Creates database files before SQLite does. SQLite would create them readable for everybody and follow a link at the
+// path. It gives its log the owner and permissions of the database.
+import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 
-/** Makes an empty file, which SQLite takes for a new database, where none is there. */
+/**
+ * Creates an empty file if there is none. SQLite treats it as a new database. Fails if the path is a link of another
+ * user.
+ */
 export const ownerOnly = (file: string): void => {
-  if (!fs.existsSync(file)) fs.writeFileSync(file, "", { mode: 0o600 })
+  checkDataFile(file)
+  createDataFile(file)
 }

@@ -1,17 +1,18 @@
-// Reads pages of rows into runs of bytes that the event loop decodes. Every row's checksum is judged here.
-// Invariant: a damaged row is never answered; it is named to `damage`, and its page goes on without it.
+// Reads pages of rows into bytes that the event loop decodes, and checks the checksum of each row.
+// Invariant: a damaged row is never returned. `damage` is called for it, and the page continues without it.
 import { deliveryPageBytes } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import type { Statements } from "./Statements.ts"
+import { asBytes, wholeText } from "./wholeText.ts"
 
-/** Of deliveries, whose messages may be large, so that a page is not much larger than it may be. */
+/** Deliveries are read in small steps, because their messages may be large and a page has a size limit. */
 const rowsAtOnce = 32
 
 type Key = number | string
 
-/** A row whose checksum does not fit, by its table and its key. */
+/** A row with a wrong checksum, by table and key. */
 export interface DamagedRow {
   readonly table: "session" | "subscription" | "message" | "delivery" | "awaiting_pubrel" | "retained" | "record"
   readonly key: readonly [Key] | readonly [Key, Key]
@@ -21,7 +22,7 @@ export type Damage = (row: DamagedRow) => void
 
 type Row = Readonly<Record<string, unknown>>
 
-/** Session by session: session, row, subscriptions, awaiting PUBREL, owed, last sequence. */
+/** For each session: its number, row, subscriptions, awaited PUBRELs, number of deliveries and last sequence. */
 export const readSessionPage = (
   statements: Statements,
   after: number,
@@ -30,7 +31,7 @@ export const readSessionPage = (
 ): Uint8Array<ArrayBuffer> => {
   const to = new RecordWriter(4096)
   let last = after
-  // A page of which all is damaged is not the end.
+  // If all rows of a page are damaged, the next page is read, because an empty page would mean the end.
   while (to.length === 0) {
     const rows = statements.all(
       "SELECT session, body FROM session WHERE session > ? ORDER BY session LIMIT ?",
@@ -111,7 +112,7 @@ const writeAwaiting = (to: RecordWriter, session: number, rows: ReadonlyArray<Ro
   }
 }
 
-/** Whether there may be more, then delivery by delivery: sequence, exchange, row, message. */
+/** First a flag that more may follow. Then for each delivery: its sequence, exchange, row and message. */
 export const readDeliveryPage = (
   statements: Statements,
   session: number,
@@ -123,7 +124,7 @@ export const readDeliveryPage = (
   to.uint8(1)
   let last = after
   let left = limit
-  // A page of which all is damaged is not the end.
+  // If all rows of a page are damaged, the next page is read, because an empty page would mean the end.
   while (to.length === 1 || (left > 0 && to.length < deliveryPageBytes)) {
     const wanted = left > 0 ? Math.min(left, rowsAtOnce) : rowsAtOnce
     const rows = statements.all(
@@ -158,7 +159,7 @@ export const readDeliveryPage = (
   return to.finish()
 }
 
-/** Topic by topic: topic, message. */
+/** For each topic: the topic and its message. */
 export const readRetainedPage = (
   statements: Statements,
   after: string,
@@ -173,7 +174,7 @@ export const readRetainedPage = (
     (topic) => damage({ table: "retained", key: [topic] })
   )
 
-/** Record by record: kind, key, value. */
+/** For each record: its kind, key and value. */
 export const readRecordPage = (
   statements: Statements,
   kind: string,
@@ -185,7 +186,7 @@ export const readRecordPage = (
     after,
     (last) =>
       statements.all(
-        "SELECT key AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?",
+        `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`,
         kind,
         last,
         limit
@@ -194,7 +195,10 @@ export const readRecordPage = (
     (key) => damage({ table: "record", key: [kind, key] })
   )
 
-/** Rows with a name and a body that begins with it. A page of which all is damaged is not the end. */
+/**
+ * Reads rows with a name and a body that begins with the same name. If all rows of a page are damaged, it reads the
+ * next page.
+ */
 const readNamed = (
   after: string,
   select: (after: string) => ReadonlyArray<Row>,
@@ -207,7 +211,7 @@ const readNamed = (
     const rows = select(last)
     if (rows.length === 0) break
     for (const row of rows) {
-      last = String(row["name"])
+      last = wholeText(row["name"])
       const content = contentOf(0, 0, row["body"])
       if (content !== undefined && isOfName(new RecordReader(content), last)) to.raw(content)
       else damaged(last)
@@ -218,7 +222,7 @@ const readNamed = (
 
 export const readRecordKinds = (statements: Statements): ReadonlyArray<string> => {
   const kinds: Array<string> = []
-  // From one kind to the next by the key: what lies between is not read.
+  // Jumps from one kind to the next by key, without reading the records between them.
   for (let last = "";;) {
     const [row] = statements.all("SELECT kind FROM record WHERE kind > ? ORDER BY kind LIMIT 1", last)
     if (row === undefined) return kinds

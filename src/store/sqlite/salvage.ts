@@ -1,30 +1,32 @@
-// Saves what can be read from a damaged database into a new one, row by row, in the writer's thread; the damaged one is kept beside it.
-// A scan that meets an unreadable page looks for the next key that can be read, and from there back again to the page.
-// Invariant: a row goes over only when its checksum fits; the others go to the table `damaged`; the old file is never changed.
+// Copies the readable rows of a damaged database into a new one, in the writer's thread. The damaged database is kept
+// beside it. At an unreadable page the scan searches the next readable key, and reads back from there to the page.
+// Invariant: only rows with a correct checksum are copied; others go to the table `damaged`. The old file is never
+// changed.
 import { DatabaseSync, type SQLInputValue } from "node:sqlite"
 import * as fs from "node:fs"
+import { createFreshDataFile } from "../../platform/dataFiles.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import { StoreTrouble } from "./failures.ts"
-import { ownerOnly } from "./ownerOnly.ts"
 import type { OpenOptions } from "./protocol.ts"
 import { prepareSchema } from "./schema.ts"
 import { Statements } from "./Statements.ts"
+import { asBytes, wholeText } from "./wholeText.ts"
 
 type Row = Readonly<Record<string, SQLInputValue>>
 
 export interface Salvaged {
-  /** Where the damaged database is. */
+  /** The path of the damaged database. */
   readonly kept: string
   readonly rows: number
   readonly damaged: number
-  /** Places at which rows could not be read at all. */
+  /** Number of places where rows could not be read at all. */
   readonly gaps: number
 }
 
 interface Table {
   readonly name: string
   readonly columns: ReadonlyArray<string>
-  /** How many of the columns are the key. */
+  /** Number of columns that form the key. */
   readonly keys: number
   readonly isGood: (row: Row) => boolean
 }
@@ -83,7 +85,7 @@ const tables: ReadonlyArray<Table> = [
 
 const endings = ["", "-wal", "-shm"]
 
-/** Both databases are closed when it begins and when it ends. */
+/** Both databases must be closed before the call, and they are closed after it. */
 export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
   const kept = `${options.file}.damaged-${stamp}`
   for (const ending of endings) {
@@ -91,7 +93,7 @@ export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
   }
   const unfinished = `${options.file}.salvaged`
   for (const ending of endings) fs.rmSync(unfinished + ending, { force: true })
-  ownerOnly(unfinished)
+  createFreshDataFile(unfinished, "", fs.statSync(kept, { throwIfNoEntry: false }))
   const from = openDamaged(kept)
   const to = new DatabaseSync(unfinished)
   const result = { kept, rows: 0, damaged: 0, gaps: 0 }
@@ -105,34 +107,34 @@ export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
       copyHighest(from, statements)
       endOrphans(statements)
     }
-    if (result.rows === 0) throw new Error("nothing can be read from it")
+    if (result.rows === 0) throw new Error("no row can be read")
   } catch (error) {
     from?.close()
     to.close()
-    // The next start finds it as it was.
+    // Puts the damaged file back, so that the next start finds it unchanged.
     for (const ending of endings) {
       fs.rmSync(unfinished + ending, { force: true })
       if (fs.existsSync(kept + ending)) fs.renameSync(kept + ending, options.file + ending)
     }
     throw new StoreTrouble(
       "damaged",
-      `store ${options.name}: the file is damaged and nothing could be saved from it ` +
+      `store ${options.name}: the file is damaged and no data could be saved ` +
         `(${
           error instanceof Error ? error.message : String(error)
-        }); put a backup back with "emqttd store restore FILE", or move the file away`
+        }); restore a backup with "emqttd store restore FILE", or move the file away`
     )
   }
   from?.close()
-  to.close() // moves its log into it
+  to.close() // moves its log into the file
   fs.renameSync(unfinished, options.file)
   return result
 }
 
-/** A store of an earlier version has not all of them. */
+/** A store of an earlier version does not have all tables. */
 const isThere = (from: DatabaseSync, table: string): boolean =>
   from.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(table) !== undefined
 
-/** A damaged header is put right in a copy: it says nothing that is not known. */
+/** If the header is damaged, a copy gets a new one. All values of the header are known. */
 const openDamaged = (kept: string): DatabaseSync | undefined => {
   for (const repaired of [false, true]) {
     let database: DatabaseSync | undefined
@@ -150,8 +152,8 @@ const openDamaged = (kept: string): DatabaseSync | undefined => {
 
 const repairHeader = (kept: string): void => {
   const copy = `${kept}.header`
-  fs.copyFileSync(kept, copy)
-  if (fs.existsSync(`${kept}-wal`)) fs.copyFileSync(`${kept}-wal`, `${copy}-wal`)
+  fs.copyFileSync(kept, copy, fs.constants.COPYFILE_EXCL)
+  if (fs.existsSync(`${kept}-wal`)) fs.copyFileSync(`${kept}-wal`, `${copy}-wal`, fs.constants.COPYFILE_EXCL)
   const file = fs.openSync(copy, "r+")
   const header = Buffer.alloc(24)
   header.write("SQLite format 3\0", "latin1")
@@ -196,7 +198,7 @@ const copyTable = (
 
 type Key = ReadonlyArray<SQLInputValue>
 
-/** How many places could not be read. */
+/** Returns the number of unreadable places. */
 const scan = (from: DatabaseSync, table: Table, put: (row: Row) => void): number => {
   let last: Key = []
   let gaps = 0
@@ -206,7 +208,7 @@ const scan = (from: DatabaseSync, table: Table, put: (row: Row) => void): number
     if (up.whole) return gaps
     gaps++
     const next = nextReadable(from, table, last)
-    // What lies between the unreadable page and the next key that can be read, or the end, is read backwards.
+    // Reads backwards from the next readable key, or from the end, to the unreadable page.
     walk(from, table, "DESC", last, next, put)
     if (next === undefined) return gaps
     last = table.keys === 1 ? [next - 1] : [next, table.name === "subscription" ? "" : -1]
@@ -216,8 +218,9 @@ const scan = (from: DatabaseSync, table: Table, put: (row: Row) => void): number
 const rowsAtOnce = 256
 
 /**
- * Rows between two keys, both left out, until an unreadable page is met. In steps with a LIMIT that shrinks before that page: one statement for
- * all would be simpler, but Deno's iterator ends without an error there.
+ * Reads the rows between two keys, without the keys themselves, until it reaches an unreadable page. It uses small
+ * steps, with a LIMIT that shrinks before that page. One statement would be simpler, but Deno's iterator ends there
+ * without an error.
  */
 const walk = (
   from: DatabaseSync,
@@ -230,7 +233,8 @@ const walk = (
   const keys = table.columns.slice(0, table.keys)
   const tuple = `(${keys.join(", ")})`
   const marks = `(${keys.map(() => "?").join(", ")})`
-  const order = keys.map((key) => `${key} ${direction}`).join(", ")
+  const order = keys.map((key) => `${table.name}.${key} ${direction}`).join(", ")
+  const columns = table.columns.map((column) => column === "key" ? `${asBytes(column)} AS key` : column).join(", ")
   let last: Key = direction === "ASC" ? above : []
   let limit = rowsAtOnce
   while (true) {
@@ -242,7 +246,7 @@ const walk = (
     const where = bounds.length === 0 ? "" : `WHERE ${bounds.map(([sql]) => sql).join(" AND ")}`
     const rows = select(
       from,
-      `SELECT ${table.columns.join(", ")} FROM ${table.name} ${where} ORDER BY ${order} LIMIT ${limit}`,
+      `SELECT ${columns} FROM ${table.name} ${where} ORDER BY ${order} LIMIT ${limit}`,
       bounds.flatMap(([, values]) => values)
     )
     if (rows === undefined && limit === 1) return { whole: false, last }
@@ -257,16 +261,16 @@ const walk = (
   }
 }
 
-/** undefined: a page that it needs cannot be read. */
+/** Returns undefined if a page that the statement needs is unreadable. */
 const select = (from: DatabaseSync, sql: string, values: Key): ReadonlyArray<Row> | undefined => {
   try {
-    return from.prepare(sql).all(...values)
+    return from.prepare(sql).all(...values).map((row) => "key" in row ? { ...row, key: wholeText(row["key"]) } : row)
   } catch {
     return undefined
   }
 }
 
-/** The first number at or above which rows can be read again; steps grow, so that a wide gap is crossed soon. */
+/** The first number from which rows are readable again. The steps grow, so that a wide gap takes few attempts. */
 const nextReadable = (from: DatabaseSync, table: Table, last: Key): number | undefined => {
   const [first = ""] = table.columns
   if (first === "topic" || first === "kind") return undefined
@@ -288,7 +292,7 @@ const copyHighest = (from: DatabaseSync, statements: Statements): void => {
       row["committed_at"] ?? 0
     )
   }
-  // Where that row was lost, numbers go on above what is there.
+  // If that row was lost, new numbers start above all existing ones.
   const above = ["session", "subscription", "delivery", "awaiting_pubrel"]
     .map((table) => `(SELECT coalesce(max(session), 0) FROM ${table})`).join(", ")
   statements.run(
@@ -297,7 +301,7 @@ const copyHighest = (from: DatabaseSync, statements: Statements): void => {
   )
 }
 
-/** What belonged to a session that could not be read: nobody can ask for it any more. */
+/** Deletes rows whose session could not be read, because nobody can use them. */
 const endOrphans = (statements: Statements): void => {
   for (const table of ["subscription", "delivery", "awaiting_pubrel"]) {
     statements.run(`DELETE FROM ${table} WHERE session NOT IN (SELECT session FROM session)`)

@@ -1,17 +1,18 @@
-// The tables of the database. A row is its key and a body (records/rows.ts) with a checksum at its end.
-// Invariant: a database with another version than this is never written.
+// The tables of the database. A row is a key and a body (records/rows.ts) with a checksum at its end.
+// Invariant: the broker never writes to a database of a newer version.
 import type { DatabaseSync } from "node:sqlite"
 import { StoreTrouble } from "./failures.ts"
 
 export const storeVersion = 2
-/** "emqt": tells the database from others. */
+const journalBytes = 32 * 1024 * 1024
+/** The bytes "emqt", which mark the database as a store of emqttd. */
 const applicationId = 0x656d_7174
 
 const recordTable = `
 CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;
 `
 
-/** What makes a store of a version one of the next. */
+/** The statements that turn a store of each version into one of the next version. */
 const migrations: ReadonlyMap<number, string> = new Map([[1, recordTable]])
 
 const tables = `
@@ -38,13 +39,13 @@ const requireVersion = (version: number, name: string): void => {
   if (version > storeVersion) {
     throw new StoreTrouble(
       "newer_version",
-      `store ${name}: written by a newer emqttd (store version ${version}, this one knows ${storeVersion}); ` +
-        "start that version, or point --data at another folder"
+      `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion}); ` +
+        "start the newer version, or choose another directory with --data"
     )
   }
 }
 
-/** Throws where it is none, or a newer one. */
+/** Throws if the database is not a store, or one of a newer version. */
 export const requireStore = (database: DatabaseSync, name: string): void => {
   if (numberOf(database, "application_id") !== applicationId) {
     throw new StoreTrouble("other", `store ${name}: not a store of emqttd`)
@@ -52,7 +53,7 @@ export const requireStore = (database: DatabaseSync, name: string): void => {
   requireVersion(numberOf(database, "user_version"), name)
 }
 
-/** The settings of a connection, and the tables where the database is new. */
+/** Applies the settings of a connection. Creates the tables of a new database, and migrates an older one. */
 export const prepareSchema = (database: DatabaseSync, name: string, sync: boolean): void => {
   const version = numberOf(database, "user_version")
   const found = numberOf(database, "application_id")
@@ -60,11 +61,15 @@ export const prepareSchema = (database: DatabaseSync, name: string, sync: boolea
   if (isNew) database.exec("PRAGMA auto_vacuum = INCREMENTAL")
   else requireStore(database, name)
   database.exec("PRAGMA journal_mode = WAL")
-  // In WAL mode NORMAL loses the last commits in a power cut, but damages nothing.
+  // In WAL mode, NORMAL may lose the last commits in a power failure but never damages the database.
   database.exec(`PRAGMA synchronous = ${sync ? "FULL" : "NORMAL"}`)
+  // On macOS, fsync leaves data in the disk's cache without this setting. Other systems ignore it.
+  if (sync) database.exec("PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON")
+  // The log grows with the largest batch. This cuts it back to its usual size afterwards.
+  database.exec(`PRAGMA journal_size_limit = ${journalBytes}`)
   database.exec("PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY")
   if (!isNew) {
-    // Changes nothing, but says at once when the file cannot be written: SQLite opens it all the same.
+    // Changes nothing, but fails at once if the file is read-only. SQLite would open such a file without an error.
     database.exec("UPDATE highest SET session = session WHERE id = 0")
     migrate(database, version)
     return
@@ -74,7 +79,7 @@ export const prepareSchema = (database: DatabaseSync, name: string, sync: boolea
   )
 }
 
-/** Whole or not at all. */
+/** Applies all migrations or none. */
 const migrate = (database: DatabaseSync, from: number): void => {
   if (from === storeVersion) return
   const steps: Array<string> = []

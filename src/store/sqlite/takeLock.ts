@@ -1,12 +1,26 @@
-// One broker a folder: who holds the lock file beside the database may write it.
+// Ensures that only one broker uses a directory. The broker that holds the lock file may write to the database.
 import { DatabaseSync } from "node:sqlite"
+import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 import { StoreTrouble, troubleOpening } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
 
-/** A transaction that never ends on a database of its own: the system releases it with the process, however that ends. */
+const prepareLockFile = (file: string): void => {
+  checkDataFile(file)
+  try {
+    createDataFile(file)
+  } catch {
+    // SQLite reports the failure next, and troubleOpening finds the reason.
+  }
+}
+
+/**
+ * Holds the lock with an open transaction on a separate database. The system releases it when the process ends for any
+ * reason.
+ */
 export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): DatabaseSync => {
   let lock: DatabaseSync | undefined
   try {
+    prepareLockFile(`${file}.lock`)
     lock = new DatabaseSync(`${file}.lock`)
     lock.exec("PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE")
     return lock
@@ -16,7 +30,7 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
     throw trouble.kind === "locked"
       ? new StoreTrouble(
         "locked",
-        `store ${name}: another emqttd uses it; stop that one or give this one another --data`
+        `store ${name}: another emqttd uses this store; stop it, or start this one with another --data`
       )
       : trouble
   }

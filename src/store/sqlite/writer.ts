@@ -1,7 +1,8 @@
-// The thread that owns the database: SQLite waits for the disk here, never on the event loop. An entry point of its own.
-// Invariant: it answers every question once, in the order in which they came.
+// The thread that uses the database. SQLite waits for the disk here and never on the event loop. This file is an entry
+// point of the build.
+// Invariant: it answers every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
-import { troubleOf } from "./failures.ts"
+import { StoreTrouble, troubleOf } from "./failures.ts"
 import type { Answer, Ask, FromWriter, OpenOptions, ToWriter } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
 
@@ -21,13 +22,12 @@ const answerTo = (ask: Ask): Answer => {
     store = open()
     return store.highest()
   }
-  // It could not be opened when this thread took over from one that had died: perhaps now.
+  // If a new thread could not open the store after a crash, this tries again.
   if (store === undefined && opened !== none && ask._tag !== "Close") store = open()
-  if (store === undefined) throw new Error("the store is not open")
+  if (store === undefined) throw new StoreTrouble("failing", "the store is not open")
   switch (ask._tag) {
     case "Commit":
-      store.commit(new Uint8Array(ask.group, 0, ask.length))
-      return null
+      return store.commit(new Uint8Array(ask.batch, 0, ask.length))
     case "ReadSessions":
       return store.readSessions(ask.after, ask.limit).buffer
     case "ReadDeliveries":
@@ -54,10 +54,10 @@ const answerTo = (ask: Ask): Answer => {
   }
 }
 
-/** Told once until it works again. */
+/** Only the first failure is logged until a checkpoint succeeds again. */
 let checkpointFails = false
 
-/** After an answer, so that nobody waits for it; tried again after the next commit. */
+/** Runs after an answer, so that no request waits for it. After a failure it runs again with the next commit. */
 const checkpoint = (): void => {
   clearTimeout(idle)
   idle = undefined

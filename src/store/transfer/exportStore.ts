@@ -1,4 +1,4 @@
-// Goes through a whole store page by page: for an export, and for a check, which only wants every row to be read once.
+// Reads a whole store page by page, for an export, and for a check that only reads every row once.
 import { Effect } from "effect"
 import type { StoreFailure } from "../Engine.ts"
 import type { StoreReader } from "../StoreReader.ts"
@@ -14,7 +14,7 @@ import {
 
 const pageSize = 500
 
-/** `write` gets the lines of one page. */
+/** Called with the lines of each page. */
 export const exportStore = <E>(
   reader: StoreReader,
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>

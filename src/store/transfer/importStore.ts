@@ -1,4 +1,5 @@
-// Puts the lines of an export into an empty store, in groups. Numbers stay what they were, so that what is in flight fits.
+// Writes the lines of an export into an empty store, in batches. All numbers stay the same, because deliveries in
+// flight refer to them.
 import { Data, Effect } from "effect"
 import {
   type Changes,
@@ -20,12 +21,12 @@ import {
   subscriptionOf
 } from "./lines.ts"
 
-/** One clear line, with the number of the line it is about. */
+/** The message is one clear line, with the line number in the export. */
 export class ImportRefused extends Data.TaggedError("ImportRefused")<{ readonly message: string }> {}
 
 const linesAtOnce = 1_000
 
-/** How many lines were put in. */
+/** Returns the number of lines read. */
 export const importStore = (
   engine: Engine,
   lines: Iterable<string>,
@@ -34,16 +35,16 @@ export const importStore = (
   Effect.gen(function* () {
     const { deliveries, records, retained, sessions } = yield* engine.stats
     if (sessions + deliveries + retained + records > 0) {
-      return yield* new ImportRefused({ message: `${engine.description}: it is not empty` })
+      return yield* new ImportRefused({ message: `${engine.description}: the store is not empty` })
     }
     let number = 0
     let highest = { session: 0, message: 0 }
     let imported = 0
-    let group = growingChanges()
+    let batch = growingChanges()
     let messages = new Map<number, MessageRow>()
     const flush = Effect.suspend(() => {
-      const full = { ...group, messages: [...messages.values()] }
-      group = growingChanges()
+      const full = { ...batch, messages: [...messages.values()] }
+      batch = growingChanges()
       messages = new Map()
       return engine.commit(full, now)
     })
@@ -56,37 +57,40 @@ export const importStore = (
       }
       if (number === 1) {
         if (!("emqttd_store" in line) || line.emqttd_store.version > exportVersion) {
-          return yield* new ImportRefused({ message: `line 1: not an export that this version knows` })
+          return yield* new ImportRefused({ message: `line 1: not an export, or one of a newer version` })
         }
         highest = line.emqttd_store
         continue
       }
-      put(group, messages, line)
+      put(batch, messages, line)
       if ("session" in line) imported = Math.max(imported, line.session.session)
       if (number % linesAtOnce === 0) yield* flush
     }
-    if (number === 0) return yield* new ImportRefused({ message: "it is empty" })
+    if (number === 0) return yield* new ImportRefused({ message: "the export is empty" })
     yield* flush
     yield* keepHighest(engine, highest, imported, now)
     return number
   })
 
-const put = (group: GrowingChanges, messages: Map<number, MessageRow>, line: Line): void => {
-  if ("session" in line) group.sessions.push(sessionOf(line))
-  else if ("subscription" in line) group.subscriptions.push(subscriptionOf(line))
-  else if ("retained" in line) group.retained.push(retainedOf(line))
-  else if ("record" in line) group.records.push(recordOf(line))
+const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Line): void => {
+  if ("session" in line) batch.sessions.push(sessionOf(line))
+  else if ("subscription" in line) batch.subscriptions.push(subscriptionOf(line))
+  else if ("retained" in line) batch.retained.push(retainedOf(line))
+  else if ("record" in line) batch.records.push(recordOf(line))
   else if ("awaiting_pubrel" in line) {
     const { packet_identifier, session, since } = line.awaiting_pubrel
-    group.awaitingPubrel.push({ session, packetIdentifier: packet_identifier, since })
+    batch.awaitingPubrel.push({ session, packetIdentifier: packet_identifier, since })
   } else if ("delivery" in line) {
     const { row, stored } = deliveryOf(line)
-    group.deliveries.push(row)
+    batch.deliveries.push(row)
     messages.set(stored.message, stored)
   }
 }
 
-/** A number that was given once is not given again, also when what had it is gone: rows that come and go leave the mark. */
+/**
+ * Numbers must never be used again, even after their rows are gone. So this writes rows with the highest numbers and
+ * deletes them, and the store remembers the numbers.
+ */
 const keepHighest = (
   engine: Engine,
   { message, session }: { readonly session: number; readonly message: number },

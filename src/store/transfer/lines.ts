@@ -1,10 +1,11 @@
-// A store as lines of JSON, the same for every engine: what `emqttd store export` writes and `import` reads. One thing a line, named by its
-// only key. Infinity, which JSON has not, is null; bytes are base64. A delivery carries its message, so each line stands for itself.
+// The format of `emqttd store export` and `import`: lines of JSON, the same for every engine. Each line is an object
+// with one key, which names its kind. Infinity becomes null, because JSON does not have it; bytes are base64. A
+// delivery includes its message, so no line depends on another.
 import { Result, Schema } from "effect"
 import type { DeliveryRow, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
 import type { RetainedMessage } from "../records/rows.ts"
 
-/** 2: with records. */
+/** Version 2 added records. */
 export const exportVersion = 2
 
 const Number0 = Schema.Number
@@ -76,7 +77,7 @@ export type Line = typeof Line.Type
 
 const decode = Schema.decodeUnknownResult(Schema.fromJsonString(Line))
 
-/** undefined: not a line of an export. */
+/** Returns undefined if the text is not a line of an export. */
 export const parseLine = (text: string): Line | undefined => {
   const result = decode(text)
   return Result.isSuccess(result) ? result.success : undefined

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { anonymousLink } from "../../../src/access/authentication/anonymousLink.ts"
+import { anonymousAuthenticator } from "../../../src/access/authentication/authenticators/anonymousAuthenticator.ts"
 import {
   Authentication,
   type AuthenticationOptions,
@@ -10,17 +10,17 @@ import {
 import {
   allow,
   type Answer,
-  type AuthLink,
+  type Authenticator,
+  authenticatorFailure,
   type Credentials,
-  ignore,
-  linkFailure
-} from "../../../src/access/authentication/AuthLink.ts"
+  ignore
+} from "../../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../../src/access/authentication/FailureGuard.ts"
-import { makeLinks, nobodyKnows } from "../../../src/access/authentication/makeLinks.ts"
-import { defaultSettings, type LinkType, type Settings } from "../../../src/config/Settings.ts"
+import { makeAuthenticators, unknownClientReason } from "../../../src/access/authentication/makeAuthenticators.ts"
+import { type AuthenticatorType, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
-import { linkParts } from "../../support/linkParts.ts"
+import { authenticatorParts } from "../../support/authenticatorParts.ts"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 
 export const credentials = (change: Partial<Credentials> = {}): Credentials => ({
@@ -35,10 +35,14 @@ export const credentials = (change: Partial<Credentials> = {}): Credentials => (
   ...change
 })
 
-const link = (name: string, check: AuthLink["check"]): AuthLink => ({ name, cacheable: false, check })
+const authenticator = (name: string, check: Authenticator["check"]): Authenticator => ({
+  name,
+  cacheable: false,
+  check
+})
 const deny = (reason: string): Answer => ({ _tag: "Deny", reasonCode: 0x86, reason })
 
-const chainOf = (links: ReadonlyArray<AuthLink>, change: Partial<AuthenticationOptions> = {}) =>
+const chainOf = (links: ReadonlyArray<Authenticator>, change: Partial<AuthenticationOptions> = {}) =>
   Effect.gen(function* () {
     const run = Effect.runForkWith(yield* Effect.context<never>())
     const lines: Array<string> = []
@@ -53,7 +57,7 @@ const chainOf = (links: ReadonlyArray<AuthLink>, change: Partial<AuthenticationO
       maxWaiting: 10,
       guard: new FailureGuard(defaultSettings.authentication),
       now: () => 0,
-      nobodyKnows: () => "unknown",
+      unknownClientReason: () => "unknown",
       counters,
       log,
       fork: (effect) => {
@@ -81,7 +85,7 @@ describe("the chain", () => {
     Effect.gen(function* () {
       const asked: Array<string> = []
       const one = (name: string, answer: Answer) =>
-        link(name, () => {
+        authenticator(name, () => {
           asked.push(name)
           return answer
         })
@@ -105,15 +109,21 @@ describe("the chain", () => {
 
   it.effect("whom nobody knows stays out: 0x86 with a user name, else 0x87", () =>
     Effect.gen(function* () {
-      const { chain } = yield* chainOf([link("a", () => ignore), link("b", () => Effect.succeed(ignore))])
+      const { chain } = yield* chainOf([
+        authenticator("a", () => ignore),
+        authenticator("b", () => Effect.succeed(ignore))
+      ])
       assert.deepInclude(yield* verdict(chain, credentials()), { _tag: "Deny", reasonCode: 0x87, reason: "unknown" })
       assert.deepInclude(yield* verdict(chain, credentials({ userName: "u" })), { _tag: "Deny", reasonCode: 0x86 })
     }))
 
-  it.effect("an answer that takes time comes once, and the links after it are asked then", () =>
+  it.effect("an answer that takes time comes once, and the authenticators after it are asked then", () =>
     Effect.gen(function* () {
       const gate = yield* Deferred.make<Answer>()
-      const { chain } = yield* chainOf([link("slow", () => Deferred.await(gate)), link("next", () => allow)])
+      const { chain } = yield* chainOf([
+        authenticator("slow", () => Deferred.await(gate)),
+        authenticator("next", () => allow)
+      ])
       const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
       yield* Effect.yieldNow
       assert.strictEqual(chain.awaited, 1)
@@ -122,8 +132,8 @@ describe("the chain", () => {
       assert.strictEqual(chain.awaited, 0)
     }))
 
-  const failing: ReadonlyArray<readonly [what: string, check: AuthLink["check"]]> = [
-    ["fails", () => Effect.fail(linkFailure("no route to host"))],
+  const failing: ReadonlyArray<readonly [what: string, check: Authenticator["check"]]> = [
+    ["fails", () => Effect.fail(authenticatorFailure("no route to host"))],
     ["throws", () => {
       throw new Error("a bug")
     }],
@@ -131,10 +141,13 @@ describe("the chain", () => {
     ["does not answer", () => Effect.never]
   ]
   for (const [what, check] of failing) {
-    it.effect(`a link that ${what}: nobody is let in, or the next link is asked`, () =>
+    it.effect(`an authenticator that ${what}: nobody is let in, or the next authenticator is asked`, () =>
       Effect.gen(function* () {
         for (const onFailure of ["deny", "ignore"] as const) {
-          const { chain, counters, lines } = yield* chainOf([link("x", check), link("y", () => allow)], { onFailure })
+          const { chain, counters, lines } = yield* chainOf([
+            authenticator("x", check),
+            authenticator("y", () => allow)
+          ], { onFailure })
           const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
           yield* Effect.yieldNow
           yield* TestClock.adjust("5 seconds")
@@ -151,7 +164,7 @@ describe("the chain", () => {
   it.effect("above max_waiting: 0x89; who is cancelled makes room and is not answered", () =>
     Effect.gen(function* () {
       const gate = yield* Deferred.make<Answer>()
-      const { chain, counters } = yield* chainOf([link("slow", () => Deferred.await(gate))], { maxWaiting: 1 })
+      const { chain, counters } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))], { maxWaiting: 1 })
       const first = chain.ask(credentials(), never)
       if (first._tag !== "Awaited") throw new Error("answered")
       assert.deepInclude(chain.ask(credentials(), never), { _tag: "Deny", reasonCode: 0x89 })
@@ -165,10 +178,21 @@ describe("the chain", () => {
       assert.deepInclude(yield* Fiber.join(second), { _tag: "Allow" })
     }))
 
+  it.effect("max_waiting holds for the chains of all listeners together", () =>
+    Effect.gen(function* () {
+      const slow = authenticator("slow", () => Effect.never)
+      const shared = { maxWaiting: 1, load: { waiting: 0 } }
+      const [inside, outside] = [yield* chainOf([slow], shared), yield* chainOf([slow], shared)]
+      const first = inside.chain.ask(credentials(), never)
+      assert.deepInclude(outside.chain.ask(credentials(), never), { _tag: "Deny", reasonCode: 0x89 })
+      if (first._tag === "Awaited") first.cancel()
+      assert.strictEqual(outside.chain.ask(credentials(), never)._tag, "Awaited")
+    }))
+
   it.effect("two that wait with one client id: the third is told to come again, others are not", () =>
     Effect.gen(function* () {
       const gate = yield* Deferred.make<Answer>()
-      const { chain, counters } = yield* chainOf([link("slow", () => Deferred.await(gate))])
+      const { chain, counters } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))])
       const fibers = [
         yield* Effect.forkChild(verdict(chain, credentials())),
         yield* Effect.forkChild(verdict(chain, credentials()))
@@ -185,7 +209,7 @@ describe("the chain", () => {
   it.effect("one that is retired is idle when its last client has its answer", () =>
     Effect.gen(function* () {
       const gate = yield* Deferred.make<Answer>()
-      const { chain } = yield* chainOf([link("slow", () => Deferred.await(gate))])
+      const { chain } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))])
       const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
       yield* Effect.yieldNow
       let idle = false
@@ -224,32 +248,32 @@ describe("anonymous", () => {
   ]
   for (const [access, alone, address, userName, expected] of rows) {
     it(`${access}, ${alone ? "alone" : "beside others"}: ${address} as ${userName ?? "nobody"} → ${expected}`, () => {
-      const answer = anonymousLink(access, alone).check(credentials({ address, userName }))
+      const answer = anonymousAuthenticator(access, alone).check(credentials({ address, userName }))
       assert.strictEqual("_tag" in answer ? answer._tag : "", expected)
     })
   }
 })
 
-describe("makeLinks", () => {
-  const settings = (links: ReadonlyArray<LinkType>): Settings => ({
+describe("makeAuthenticators", () => {
+  const settings = (links: ReadonlyArray<AuthenticatorType>): Settings => ({
     ...defaultSettings,
     authentication: { ...defaultSettings.authentication, links }
   })
 
   it("says for the log which settings keep a client out", () => {
     assert.strictEqual(
-      nobodyKnows(settings(["jwt", "anonymous"]))(credentials()),
-      `no link of authentication.links (jwt, anonymous) knows this client, and access.anonymous = "loopback" keeps this address out`
+      unknownClientReason(settings(["jwt", "anonymous"]))(credentials()),
+      `no authenticator of authentication.links (jwt, anonymous) knows this client, and access.anonymous = "loopback" refuses this address`
     )
     assert.strictEqual(
-      nobodyKnows(settings(["jwt", "anonymous"]))(credentials({ userName: "u" })),
-      "no link of authentication.links (jwt, anonymous) knows this client"
+      unknownClientReason(settings(["jwt", "anonymous"]))(credentials({ userName: "u" })),
+      "no authenticator of authentication.links (jwt, anonymous) knows this client"
     )
   })
 
   it.effect("makes them in the order of the settings", () =>
     Effect.gen(function* () {
-      const links = yield* makeLinks(settings(["anonymous"]), linkParts())
+      const links = yield* makeAuthenticators(settings(["anonymous"]), authenticatorParts())
       assert.deepStrictEqual(links.map(({ name }) => name), ["anonymous"])
     }).pipe(Effect.scoped, Effect.provide(NodeFileSystem.layer)))
 })

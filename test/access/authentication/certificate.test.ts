@@ -1,11 +1,11 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import type { Answer, Credentials } from "../../../src/access/authentication/AuthLink.ts"
-import { makeLinks } from "../../../src/access/authentication/makeLinks.ts"
+import type { Answer, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { type AuthCertificateSettings, defaultSettings } from "../../../src/config/Settings.ts"
 import { credentials } from "./tokens.ts"
-import { linkParts } from "../../support/linkParts.ts"
+import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
 const [listener] = defaultSettings.listeners
 const listeners = listener === undefined ? [] : [
@@ -13,25 +13,28 @@ const listeners = listener === undefined ? [] : [
   { ...listener, name: "tls", certificateAs: "user_name_cn" as const }
 ]
 
-const linkOf = (change: Partial<AuthCertificateSettings>) =>
+const authenticatorsOf = (change: Partial<AuthCertificateSettings>) =>
   Effect.provide(
-    makeLinks({
+    makeAuthenticators({
       ...defaultSettings,
       listeners,
       authentication: { ...defaultSettings.authentication, links: ["certificate"] },
       auth_certificate: { ...defaultSettings.auth_certificate, ...change }
-    }, linkParts()),
+    }, authenticatorParts()),
     NodeFileSystem.layer
   )
 
 const ask = (change: Partial<AuthCertificateSettings>, given: Partial<Credentials>) =>
-  Effect.map(linkOf(change), ([link]) => link?.check(credentials(undefined, { address: "203.0.113.9", ...given })))
+  Effect.map(
+    authenticatorsOf(change),
+    ([authenticator]) => authenticator?.check(credentials(undefined, { address: "203.0.113.9", ...given }))
+  )
 
 const named = { certificateName: "plc-7", certificateSubject: "O=x, CN=plc-7" }
 const allowed = (userName: string): Answer => ({ _tag: "Allow", superuser: false, userName })
 const ignored: Answer = { _tag: "Ignore" }
 
-describe("the link certificate", () => {
+describe("the authenticator certificate", () => {
   it.effect("the name in the certificate, whatever the client says of itself", () =>
     Effect.gen(function* () {
       assert.deepStrictEqual(yield* ask({}, { ...named, userName: undefined }), allowed("plc-7"))
@@ -66,7 +69,7 @@ describe("the link certificate", () => {
       ) {
         assert.deepStrictEqual(yield* ask({ commonNameRegex }, named), expected, commonNameRegex)
       }
-      const fault = yield* Effect.flip(linkOf({ commonNameRegex: "(" }))
+      const fault = yield* Effect.flip(authenticatorsOf({ commonNameRegex: "(" }))
       assert.match(fault.message, /^auth_certificate\.common_name_regex: .+$/)
     }))
 
@@ -80,7 +83,7 @@ describe("the link certificate", () => {
         superuser: false
       }
       const stays = (change: Partial<AuthCertificateSettings>, listener: string) =>
-        Effect.map(linkOf(change), ([link]) => link?.stillAllows?.({ ...who, listener }))
+        Effect.map(authenticatorsOf(change), ([authenticator]) => authenticator?.stillAllows?.({ ...who, listener }))
       assert.isTrue(yield* stays({}, "tls"))
       assert.isFalse(yield* stays({ listeners: ["wss"] }, "tls"))
       assert.isFalse(yield* stays({ commonNameRegex: "dev-.*" }, "tls"))

@@ -6,21 +6,21 @@ import * as os from "node:os"
 import * as path from "node:path"
 import {
   type Answer,
-  type AuthLink,
-  type Credentials,
-  type LinkFailure
-} from "../../../src/access/authentication/AuthLink.ts"
-import { LinksInvalid, makeLinks } from "../../../src/access/authentication/makeLinks.ts"
-import { clientIdsParser, parseClientIds } from "../../../src/access/authentication/parseClientIds.ts"
-import { parsePasswordFile } from "../../../src/access/authentication/parsePasswordFile.ts"
-import { readLinkFile } from "../../../src/access/authentication/readLinkFile.ts"
-import { passwordFileLink } from "../../../src/access/authentication/passwordFileLink.ts"
-import { clientIdFileLink } from "../../../src/access/authentication/clientIdFileLink.ts"
+  type Authenticator,
+  type AuthenticatorFailure,
+  type Credentials
+} from "../../../src/access/authentication/Authenticator.ts"
+import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
+import { clientIdsParser, parseClientIds } from "../../../src/access/authentication/authenticators/parseClientIds.ts"
+import { parsePasswordFile } from "../../../src/access/authentication/authenticators/parsePasswordFile.ts"
+import { readLineFile } from "../../../src/access/authentication/authenticators/readLineFile.ts"
+import { passwordFileAuthenticator } from "../../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
+import { clientIdFileAuthenticator } from "../../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
-import { linkParts } from "../../support/linkParts.ts"
+import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
 const who = (change: Partial<Credentials>): Credentials => ({
   clientId: "c",
@@ -35,8 +35,11 @@ const who = (change: Partial<Credentials>): Credentials => ({
 })
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-const answerOf = (link: AuthLink, change: Partial<Credentials>): Effect.Effect<Answer, LinkFailure> => {
-  const answer = link.check(who(change))
+const answerOf = (
+  authenticator: Authenticator,
+  change: Partial<Credentials>
+): Effect.Effect<Answer, AuthenticatorFailure> => {
+  const answer = authenticator.check(who(change))
   return Effect.isEffect(answer) ? answer : Effect.succeed(answer)
 }
 
@@ -74,7 +77,7 @@ describe("the password file", () => {
     assert.deepStrictEqual(faults, [
       { line: 1, message: "expected user:hash" },
       { line: 2, message: "no hash (passwords in the clear are not taken: emqttd passwd, or mosquitto_passwd -U)" },
-      { line: 4, message: "this user is there already, on line 3" },
+      { line: 4, message: "this user is already on line 3" },
       { line: 5, message: "an empty user name" },
       { line: 6, message: "a hash of an unknown kind, damaged, or costlier than is taken" },
       { line: 7, message: `after the hash only ":superuser" may follow` }
@@ -82,9 +85,9 @@ describe("the password file", () => {
     for (const { message } of faults) assert.notMatch(message, /sesame|broken|admin/)
   })
 
-  const link = (counters = new Counters()) => {
+  const authenticator = (counters = new Counters()) => {
     const { users } = parsePasswordFile(`ann:${hashes.pw1}\nbob:${hashes.pw2}:superuser\n`)
-    return passwordFileLink(
+    return passwordFileAuthenticator(
       "password_file",
       users,
       new PasswordChecks({ hashesAtATime: 2, hashesWaiting: 2 }, counters)
@@ -107,7 +110,7 @@ describe("the password file", () => {
         [{}, "Ignore"]
       ]
       for (const [change, expected, superuser] of rows) {
-        const answer = yield* answerOf(link(), change)
+        const answer = yield* answerOf(authenticator(), change)
         assert.strictEqual(answer._tag, expected, JSON.stringify(change))
         if (answer._tag === "Allow") assert.strictEqual(answer.superuser, superuser)
         if (answer._tag === "Deny") assert.strictEqual(answer.reasonCode, 0x86)
@@ -118,7 +121,7 @@ describe("the password file", () => {
     Effect.gen(function* () {
       for (const userName of ["ann", "nobody"]) {
         const counters = new Counters()
-        yield* answerOf(link(counters), { userName, password: bytes("guess") })
+        yield* answerOf(authenticator(counters), { userName, password: bytes("guess") })
         assert.strictEqual(counters.password_checks_total, 1)
       }
     }))
@@ -130,7 +133,10 @@ describe("the password file", () => {
       const gate = yield* Deferred.make<void>()
       const other = yield* Effect.forkChild(checks.run(Deferred.await(gate)))
       yield* Effect.yieldNow
-      const answer = yield* answerOf(passwordFileLink("f", users, checks), { userName: "ann", password: bytes("pw1") })
+      const answer = yield* answerOf(passwordFileAuthenticator("f", users, checks), {
+        userName: "ann",
+        password: bytes("pw1")
+      })
       assert.deepInclude(answer, { _tag: "Deny", reasonCode: 0x89 })
       yield* Deferred.succeed(gate, undefined)
       yield* Fiber.join(other)
@@ -161,10 +167,10 @@ describe("the original's clients.config", () => {
   it.each(rows)("%s from %s: %s", (clientId, address, expected) => {
     const { clients, faults } = parseClientIds(text)
     assert.deepStrictEqual(faults, [])
-    const answer = clientIdFileLink("f", clients, "ignore").check(who({ clientId, address }))
+    const answer = clientIdFileAuthenticator("f", clients, "ignore").check(who({ clientId, address }))
     assert.strictEqual("_tag" in answer ? answer._tag : "", expected)
     if (expected !== "Ignore") return
-    const strict = clientIdFileLink("f", clients, "deny").check(who({ clientId, address }))
+    const strict = clientIdFileAuthenticator("f", clients, "deny").check(who({ clientId, address }))
     assert.deepInclude(strict, { _tag: "Deny", reasonCode: 0x87 })
   })
 
@@ -177,7 +183,7 @@ describe("the original's clients.config", () => {
   })
 })
 
-describe("makeLinks", () => {
+describe("makeAuthenticators", () => {
   let directory = ""
   beforeAll(() => {
     directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-links-"))
@@ -187,13 +193,13 @@ describe("makeLinks", () => {
   const make = (
     settings: Settings,
     lines: Array<string> = []
-  ): Effect.Effect<ReadonlyArray<AuthLink>, LinksInvalid> => {
+  ): Effect.Effect<ReadonlyArray<Authenticator>, AuthenticationInvalid> => {
     const log = new EventLog(
       (_, message, fields) => void lines.push(`${message} ${JSON.stringify(fields)}`),
       () => 0,
       1
     )
-    return Effect.scoped(makeLinks(settings, linkParts({ log }))).pipe(
+    return Effect.scoped(makeAuthenticators(settings, authenticatorParts({ log }))).pipe(
       Effect.provide(NodeFileSystem.layer)
     )
   }
@@ -256,7 +262,7 @@ describe("a long file", () => {
       }
       const turn = Effect.andThen(Effect.sync(() => (atOnce = 0)), Effect.yieldNow)
       const others = yield* Effect.forkChild(Effect.forever(turn))
-      const { clients } = yield* readLinkFile("auth_client_id_file.path", file, counting)
+      const { clients } = yield* readLineFile("auth_client_id_file.path", file, counting)
       yield* Fiber.interrupt(others)
       fs.rmSync(directory, { recursive: true })
       assert.strictEqual(clients.size, 20_000)

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Authentication, type Verdict } from "../../../src/access/authentication/Authentication.ts"
-import type { Answer, AuthLink, Credentials } from "../../../src/access/authentication/AuthLink.ts"
+import type { Answer, Authenticator, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { credentialsKey } from "../../../src/access/authentication/credentialsKey.ts"
 import { FailureGuard, type FailureLimits } from "../../../src/access/authentication/FailureGuard.ts"
 import { VerifiedCache } from "../../../src/access/authentication/VerifiedCache.ts"
@@ -46,6 +46,10 @@ describe("credentialsKey", () => {
     assert.strictEqual(new Set(all).size, all.length)
     assert.strictEqual(credentialsKey(who()), all[0])
     assert.notInclude(all.join(), "right")
+    const [first, second] = ["emqttd-1", "emqttd-2"].map((clientId) =>
+      credentialsKey(who({ clientId, assigned: true }))
+    )
+    assert.strictEqual(first, second, "a client id that the server has chosen makes no difference")
   })
 })
 
@@ -83,6 +87,14 @@ describe("FailureGuard", () => {
     failuresRemembered: 100
   }
   const client = (clientId: string, address = "10.0.0.1") => who({ clientId, address })
+
+  it("a failure within a pause that is longer than the window does not end it", () => {
+    const guard = new FailureGuard(limits)
+    for (const guess of ["1", "2", "3"]) guard.failed(client("a"), guess, 0)
+    guard.failed(client("a"), "4", 2_000)
+    assert.strictEqual(guard.pauseOf(client("b"), 2_001), "address")
+    assert.strictEqual(guard.pauseOf(client("a", "10.0.0.9"), 2_001), "client_id")
+  })
 
   it("pauses a client id wherever it comes from, and an address whoever comes from it", () => {
     const guard = new FailureGuard(limits)
@@ -138,7 +150,7 @@ describe("FailureGuard", () => {
 })
 
 describe("the chain", () => {
-  const chainOf = (check: AuthLink["check"], change: Partial<Settings["authentication"]> = {}) => {
+  const chainOf = (check: Authenticator["check"], change: Partial<Settings["authentication"]> = {}) => {
     const settings = { ...defaultSettings.authentication, failuresPerClientId: 3, ...change }
     const counters = new Counters()
     const lines: Array<string> = []
@@ -147,7 +159,7 @@ describe("the chain", () => {
       ...settings,
       guard: new FailureGuard(settings),
       now: () => clock.now,
-      nobodyKnows: () => "nobody",
+      unknownClientReason: () => "nobody",
       counters,
       log: new EventLog((_, message, fields) => void lines.push(`${message} ${JSON.stringify(fields)}`), () => 0, 1),
       fork: (effect) => {
@@ -162,7 +174,7 @@ describe("the chain", () => {
     return { ask, chain, clock, counters, lines }
   }
   const wrong: Answer = { _tag: "Deny", reasonCode: 0x86, reason: "wrong password" }
-  const passwordIs = (password: string): AuthLink["check"] => ({ password: given }) =>
+  const passwordIs = (password: string): Authenticator["check"] => ({ password: given }) =>
     new TextDecoder().decode(given) === password ? { _tag: "Allow", superuser: false } : wrong
 
   it("asks once for a client that comes back in time with the same password", () => {
@@ -194,10 +206,51 @@ describe("the chain", () => {
     assert.strictEqual(ask({ clientId: "c2" }), "Allow", "another client id")
     assert.strictEqual(counters.authentications_paused_total, 2)
     assert.deepStrictEqual(lines, [
-      `not listened to for a while: too many wrong passwords ${
+      `too many wrong passwords, refused for a while ${
         JSON.stringify({ client_id: "c1", limit: "authentication.failures_per_client_id" })
       }`
     ])
+  })
+
+  it("remembers no answer that a change of users has overtaken", async () => {
+    for (const given of ["right", "wrong"]) {
+      const password = bytes(given)
+      const { chain } = chainOf(() =>
+        Effect.sync((): Answer => {
+          // The users change after this authenticator has looked at them.
+          chain.forget()
+          return passwordIs("right")(who({ password })) as Answer
+        })
+      )
+      await new Promise((resolve) => chain.ask(who({ password }), resolve))
+      const again = chain.ask(who({ password }), () => {})
+      assert.strictEqual(again._tag, "Awaited", given)
+    }
+  })
+
+  it("checks a wrong password that is repeated once in refusal_ttl; a change of users counts at once", async () => {
+    let checked = 0
+    const { chain, clock, counters } = chainOf(({ password }) =>
+      Effect.suspend(() => {
+        checked++
+        return Effect.succeed(passwordIs("right")(who({ password })) as Answer)
+      }), { cacheSize: 0 })
+    const asked = (password: string) =>
+      new Promise<number | string>((resolve) => {
+        const told = (verdict: Verdict) => resolve(verdict._tag === "Deny" ? verdict.reasonCode : verdict._tag)
+        const answer = chain.ask(who({ password: bytes(password) }), told)
+        if (answer._tag !== "Awaited") told(answer)
+      })
+    for (let i = 0; i < 50; i++) assert.strictEqual(await asked("old"), 0x86)
+    assert.deepStrictEqual([checked, counters.authentication_refusals_repeated_total], [1, 49])
+    assert.strictEqual(await asked("right"), "Allow")
+    assert.strictEqual(checked, 2)
+    clock.now = defaultSettings.authentication.refusalTtlMillis
+    await asked("old")
+    assert.strictEqual(checked, 3)
+    chain.forget()
+    await asked("old")
+    assert.strictEqual(checked, 4)
   })
 
   it("a client that is refused for another reason has not guessed", () => {

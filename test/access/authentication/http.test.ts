@@ -1,18 +1,22 @@
+import { createServer } from "node:http"
+import type { AddressInfo, Socket } from "node:net"
+import { isNearby } from "../../../src/access/addresses.ts"
+import { runtimeName } from "../../../src/platform/runtimeName.ts"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import type { Answer, Credentials } from "../../../src/access/authentication/AuthLink.ts"
-import { makeLinks } from "../../../src/access/authentication/makeLinks.ts"
+import type { Answer, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { type AuthHttpSettings, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { TestServer } from "../http/TestServer.ts"
 import { credentials, told } from "./tokens.ts"
-import { linkParts } from "../../support/linkParts.ts"
+import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
-/** The link of these settings, made as the broker makes it. */
+/** The authenticator of these settings, made as the broker makes it. */
 const httpLink = (change: Partial<AuthHttpSettings>) =>
   Effect.gen(function* () {
     const settings: Settings = {
@@ -27,10 +31,13 @@ const httpLink = (change: Partial<AuthHttpSettings>) =>
       1
     )
     const counters = new Counters()
-    const [link] = yield* Effect.provide(makeLinks(settings, linkParts({ log, counters })), NodeFileSystem.layer)
+    const [authenticator] = yield* Effect.provide(
+      makeAuthenticators(settings, authenticatorParts({ log, counters })),
+      NodeFileSystem.layer
+    )
     const asking = (given: Partial<Credentials> = {}) =>
       Effect.suspend(() => {
-        const answer = link?.check(credentials("pw", { userName: "bob", ...given })) ?? { _tag: "Ignore" }
+        const answer = authenticator?.check(credentials("pw", { userName: "bob", ...given })) ?? { _tag: "Ignore" }
         return Effect.isEffect(answer) ? answer : Effect.succeed<Answer>(answer)
       })
     const ask = (given: Partial<Credentials> = {}) =>
@@ -38,16 +45,16 @@ const httpLink = (change: Partial<AuthHttpSettings>) =>
     return { ask, asking, lines, counters }
   })
 
-describe("the link http", () => {
+describe("the authenticator http", () => {
   it.effect("the original's answers: by status, and the body ignore", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { ask } = yield* httpLink({ authReq: `${server.url}/mqtt/auth` })
       for (
         const [status, body, expected] of [
-          [200, "", "Allow undefined"],
-          [200, "ok", "Allow undefined"],
-          [204, "", "Allow undefined"],
+          [200, "", "Allow bob"],
+          [200, "ok", "Allow bob"],
+          [204, "", "Allow bob"],
           [200, "ignore", "Ignore"],
           [200, "deny", "Deny 134 http: the service denies it"],
           [400, "", "Deny 134 http: the service denies it"],
@@ -78,15 +85,21 @@ describe("the link http", () => {
       }
       for (
         const [body, expected] of [
-          [`{"result":"allow"}`, "Allow undefined"],
+          [`{"result":"allow"}`, "Allow bob"],
           [`{"result":"ignore","is_superuser":true}`, "Ignore"],
           [`{"result":"deny"}`, "Deny 134 http: the service denies it"],
           [`{"result":"Allow"}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
-          [`{"ok":true}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
-          [`{"result":"allow"`, "auth_http: the answer is no JSON object"],
-          [`["allow"]`, "auth_http: the answer is no JSON object"],
-          [`"allow"`, "auth_http: the answer is no JSON object"],
-          [`{"__proto__":{"result":"allow"}}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
+          // A body of the service's own: the status has said it.
+          [`{"ok":true}`, "Allow bob"],
+          [`["welcome"]`, "Allow bob"],
+          [`"welcome"`, "Allow bob"],
+          ["OK", "Allow bob"],
+          [`"deny"`, "Deny 134 http: the service denies it"],
+          ["ignore", "Ignore"],
+          [`{"result":"deny"`, "auth_http: the answer is no JSON"],
+          [`{"result":"allow","user_name":"Bob"}`, "Allow Bob"],
+          [`{"result":"allow","user_name":""}`, `auth_http: "user_name" is no name`],
+          [`{"is_superuser":true}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
           [`{"result":"allow","is_superuser":"true"}`, `auth_http: "is_superuser" is neither true nor false`],
           [`{"result":"allow","expire_at":"never"}`, `auth_http: "expire_at" is no number of seconds`],
           [`{"result":"allow","acl":"a/#"}`, `auth_http: "acl": expected lists of topics by action, or a list of rules`]
@@ -102,6 +115,64 @@ describe("the link http", () => {
       assert.isTrue(answer._tag === "Allow" && answer.superuser && answer.expiresAt === 99_000)
       assert.strictEqual(answer._tag === "Allow" ? answer.rules?.rules.length : 0, 1)
     }))
+
+  it.effect("a service that closes a connection that was kept is asked once more, over a new one", () =>
+    Effect.gen(function* () {
+      const seen = new Map<Socket, number>()
+      const server = createServer((request, response) => {
+        request.resume().on("end", () => {
+          const count = (seen.get(request.socket) ?? 0) + 1
+          seen.set(request.socket, count)
+          if (count > 1) request.socket.destroy()
+          else response.end("ok")
+        })
+      })
+      yield* Effect.acquireRelease(
+        Effect.promise(() => new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))),
+        () => Effect.sync(() => server.close())
+      )
+      const { ask, counters } = yield* httpLink({
+        authReq: `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+      })
+      for (let i = 0; i < 6; i++) assert.strictEqual(yield* ask(), "Allow bob")
+      assert.strictEqual(counters.http_backend_failures_total, 0)
+      assert.isAbove([...seen.values()].filter((count) => count > 1).length, 0, "connections were kept")
+    }))
+
+  it.effect("passwords for a service nearby do not go through HTTP_PROXY, unless the setting says so", () =>
+    Effect.gen(function* () {
+      const [service, proxy] = [yield* TestServer.start(), yield* TestServer.start()]
+      const before = process.env["HTTP_PROXY"]
+      process.env["HTTP_PROXY"] = proxy.url
+      yield* Effect.addFinalizer(() =>
+        Effect.sync(() => {
+          if (before === undefined) delete process.env["HTTP_PROXY"]
+          else process.env["HTTP_PROXY"] = before
+        })
+      )
+      assert.strictEqual(yield* (yield* httpLink({ authReq: service.url })).ask(), "Allow bob")
+      assert.deepStrictEqual([service.asked.length, proxy.asked.length], [1, 0])
+      // Deno reads the variable once, before this test can set it.
+      if (!runtimeName.startsWith("bun")) return
+      assert.strictEqual(yield* (yield* httpLink({ authReq: service.url, proxyNearby: true })).ask(), "Allow bob")
+      assert.deepStrictEqual([service.asked.length, proxy.asked.length], [1, 1])
+    }))
+
+  it("is nearby: this machine, private networks, and names that only a local network has", () => {
+    const near = [
+      "localhost",
+      "127.0.0.1",
+      "[::1]",
+      "10.1.2.3",
+      "172.31.0.1",
+      "192.168.1.9",
+      "[fd00::1]",
+      "auth",
+      "nas.local"
+    ]
+    const far = ["example.com", "172.32.0.1", "8.8.8.8", "[2001:db8::1]", "10.example.com", "local.example.org"]
+    assert.deepStrictEqual([near.filter((one) => !isNearby(one)), far.filter(isNearby)], [[], []])
+  })
 
   it.effect("super_req: its status says who is a superuser; an answer that does not come lets nobody in", () =>
     Effect.gen(function* () {
@@ -119,12 +190,34 @@ describe("the link http", () => {
       assert.strictEqual(yield* ask(), "Deny 134 http: the service denies it")
     }))
 
+  it.effect("super_req is asked about a user name only if something has checked it", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      const { asking } = yield* httpLink({
+        authReq: `${server.url}/auth`,
+        authReqParams: "clientid=%c,password=%P",
+        superReq: `${server.url}/super`
+      })
+      const root = { userName: "root" }
+      for (
+        const [given, answer, expected] of [
+          [root, "{}", ""],
+          [{ ...root, isNameCertified: true }, "{}", "root"],
+          [root, `{"result":"allow","user_name":"ann"}`, "ann"]
+        ] as const
+      ) {
+        server.reply = ({ url }) => url === "/auth" ? { type: "application/json", body: answer } : { status: 200 }
+        yield* asking(given)
+        assert.strictEqual(server.asked.at(-1)?.body, `clientid=c1&username=${expected}`)
+      }
+    }))
+
   it.effect("who gives neither name nor password, and values that cannot be asked about", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { ask } = yield* httpLink({ authReq: `${server.url}/%c` })
       assert.strictEqual(yield* ask({ userName: undefined, password: undefined }), "Ignore")
-      assert.strictEqual(yield* ask({ clientId: ".." }), "Deny 134 http: a name that cannot stand in the path")
+      assert.strictEqual(yield* ask({ clientId: ".." }), "Deny 134 http: a name that cannot be in the path")
       assert.strictEqual(yield* ask({ password: new Uint8Array([0xff]) }), "Deny 134 http: the password is no text")
       assert.strictEqual(server.asked.length, 0)
     }))
@@ -149,7 +242,7 @@ describe("the link http", () => {
       assert.strictEqual(yield* ask(), "auth_http: too many requests are waiting")
       assert.strictEqual(counters.http_backend_refused_total, 1)
       go()
-      assert.deepStrictEqual([...new Set(yield* Fiber.join(waiting))], ["Allow undefined"])
+      assert.deepStrictEqual([...new Set(yield* Fiber.join(waiting))], ["Allow bob"])
       assert.strictEqual(server.openAtMost, 4)
       server.reply = () => ({ after: new Promise(() => {}) })
       const asked = server.asked.length
@@ -165,17 +258,17 @@ describe("the link http", () => {
       server.reply = () => ({ status: 500 })
       const { ask, lines } = yield* httpLink({ authReq: server.url, breakerFailures: 3, breakerRestMillis: 10_000 })
       for (let i = 0; i < 3; i++) assert.strictEqual(yield* ask(), "auth_http: status 500")
-      for (let i = 0; i < 50; i++) assert.strictEqual(yield* ask(), "auth_http: given up for a while")
+      for (let i = 0; i < 50; i++) assert.strictEqual(yield* ask(), "auth_http: no requests for a while after failures")
       assert.strictEqual(server.asked.length, 3)
       yield* TestClock.adjust("10 seconds")
       assert.strictEqual(yield* ask(), "auth_http: status 500")
-      assert.strictEqual(yield* ask(), "auth_http: given up for a while")
+      assert.strictEqual(yield* ask(), "auth_http: no requests for a while after failures")
       yield* TestClock.adjust("10 seconds")
       server.reply = () => ({})
-      assert.strictEqual(yield* ask(), "Allow undefined")
-      assert.strictEqual(yield* ask(), "Allow undefined")
+      assert.strictEqual(yield* ask(), "Allow bob")
+      assert.strictEqual(yield* ask(), "Allow bob")
       assert.deepStrictEqual(lines, [
-        `error auth_http does not answer: not asked for a while {"reason":"status 500"}`,
+        `error auth_http does not answer, requests stop for a while {"reason":"status 500"}`,
         "info auth_http answers again {}"
       ])
     }))
@@ -198,7 +291,7 @@ describe("the link http", () => {
         const server = yield* TestServer.start({ cert: certificate, key })
         const headers = [Redacted.make("Authorization: Bearer very-secret"), Redacted.make("X-Client: %c")]
         const trusting = yield* httpLink({ authReq: server.url, ca: file("ca.crt"), headers })
-        assert.strictEqual(yield* trusting.ask({ clientId: "a\r\nb" }), "Allow undefined")
+        assert.strictEqual(yield* trusting.ask({ clientId: "a\r\nb" }), "Allow bob")
         assert.strictEqual(server.asked[0]?.headers["authorization"], "Bearer very-secret")
         assert.strictEqual(server.asked[0]?.headers["x-client"], "a%0D%0Ab")
         for (const ca of ["", file("stranger.crt")]) {
@@ -218,7 +311,7 @@ describe("the link http", () => {
         yield* server.askedTimes(2)
         yield* Scope.close(scope, Exit.void)
         go()
-        assert.strictEqual(yield* Fiber.join(waiting), "Allow undefined")
+        assert.strictEqual(yield* Fiber.join(waiting), "Allow bob")
       })
   )
 
@@ -226,7 +319,7 @@ describe("the link http", () => {
     Effect.gen(function* () {
       const faults = (change: Partial<AuthHttpSettings>) =>
         Effect.map(Effect.flip(httpLink(change)), (invalid) => invalid.message)
-      assert.strictEqual(yield* faults({}), "auth_http.auth_req: needed by the link")
+      assert.strictEqual(yield* faults({}), "auth_http.auth_req: needed by the authenticator")
       assert.match(
         yield* faults({ authReq: "http://h/%t", superReq: "http://h/", superReqParams: "a", ca: "/nowhere" }),
         /^auth_http\.auth_req: %t is not known here\nauth_http\.super_req: expected parameters .*\n\/nowhere: no such file \(auth_http\.ca\)$/

@@ -3,15 +3,15 @@ import { Effect, Fiber } from "effect"
 import { HttpClientRequest } from "effect/http"
 import { TestClock } from "effect/testing"
 import { HttpBackend } from "../../../src/access/http/HttpBackend.ts"
-import { JwtLink } from "../../../src/access/authentication/jwt/JwtLink.ts"
-import { RemoteKeySet } from "../../../src/access/authentication/jwt/RemoteKeySet.ts"
+import { JwtAuthenticator } from "../../../src/access/authentication/authenticators/jwt/JwtAuthenticator.ts"
+import { RemoteKeySet } from "../../../src/access/authentication/authenticators/jwt/RemoteKeySet.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { TestServer } from "../http/TestServer.ts"
-import { askLink, defaults, type KeyPair, keyPair, sign, told } from "./tokens.ts"
+import { askAuthenticator, defaults, type KeyPair, keyPair, sign, told } from "./tokens.ts"
 
 const day = 86_400
 
-/** A link whose keys are those of a real server; refreshed after 600 s, asked at most every 30 s, keys good for an hour. */
+/** An authenticator whose keys are those of a real server; refreshed after 600 s, asked at most every 30 s, keys good for an hour. */
 const remote = (server: TestServer) =>
   Effect.gen(function* () {
     const failures: Array<string> = []
@@ -45,10 +45,12 @@ const remote = (server: TestServer) =>
         for (const told of heard.splice(0)) told()
       }
     })
-    const link = new JwtLink({ ...defaults, keys })
+    const authenticator = new JwtAuthenticator({ ...defaults, keys })
     const ask = (token: string) =>
-      Effect.map(Effect.catch(askLink(link, token), ({ message }) => Effect.succeed(message)), (answer) =>
-        typeof answer === "string" ? answer : told(answer))
+      Effect.map(
+        Effect.catch(askAuthenticator(authenticator, token), ({ message }) => Effect.succeed(message)),
+        (answer) => typeof answer === "string" ? answer : told(answer)
+      )
     return { failures, failedTimes, ask }
   })
 

@@ -1,11 +1,22 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { FixedKeySet, keySetOfPem, parseKeySet } from "../../../src/access/authentication/jwt/KeySet.ts"
-import { JwtLink } from "../../../src/access/authentication/jwt/JwtLink.ts"
+import { FixedKeySet, keySetOfPem, parseKeySet } from "../../../src/access/authentication/authenticators/jwt/KeySet.ts"
+import { JwtAuthenticator } from "../../../src/access/authentication/authenticators/jwt/JwtAuthenticator.ts"
 import { keyAlgorithms } from "../../../src/config/sections/authJwt.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
-import { ask, askLink, bySecret, defaults, forge, type KeyPair, keyPair, secret, sign, told } from "./tokens.ts"
+import {
+  ask,
+  askAuthenticator,
+  bySecret,
+  defaults,
+  forge,
+  type KeyPair,
+  keyPair,
+  secret,
+  sign,
+  told
+} from "./tokens.ts"
 
 const setOf = (...keys: ReadonlyArray<KeyPair>) => new FixedKeySet({ keys: keys.map(({ jwk }) => jwk) })
 const setOfPem = (pem: string) => {
@@ -35,7 +46,7 @@ describe("a JWT that is good", () => {
         const other = yield* Effect.promise(() => keyPair(algorithm))
         assert.strictEqual(
           told(yield* ask({ keys: setOf(other) }, token)),
-          "Deny 134 jwt: the signature is not by our key"
+          "Deny 134 jwt: the signature is not by a configured key"
         )
       }))
   }
@@ -54,7 +65,7 @@ describe("a JWT that is good", () => {
       assert.strictEqual(told(yield* ask({ secret }, undefined, { userName: token })), "Ignore")
     }))
 
-  it.effect("no token is for another link", () =>
+  it.effect("no token is for another authenticator", () =>
     Effect.gen(function* () {
       for (const password of [undefined, "", "secret", "a.b", "a.b.c.d", "a b.c.d", "ä.b.c", "YWJj.YWJj.YWJj"]) {
         assert.strictEqual(told(yield* ask({ secret }, password)), "Ignore", password)
@@ -192,7 +203,7 @@ describe("attacks with a JWT", () => {
         // Nor where the settings have both kinds.
         assert.strictEqual(
           told(yield* ask({ keys: setOf(key), secret }, token)),
-          "Deny 134 jwt: the signature is not by our key"
+          "Deny 134 jwt: the signature is not by a configured key"
         )
         // Nor where they name an algorithm for which there is no secret.
         assert.strictEqual(told(yield* ask({ keys: setOf(key), algorithms: ["HS256", "RS256"] }, token)), refused)
@@ -217,7 +228,7 @@ describe("attacks with a JWT", () => {
         const token = yield* tokenOf(theirs, { sub: "root", exp: 60 }, header)
         assert.strictEqual(
           told(yield* ask({ keys: setOf(ours) }, token)),
-          "Deny 134 jwt: the signature is not by our key"
+          "Deny 134 jwt: the signature is not by a configured key"
         )
       }
     }))
@@ -227,7 +238,7 @@ describe("attacks with a JWT", () => {
       const token = yield* tokenOf(bySecret)
       const [header = "", claims = "", signature = ""] = token.split(".")
       const root = Buffer.from(`{"sub":"root","exp":60}`).toString("base64url")
-      const wrong = "Deny 134 jwt: the signature is not by our key"
+      const wrong = "Deny 134 jwt: the signature is not by a configured key"
       assert.strictEqual(told(yield* ask({ secret }, `${header}.${root}.${signature}`)), wrong)
       assert.strictEqual(told(yield* ask({ secret }, `${header}.${claims}.`)), wrong)
       const bytes = Buffer.from(signature, "base64url")
@@ -266,9 +277,9 @@ describe("attacks with a JWT", () => {
     }))
 
   it("a huge token is not even looked at", () => {
-    const link = new JwtLink({ ...defaults, secret })
+    const authenticator = new JwtAuthenticator({ ...defaults, secret })
     const token = forge({ alg: "HS256" }, { sub: "bob", exp: 60, x: "y".repeat(10_000_000) }, secret)
-    const answer = link.check({
+    const answer = authenticator.check({
       clientId: "c",
       userName: "u",
       password: Buffer.from(token),
@@ -287,12 +298,12 @@ describe("attacks with a JWT", () => {
     Effect.gen(function* () {
       const one = yield* Effect.promise(() => keyPair("ES256", "one"))
       const two = yield* Effect.promise(() => keyPair("ES256", "two"))
-      const link = new JwtLink({ ...defaults, keys: setOf(one, two) })
+      const authenticator = new JwtAuthenticator({ ...defaults, keys: setOf(one, two) })
       const tell = (key: KeyPair, kid?: unknown) =>
         Effect.flatMap(tokenOf(key, undefined, kid === undefined ? {} : { kid }), (token) =>
-          Effect.map(askLink(link, token), told))
+          Effect.map(askAuthenticator(authenticator, token), told))
       assert.strictEqual(yield* tell(two, "two"), "Allow bob")
-      assert.strictEqual(yield* tell(two, "one"), "Deny 134 jwt: the signature is not by our key")
+      assert.strictEqual(yield* tell(two, "one"), "Deny 134 jwt: the signature is not by a configured key")
       assert.strictEqual(yield* tell(two), "Deny 134 jwt: several keys fit and the token names none (kid)")
       assert.strictEqual(yield* tell(two, "three"), "Deny 134 jwt: no key for this token (kid, alg)")
       assert.match(yield* tell(two, { toString: 1 }), /^Deny 134 /)

@@ -1,9 +1,12 @@
-// Keys, tokens and links for the tests of JWT. Tokens that jose would not make are put together by hand.
+// Keys, tokens and authenticators for the tests of JWT. Tokens that jose would not make are put together by hand.
 import { Effect } from "effect"
 import { createHmac } from "node:crypto"
 import { exportJWK, exportSPKI, generateKeyPair, type JWK, SignJWT } from "jose"
-import type { Answer, Credentials, LinkFailure } from "../../../src/access/authentication/AuthLink.ts"
-import { JwtLink, type JwtOptions } from "../../../src/access/authentication/jwt/JwtLink.ts"
+import type { Answer, AuthenticatorFailure, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import {
+  JwtAuthenticator,
+  type JwtOptions
+} from "../../../src/access/authentication/authenticators/jwt/JwtAuthenticator.ts"
 
 /** TestClock begins here. */
 export const now = 0
@@ -66,18 +69,18 @@ export const credentials = (password: string | undefined, given: Partial<Credent
   ...given
 })
 
-export const askLink = (
-  link: JwtLink,
+export const askAuthenticator = (
+  authenticator: JwtAuthenticator,
   token: string | undefined,
   given: Partial<Credentials> = {}
-): Effect.Effect<Answer, LinkFailure> =>
+): Effect.Effect<Answer, AuthenticatorFailure> =>
   Effect.suspend(() => {
-    const answer = link.check(credentials(token, given))
+    const answer = authenticator.check(credentials(token, given))
     return Effect.isEffect(answer) ? answer : Effect.succeed(answer)
   })
 
 export const ask = (options: Partial<JwtOptions>, token: string | undefined, given: Partial<Credentials> = {}) =>
-  askLink(new JwtLink({ ...defaults, ...options }), token, given)
+  askAuthenticator(new JwtAuthenticator({ ...defaults, ...options }), token, given)
 
 /** "Allow bob", "Deny 134 jwt: expired", "Ignore". */
 export const told = (answer: Answer): string =>

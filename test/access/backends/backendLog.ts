@@ -1,8 +1,7 @@
 // What the tests of back ends have in common: a host whose log they read, and settings as an operator would leave them.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, type FileSystem, Redacted, type Scope } from "effect"
-import type { Backend } from "../../../src/access/backends/Backend.ts"
-import type { BackendHost } from "../../../src/access/backends/SessionPool.ts"
+import type { Backend, BackendHost } from "../../../src/access/backends/Backend.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"

@@ -1,8 +1,9 @@
 // Bind and search against a real OpenLDAP: over its socket file, with StartTLS and with names that attack.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { openLdap } from "../../../src/access/backends/ldapSession.ts"
-import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/directoryTemplate.ts"
+import * as net from "node:net"
+import { openLdap } from "../../../src/access/backends/openLdap.ts"
+import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/parseDirectoryTemplate.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { adminName, adminPassword, missingSlapd, SlapdServer, suffix } from "../../support/SlapdServer.ts"
 import { attacks, names, withoutTls } from "./backendLog.ts"
@@ -51,27 +52,62 @@ const test = (
     return Effect.scoped(run({ ...withoutTls, url: server.url, timeoutMillis: 5_000 }, server))
   })
 
+/** A directory that answers every bind with this result code (RFC 4511). */
+const refusing = (resultCode: number) =>
+  Effect.map(
+    Effect.acquireRelease(
+      Effect.promise(() =>
+        new Promise<net.Server>((resolve) => {
+          const made = net.createServer((socket) =>
+            socket.on("error", () => {}).on(
+              "data",
+              ([, , , , messageId = 1]) =>
+                socket.write(Uint8Array.of(0x30, 12, 2, 1, messageId, 0x61, 7, 10, 1, resultCode, 4, 0, 4, 0))
+            )
+          ).listen(0, "127.0.0.1", () => resolve(made))
+        })
+      ),
+      (made) => Effect.sync(() => made.close())
+    ),
+    (made) => `ldap://127.0.0.1:${(made.address() as net.AddressInfo).port}`
+  )
+
+describe("a directory's result codes", () => {
+  it.live("what it says to one client is a refusal; that it cannot answer is a failure", () =>
+    Effect.gen(function* () {
+      const rows: ReadonlyArray<readonly [number, string]> = [[49, "no"], [53, "no"], [19, "no"], [51, "refused"]]
+      for (const [code, expected] of rows) {
+        const connection = yield* openLdap("ldap", { ...withoutTls, url: yield* refusing(code), timeoutMillis: 20_000 })
+        const answer = yield* Effect.match(connection.bind("uid=bob", "x"), {
+          onFailure: ({ kind }) => kind,
+          onSuccess: (bound) => bound ? "yes" : "no"
+        })
+        assert.strictEqual(answer, expected, `result ${code}`)
+      }
+    }).pipe(Effect.scoped))
+})
+
 describe("ldap", () => {
   test("binds who has the password; nobody with an empty or a wrong one, or without an entry", (settings) =>
     Effect.gen(function* () {
-      const session = yield* openLdap("ldap", settings)
+      const connection = yield* openLdap("ldap", settings)
       const answers = yield* Effect.forEach(
         [["bob", "bob's"], ["bob", "wrong"], ["bob", ""], ["eve", "x"], ["o'neil, jr.", "comma"], ["zoë", "ünï"]],
-        ([uid = "", password = ""]) => session.bind(dn(uid), password)
+        ([uid = "", password = ""]) => connection.bind(dn(uid), password)
       )
       assert.deepStrictEqual(answers, [true, false, false, false, true, true])
     }))
 
   test("searches as who it was bound", (settings) =>
     Effect.gen(function* () {
-      const session = yield* openLdap("ldap", settings)
-      assert.isTrue(yield* session.bind(adminName, adminPassword))
+      const connection = yield* openLdap("ldap", settings)
+      assert.isTrue(yield* connection.bind(adminName, adminPassword))
       for (const uid of ["bob", "o'neil, jr.", "zoë"]) {
-        const found = yield* session.search({ base: suffix, filter: filter(uid), scope: "sub", attributes: ["uid"] })
+        const found = yield* connection.search({ base: suffix, filter: filter(uid), scope: "sub", attributes: ["uid"] })
         assert.deepStrictEqual(found.map((entry) => entry["uid"]), [uid])
       }
       assert.strictEqual(
-        (yield* session.search({
+        (yield* connection.search({
           base: suffix,
           filter: "(objectClass=inetOrgPerson)",
           scope: "sub",
@@ -83,24 +119,24 @@ describe("ldap", () => {
 
   test("names that attack are nobody's", (settings) =>
     Effect.gen(function* () {
-      const session = yield* openLdap("ldap", settings)
-      assert.isTrue(yield* session.bind(adminName, adminPassword))
+      const connection = yield* openLdap("ldap", settings)
+      assert.isTrue(yield* connection.bind(adminName, adminPassword))
       for (const uid of [...attacks, "*)(uid=*", "bob)(|(uid=*", `bob,${suffix}`, "b*b"]) {
         assert.deepStrictEqual(
-          yield* session.search({ base: suffix, filter: filter(uid), scope: "sub", attributes: ["uid"] }),
+          yield* connection.search({ base: suffix, filter: filter(uid), scope: "sub", attributes: ["uid"] }),
           [],
           uid
         )
-        assert.isFalse(yield* session.bind(dn(uid), "bob's"), uid)
-        assert.isTrue(yield* session.bind(adminName, adminPassword))
+        assert.isFalse(yield* connection.bind(dn(uid), "bob's"), uid)
+        assert.isTrue(yield* connection.bind(adminName, adminPassword))
       }
     }))
 
   test("StartTLS with the authority's certificate, not without", (settings, { port }) =>
     Effect.gen(function* () {
       const overTcp = { ...settings, url: `ldap://localhost:${port}`, tls: true }
-      const session = yield* openLdap("ldap", { ...overTcp, ca: certificates().file("ca.crt") })
-      assert.isTrue(yield* session.bind(dn("bob"), "bob's"))
+      const connection = yield* openLdap("ldap", { ...overTcp, ca: certificates().file("ca.crt") })
+      assert.isTrue(yield* connection.bind(dn("bob"), "bob's"))
       const failure = yield* Effect.flip(openLdap("ldap", overTcp))
       assert.strictEqual(failure.kind, "away")
       assert.match(failure.message, /^ldap: .*certificate/i)
@@ -108,10 +144,10 @@ describe("ldap", () => {
 
   test("a server that is away is away", (settings, slapd) =>
     Effect.gen(function* () {
-      const session = yield* openLdap("ldap", settings)
-      yield* session.bind(dn("bob"), "bob's")
+      const connection = yield* openLdap("ldap", settings)
+      yield* connection.bind(dn("bob"), "bob's")
       yield* Effect.promise(() => slapd.kill())
-      assert.strictEqual((yield* Effect.flip(session.bind(dn("bob"), "bob's"))).kind, "away")
+      assert.strictEqual((yield* Effect.flip(connection.bind(dn("bob"), "bob's"))).kind, "away")
       const fresh = yield* openLdap("ldap", settings)
       assert.match((yield* Effect.flip(fresh.bind(dn("bob"), "bob's"))).message, /^ldap: /)
       yield* Effect.promise(() => slapd.resume())

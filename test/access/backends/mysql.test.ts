@@ -1,5 +1,5 @@
 // The contract of SQL back ends against a real MariaDB.
-import { makeMysql } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
 import { sqlSettings } from "./backendLog.ts"
 import { sqlContract } from "./sqlContract.ts"
@@ -40,7 +40,8 @@ sqlContract({
     "grant select on emqttd.* to broker@localhost"
   ],
   make: (server, { wrongPassword = false, ...asking }, host) =>
-    makeMysql({ ...sqlSettings, ...asking, url: server.url(wrongPassword ? "mallory" : "broker") }, host),
+    makeBackend("mysql", { ...sqlSettings, ...asking, url: server.url(wrongPassword ? "mallory" : "broker") }, host),
+  foldingType: "varchar(100)",
   slowQuery: "select password, sleep(10) from mqtt_user where username = '%u'",
   noSuchTable: /^mysql: auth_query: Table 'emqttd.no_such_table' doesn't exist$/,
   badCredentials: /^mysql: Access denied for user 'mallory'@'localhost' \(using password: YES\)$/

@@ -2,8 +2,8 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Redacted, type Scope } from "effect"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
-import { makeRedis } from "../../../src/access/backends/makeBackend.ts"
-import { rulesOfRows } from "../../../src/access/backends/rowRules.ts"
+import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { type AuthRedisSettings, defaultSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names, pooled } from "./backendLog.ts"
@@ -38,7 +38,7 @@ const test = (
     const redis = server
     const its = host()
     const make = (asking: Asking = {}) =>
-      made(makeRedis({
+      made(makeBackend("redis", {
         ...defaultSettings.auth_redis,
         ...pooled,
         url: redis.url(),
@@ -79,7 +79,7 @@ describe("redis", () => {
       const rules = rulesOfRows("redis", yield* (yield* make()).findRules(names))
       assert.deepStrictEqual(
         typeof rules === "string" ? rules : rules.rules.map(({ action, topics }) => [action, topics?.[0]?.filter]),
-        [["pubsub", "own/%u"], ["subscribe", "in/#"]]
+        [["pubsub", "own/%u"], ["subscribe", "in/#"], ["pubsub", undefined]]
       )
       assert.deepStrictEqual(yield* (yield* make()).findRules({ ...names, userName: "eve" }), [])
       assert.deepStrictEqual(yield* (yield* make()).findRules({ ...names, userName: undefined }), [])

@@ -3,8 +3,8 @@ import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, type Scope } from "effect"
 import { passwordText } from "../../../src/access/backends/placeholders.ts"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
-import type { MakeBackend } from "../../../src/access/backends/makeBackend.ts"
-import { rulesOfRows } from "../../../src/access/backends/rowRules.ts"
+import type { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import type { AuthSqlSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names } from "./backendLog.ts"
 
@@ -25,7 +25,9 @@ export interface SqlContract<S extends SqlServer> {
   readonly missing: string | undefined
   readonly start: () => S | Promise<S>
   readonly schema: ReadonlyArray<string>
-  readonly make: (server: S, asking: Asking, host: Host) => MakeBackend
+  readonly make: (server: S, asking: Asking, host: Host) => ReturnType<typeof makeBackend>
+  /** The type of a column that finds "bob" for "BOB". */
+  readonly foldingType: string
   /** A query that takes ten seconds. */
   readonly slowQuery: string
   readonly noSuchTable: RegExp
@@ -71,6 +73,26 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>): void
         assert.isTrue(yield* backend.isSuperuser({ ...names, userName: "root" }))
         assert.isFalse(yield* backend.isSuperuser({ ...names, userName: "nobody" }))
       }))
+
+    test(
+      "a column that finds bob for BOB: the table's spelling holds, whatever the query selects",
+      (make, server) =>
+        Effect.gen(function* () {
+          const { foldingType } = contract
+          server.query(`create table folding (login ${foldingType}, device ${foldingType}, password varchar(100))`)
+          server.query("insert into folding values ('bob', 'plug-1', 'secret')")
+          const byName = yield* make({ authQuery: "select password from folding where login = '%u' limit 1" })
+          const all = yield* make({ authQuery: "select * from folding where login = '%u' limit 1" })
+          for (const userName of ["bob", "BOB"]) {
+            assert.strictEqual((yield* byName.findUser({ ...names, userName }))?.userName, "bob")
+            assert.strictEqual((yield* all.findUser({ ...names, userName }))?.userName, "bob")
+          }
+          const byDevice = yield* make({ authQuery: "select password from folding where device = '%c'" })
+          assert.isFalse(byDevice.judgesUserName)
+          const found = yield* byDevice.findUser({ ...names, clientId: "PLUG-1" })
+          assert.deepStrictEqual([found?.clientId, found?.userName], ["plug-1", undefined])
+        })
+    )
 
     test("the rules of one client, in the order of the query", (make) =>
       Effect.gen(function* () {
@@ -128,7 +150,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>): void
         assert.deepStrictEqual(yield* noPassword.findUser(names), {
           password: undefined,
           salt: "pepper",
-          userName: undefined
+          userName: "bob"
         })
         assert.match(
           (yield* Effect.flip((yield* make({ maxRules: 2 })).findRules(names))).message,

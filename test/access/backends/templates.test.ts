@@ -1,9 +1,10 @@
 // Placeholders: what of a template is text and what becomes a parameter, an argument or an escaped value.
 import { assert, describe, it } from "@effect/vitest"
-import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/commandTemplate.ts"
-import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/directoryTemplate.ts"
+import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/parseCommandTemplate.ts"
+import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/parseDirectoryTemplate.ts"
 import { type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
-import { parametersOf, parseSqlTemplate, type SqlDialect } from "../../../src/access/backends/sqlTemplate.ts"
+import { withNameColumns } from "../../../src/access/backends/withNameColumns.ts"
+import { parametersOf, parseSqlTemplate, type SqlDialect } from "../../../src/access/backends/parseSqlTemplate.ts"
 
 const names: Names = {
   clientId: "c1",
@@ -154,5 +155,28 @@ describe("passwords", () => {
     assert.strictEqual(passwordText(Buffer.from("pä")), "pä")
     assert.isUndefined(passwordText(Uint8Array.of(0xff, 0xfe)))
     assert.isUndefined(passwordText(undefined))
+  })
+})
+
+describe("the spelling of names in auth_query", () => {
+  it("a plain query gives the columns that the names are compared with; any other stays as it is", () => {
+    const rows: ReadonlyArray<readonly [query: string, added: string, spells: boolean]> = [
+      ["select password from mqtt_user where username = '%u' limit 1", ", username as emqttd_user_name", true],
+      ["SELECT u.`password` AS password FROM users u WHERE u.login=%u", ", u.login as emqttd_user_name", true],
+      ["select username, password from mqtt_user where username = '%u'", "", true],
+      ["select * from t where a = '%u' and b = '%c'", ", a as emqttd_user_name, b as emqttd_client_id", true],
+      ["select * from t where a = '%u' or b = '%c'", ", a as emqttd_user_name", true],
+      ["select password from t where id = '%c'", ", id as emqttd_client_id", true],
+      ["select password from t where lower(name) = lower('%u')", "", false],
+      ["select max(password) from t where name = '%u'", "", false],
+      ["select distinct password from t where name = '%u'", "", false],
+      ["select password from t where id in (select id from n where name = '%u')", "", false],
+      ["select password from t where name = '%u' union select 'x'", "", false]
+    ]
+    for (const [query, added, spells] of rows) {
+      const named = withNameColumns(query, "mysql")
+      assert.strictEqual(named.query.toLowerCase(), query.toLowerCase().replace(" from", `${added} from`), query)
+      assert.strictEqual(named.spellsUserName, spells, query)
+    }
   })
 })

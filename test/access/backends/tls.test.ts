@@ -1,9 +1,11 @@
 // The way to each database over TCP with TLS: the server's certificate is checked, or nobody is asked.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import * as net from "node:net"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
-import { makeMysql, makePostgres, makeRedis } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { type BackendSettings, defaultSettings } from "../../../src/config/Settings.ts"
+import { runtimeName } from "../../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
@@ -34,6 +36,7 @@ beforeAll(async () => {
   stops.push(() => redis.stop())
   redis.command("SET", "pw:bob", "tls")
   redisUrl = `redis://localhost:${redis.port}/0`
+  Object.assign(url, { postgres: postgresUrl, mysql: mysqlUrl, redis: redisUrl })
 })
 afterAll(async () => {
   for (const stop of stops) await stop()
@@ -41,24 +44,49 @@ afterAll(async () => {
 
 const { auth_mysql, auth_postgres, auth_redis } = defaultSettings
 /** The password that they find is how they were asked. */
-const backends: ReadonlyArray<readonly [string, (change: Partial<BackendSettings>) => ReturnType<typeof makeRedis>]> = [
-  ["postgres", (change) =>
-    makePostgres({
-      ...auth_postgres,
-      authQuery: "select version as password from pg_stat_ssl where pid = pg_backend_pid() and '%u' = 'bob'",
-      url: postgresUrl,
-      ...change
-    }, host())],
-  ["mysql", (change) =>
-    makeMysql({
-      ...auth_mysql,
-      authQuery:
-        "select variable_value as password from information_schema.session_status where variable_name = 'Ssl_version' and '%u' = 'bob'",
-      url: mysqlUrl,
-      ...change
-    }, host())],
-  ["redis", (change) => makeRedis({ ...auth_redis, authCmd: "GET pw:%u", url: redisUrl, ...change }, host())]
-]
+const backends: ReadonlyArray<readonly [string, (change: Partial<BackendSettings>) => ReturnType<typeof makeBackend>]> =
+  [
+    ["postgres", (change) =>
+      makeBackend("postgres", {
+        ...auth_postgres,
+        authQuery: "select version as password from pg_stat_ssl where pid = pg_backend_pid() and '%u' = 'bob'",
+        url: postgresUrl,
+        ...change
+      }, host())],
+    ["mysql", (change) =>
+      makeBackend("mysql", {
+        ...auth_mysql,
+        authQuery:
+          "select variable_value as password from information_schema.session_status where variable_name = 'Ssl_version' and '%u' = 'bob'",
+        url: mysqlUrl,
+        ...change
+      }, host())],
+    [
+      "redis",
+      (change) => makeBackend("redis", { ...auth_redis, authCmd: "GET pw:%u", url: redisUrl, ...change }, host())
+    ]
+  ]
+const url: Record<string, string> = {}
+
+/** Another way to the server on this port: the port on 127.0.0.2. */
+const forwarded = (port: number) =>
+  Effect.map(
+    Effect.acquireRelease(
+      Effect.promise(() =>
+        new Promise<net.Server>((resolve) => {
+          const server = net.createServer((socket) => {
+            const target = net.connect(port, "127.0.0.1")
+            for (const [from, to] of [[socket, target], [target, socket]] as const) {
+              from.on("error", () => to.destroy()).pipe(to)
+            }
+          }).listen(0, "127.0.0.2", () => resolve(server))
+        })
+      ),
+      (server) => Effect.sync(() => server.close())
+    ),
+    (server) => (server.address() as net.AddressInfo).port
+  )
+
 const asked = (backend: Backend) => Effect.map(backend.findUser(names), (user) => user?.password)
 
 describe("TLS", () => {
@@ -73,6 +101,16 @@ describe("TLS", () => {
         const unknown = yield* Effect.flip(ask({}))
         assert.strictEqual(unknown.kind, "away")
         assert.match(unknown.message, new RegExp(`^${name}: .*(?:certificate|UnknownIssuer)`, "i"))
+        // The same server by its address, which is in the certificate, and by one that is not.
+        const at = (address: string, port: string) => url[name]?.replace(/localhost:\d+/, `${address}:${port}`) ?? ""
+        const ca = certificates().file("ca.crt")
+        const port = /localhost:(\d+)/.exec(url[name] ?? "")?.[1] ?? ""
+        if (name === "mysql" && !runtimeName.startsWith("bun")) {
+          assert.match((yield* Effect.flip(ask({ ca, url: at("127.0.0.1", port) }))).message, /needs the server's name/)
+        } else assert.match(String(yield* ask({ ca, url: at("127.0.0.1", port) })), /^(?:TLSv1|tls)/)
+        const elsewhere = at("127.0.0.2", String(yield* forwarded(Number(port))))
+        assert.match(String(yield* ask({ ca, url: elsewhere, tlsVerify: false })), /^(?:TLSv1|tls)/)
+        assert.strictEqual((yield* Effect.flip(ask({ ca, url: elsewhere }))).kind, "away")
         const noFile = yield* Effect.flip(ask({ ca: "/nowhere/ca.crt" }))
         assert.strictEqual(noFile.message, `${name}: /nowhere/ca.crt cannot be read`)
       }))

@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import { awaited } from "../../../src/access/rules/AskedRules.ts"
 import { Authorization, type InForce } from "../../../src/access/rules/Authorization.ts"
 import { FetchedSource, type FetchedSourceOptions, type KnownRules } from "../../../src/access/rules/FetchedRules.ts"
-import { rulesOfRows } from "../../../src/access/backends/rowRules.ts"
+import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/rules/Rule.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
@@ -125,7 +125,7 @@ describe("FetchedRules", () => {
       database.topics = []
       database.time += 10_000
       assert.match(yield* publish(permissions, "c"), /^deny, fetched/)
-      assert.deepStrictEqual(database.lines, ["access rules not fetched again: those from before stay: postgres: away"])
+      assert.deepStrictEqual(database.lines, ["access rules not fetched again, the former ones stay: postgres: away"])
     }))
 
   it.live("that cannot be fetched are a denial until they can be, and not asked for all the time", () =>
@@ -148,7 +148,7 @@ describe("FetchedRules", () => {
       const database = new Database({ onFailure: "ignore", find: () => Effect.die("broken") })
       const permissions = new Permissions(database.inForce, nobodyKnown("c"), 8)
       assert.strictEqual(yield* publish(permissions, "a"), `deny, fetched: authorization.no_match = "deny"`)
-      assert.deepStrictEqual(database.lines, ["access rules not fetched: a fault of ours: broken"])
+      assert.deepStrictEqual(database.lines, ["access rules not fetched: internal error: broken"])
     }))
 
   it.live("of more clients than may be fetched at a time wait; who has gone is not called", () =>

@@ -1,14 +1,16 @@
 // The built-in rules: their order, their numbers, and that a database read back from its records is the same.
 import { assert, describe, it } from "vitest"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
-import type { RuleFile } from "../../../src/access/rules/Rule.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
+import type { RuleFile } from "../../../src/access/rules/Rule.ts"
+import type { RuleSet } from "../../../src/access/rules/RuleSet.ts"
 import { RuleDatabase } from "../../../src/access/rules/RuleDatabase.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { Scheduler } from "../../../src/otp/Scheduler.ts"
 import type { Changes } from "../../../src/store/Engine.ts"
 import { Journal } from "../../../src/store/Journal.ts"
+import { randomOf } from "../../router/recorder.ts"
 
 const setup = () => {
   const scheduler = new Scheduler({ clock: () => 1, onDefect: (defect) => assert.fail(String(defect)) })
@@ -20,12 +22,12 @@ const setup = () => {
       if (value === null) records.delete(key)
       else records.set(key, value)
     }
-    journal.groupCommitted()
+    journal.batchCommitted()
     journal.park(take)
   })
-  const seen: Array<RuleFile> = []
+  const seen: Array<RuleSet> = []
   const maximum = { value: 100 }
-  const rules = new RuleDatabase(journal, () => maximum.value, (file) => seen.push(file))
+  const rules = new RuleDatabase(journal, () => maximum.value, (set) => seen.push(set))
   const settle = () => new Promise((resolve) => journal.whenIdle(() => resolve(undefined)))
   const again = () => {
     const read = new RuleDatabase(journal, () => 100, () => {})
@@ -51,7 +53,7 @@ describe("built-in rules", () => {
     assert.deepStrictEqual(numbers(rules), [3, 4, 2])
     assert.deepStrictEqual(rules.file.rules.map(({ line }) => line), [3, 4, 2])
     assert.lengthOf(seen, 5)
-    assert.deepStrictEqual(seen.at(-1), rules.file)
+    assert.strictEqual(seen.at(-1), rules.set)
     await settle()
     const read = again()
     assert.deepStrictEqual(read.list, rules.list)
@@ -90,6 +92,34 @@ describe("built-in rules", () => {
     assert.isFalse(rules.load("0000000000000001", bytes('{"number":1,"rule":{"effect":"what"}}')))
     assert.isFalse(rules.load("x", bytes('{"number":1,"rule":{"effect":"allow"}}')))
     assert.isTrue(rules.load("0000000000000001", bytes('{"number":1,"rule":{"effect":"allow"}}')))
+  })
+
+  it("give the same decisions after many changes as when they are read anew (seeded)", () => {
+    const { rules } = setup()
+    const random = randomOf(7)
+    const topics = ["a", "a/#", "+/b", "a/%u", "a/+/c", "#", "b/b"]
+    const question = ["a", "a/b", "a/bob", "x/b", "a/x/c", "b/b", "z"]
+    for (let change = 0; change < 400; change++) {
+      const { list } = rules
+      const at = list[random(list.length + 1)]?.number
+      if (at !== undefined && random(100) < list.length) rules.remove(at)
+      else {
+        const who = [{}, { user: "bob" }, { client: ["c1", "c2"] }][random(3)]
+        const effect = random(2) === 0 ? "allow" : "deny"
+        const table = { ...who, effect, topics: [topics[random(7)] ?? "", topics[random(7)] ?? ""] }
+        assert.isNotString(rules.add(table, at))
+      }
+      const decisionsOf = (source: RuleFile | RuleSet) => {
+        const authorization = new Authorization([source], { noMatch: "deny", denyCovers: true })
+        const permissions = new Permissions({ authorization }, { ...nobodyKnown("c1"), userName: "bob" }, 0)
+        return question.flatMap((
+          topic
+        ) => [permissions.publish(topic, 0, false).by, permissions.subscribe(topic, 0).by])
+      }
+      assert.deepStrictEqual(decisionsOf(rules.set), decisionsOf(rules.file), `change ${change}`)
+    }
+    for (const { number } of rules.list) rules.remove(number)
+    assert.strictEqual(rules.set.size, 0)
   })
 
   it("decide by user, by client id and for all, and the decision names the rule", () => {

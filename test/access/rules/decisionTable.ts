@@ -18,9 +18,37 @@ export interface Block {
 
 export const blocks: ReadonlyArray<Block> = [
   {
-    title: "the original's default file",
+    title: "the default rules",
     type: "default",
     rules: "",
+    questions: `
+      c1 - 127.0.0.1 pub0 allow 2: a a/b /a a/ $SYS/x $SYS
+      c1 - 127.0.0.1 sub0 allow 2: # +/# a/# $SYS/# $SYS/+/x $SYS $share/g/# $queue/# $local/# $local/$SYS/# $share/g/$SYS/#
+      c1 - ::ffff:127.0.0.1 sub0 allow 2: # $SYS/#
+      c1 - 127.0.0.2 sub0 allow 2: # $SYS/#
+      c1 - ::1 sub0 allow 2: # $SYS/#
+      c1 - ::2 sub0 deny 3: $SYS/#
+      c1 - 10.0.0.1 pub0 allow 4: a a/b $SYS/x $other/x
+      c1 - 10.0.0.1 sub0 allow 4: # +/# a a/# +/a +/+ a/+/# /# + $other/# $SYSTEM/# SYS/#
+      c1 - 10.0.0.1 sub0 deny 3: $SYS/# $SYS $SYS/+ $SYS/a/# $SYS/+/+/x
+      c1 - 10.0.0.1 sub2 allow 4: $share/g/# $share/g/+/# $queue/# $queue/+/#
+      c1 - 10.0.0.1 sub2 deny 3: $share/g/$SYS/# $share/g/$SYS/a $queue/$SYS/#
+      c1 - 10.0.0.1 sub1 allow 4: $local/# $local/+/# $local/$share/g/# $local/$queue/#
+      c1 - 10.0.0.1 sub1 deny 3: $local/$SYS/# $local/$share/g/$SYS/x
+      c1 dashboard 10.0.0.1 sub0 allow 1: $SYS/# $SYS/a $SYS $SYS/+ $share/g/$SYS/#
+      c1 dashboard 10.0.0.1 sub0 allow 4: # +/#
+      c1 dashboard 10.0.0.1 pub0 allow 4: $SYS/a a
+      dashboard - 10.0.0.1 sub0 deny 3: $SYS/#
+      c1 Dashboard 10.0.0.1 sub0 deny 3: $SYS/#
+    `
+  },
+  {
+    title: "the original's default file",
+    type: "acl_config",
+    rules: `{allow, {user, "dashboard"}, subscribe, ["$SYS/#"]}.
+{allow, {ipaddr, "127.0.0.1"}, pubsub, ["$SYS/#", "#"]}.
+{deny, all, subscribe, ["$SYS/#", {eq, "#"}]}.
+{allow, all}.`,
     questions: `
       c1 - 127.0.0.1 pub0 allow 2: a a/b /a a/ $SYS/x $SYS
       c1 - 127.0.0.1 sub0 allow 2: # +/# a/# $SYS/# $SYS/+/x $SYS $share/g/# $queue/# $local/# $local/$SYS/# $share/g/$SYS/#
@@ -37,6 +65,37 @@ export const blocks: ReadonlyArray<Block> = [
       c1 dashboard 10.0.0.1 pub0 allow 4: $SYS/a a
       dashboard - 10.0.0.1 sub0 deny 3: $SYS/# #
       c1 Dashboard 10.0.0.1 sub0 deny 3: $SYS/#
+    `
+  },
+  {
+    title: "the words of EMQX 4 and 5",
+    type: "acl_config",
+    rules: `{allow, {username, {re, "^dash"}}, subscribe, ["$SYS/#"]}.
+{allow, {clientid, {re, "a|^b$"}}, publish, ["regex"]}.
+{allow, {clientid, "dev1"}, all, ["device/\${clientid}", "log/x-\${clientid}/#"]}.
+{allow, {username, "bob"}, {publish, [{qos, [1, 2]}, {retain, false}]}, ["home/\${username}/#"]}.
+{allow, {ipaddrs, ["10.1.0.0/16", "::1"]}, {subscribe, [{qos, 0}]}, ["near"]}.
+{allow, {user, {re, "."}}, {all, [{retain, all}]}, ["anyone"]}.
+{deny, all}.`,
+    questions: `
+      c dashboard 10.0.0.1 sub0 allow 1: $SYS/#
+      c mydash 10.0.0.1 sub0 deny 7: $SYS/#
+      xay - 10.0.0.1 pub0 allow 2: regex
+      b - 10.0.0.1 pub0 allow 2: regex
+      bc - 10.0.0.1 pub0 deny 7: regex
+      dev1 - 10.0.0.1 pub0 allow 3: device/dev1 log/x-dev1/a
+      dev1 - 10.0.0.1 sub0 allow 3: device/dev1 log/x-dev1/#
+      dev1 - 10.0.0.1 pub0 deny 7: device/dev2 log/x-dev2/a log/x-
+      c bob 10.0.0.1 pub1 allow 4: home/bob/a
+      c bob 10.0.0.1 pub0 deny 7: home/bob/a
+      c bob 10.0.0.1 pubr1 deny 7: home/bob/a
+      c bob 10.0.0.1 sub1 deny 7: home/bob/a
+      c - 10.1.2.3 sub0 allow 5: near
+      c - ::1 sub0 allow 5: near
+      c - 10.1.2.3 sub1 deny 7: near
+      c - 10.2.2.3 sub0 deny 7: near
+      c bob 10.2.2.3 sub0 allow 6: anyone
+      c - 10.2.2.3 sub0 deny 7: anyone
     `
   },
   {
@@ -195,15 +254,17 @@ user bob
 topic write late/#`,
     questions: `
       c1 - 10.0.0.1 sub0 allow 2: public/a public/a/# public/a/+
-      c1 - 10.0.0.1 sub0 deny 4: public/# public/+ public/secret # +/# $share/g/public/#
+      c1 - 10.0.0.1 sub0 allow 0: public/# public/+ # +/# $share/g/public/# bob/# $SYS/#
+      c1 - 10.0.0.1 sub0 deny 4: public/secret
       c1 - 10.0.0.1 pub0 allow 3: inbox/a
       c1 - 10.0.0.1 pub0 deny 0: inbox inbox/a/b public/a bob/a $SYS/x both
       c1 - 10.0.0.1 pub0 deny 4: public/secret
-      c1 - 10.0.0.1 sub0 deny 0: inbox/a bob/# $SYS/#
+      c1 - 10.0.0.1 sub0 deny 0: inbox/a bob/a $SYS/a
       c1 bob 10.0.0.1 pub0 allow 7: bob bob/a bob/a/b
       c1 bob 10.0.0.1 pub0 allow 8: both
       c1 bob 10.0.0.1 pub0 deny 9: bob/private bob/private/a
-      c1 bob 10.0.0.1 sub0 deny 9: bob/# bob/private/+ # +/private/#
+      c1 bob 10.0.0.1 sub0 allow 0: bob/# bob/private/+ # +/private/#
+      c1 bob 10.0.0.1 sub0 deny 9: bob/private/a
       c1 bob 10.0.0.1 sub0 allow 7: bob/a/# bob/a
       c1 bob 10.0.0.1 sub0 allow 10: $SYS/# $SYS/a
       c1 bob 10.0.0.1 sub0 deny 0: public/a eve/a late/a
@@ -226,7 +287,8 @@ pattern write %c/top`,
     questions: `
       dev1 bob 10.0.0.1 pub0 allow 2: home/bob home/bob/a
       dev1 bob 10.0.0.1 pub0 deny 5: home/bob/locked
-      dev1 bob 10.0.0.1 sub0 deny 5: home/bob/# home/bob/+ home/+/locked #
+      dev1 bob 10.0.0.1 sub0 allow 0: home/bob/# home/bob/+ home/+/locked #
+      dev1 bob 10.0.0.1 sub0 deny 5: home/bob/locked
       dev1 bob 10.0.0.1 pub0 allow 3: dev-dev1/xbob
       dev1 bob 10.0.0.1 pub0 deny 0: dev-dev1/xeve dev-dev2/xbob home/eve c/dev1 everyone/a open
       dev1 bob 10.0.0.1 sub0 allow 4: c/dev1
@@ -235,8 +297,8 @@ pattern write %c/top`,
       dev1 - 10.0.0.1 sub0 allow 1: open
       dev1 - 10.0.0.1 pub0 deny 0: home/%u home/ home//a dev-dev1/x home
       dev1 - 10.0.0.1 sub0 allow 4: c/dev1
-      + bob 10.0.0.1 sub0 deny 0: c/+ home/bob/a everyone/a
-      dev1 # 10.0.0.1 sub0 deny 0: home/#/x everyone/a c/dev1
+      + bob 10.0.0.1 sub0 deny 0: c/a home/bob/a everyone/a
+      dev1 # 10.0.0.1 sub0 deny 0: home/a everyone/a c/dev1
       dev1 b/o 10.0.0.1 pub0 deny 0: home/b/o home/b home/b/o/x dev-dev1/xb/o
       dev1 b/o 10.0.0.1 pub0 deny 5: home/b/o/locked
       dev1 b/o 10.0.0.1 sub0 allow 4: c/dev1

@@ -129,7 +129,7 @@ describe("NamePattern", () => {
     ["a{x}", `"{" that is not {n}, {n,} or {n,m}`],
     ["a^b", `"^" anywhere but at the beginning`],
     ["a{1000}{2}", `"{" after a repetition`],
-    ["(a{100}){100}", "its repetitions come to more than 1000 characters"],
+    ["(a{100}){100}", "its repetitions expand to more than 1000 characters"],
     ["x".repeat(257), "longer than 256 characters"],
     ["(".repeat(20) + ")".repeat(20), "groups nested deeper than 16"]
   ])("%s is refused", (source, fault) => assert.strictEqual(NamePattern.parse(source), fault))

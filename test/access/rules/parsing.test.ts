@@ -25,6 +25,24 @@ describe("acl.config", () => {
     )
   })
 
+  it("names what it does not know of EMQX's words", () => {
+    assert.deepStrictEqual(
+      faultsOf(
+        "acl_config",
+        `{allow, all, publish, ["a/\${zone}"]}.
+{allow, {clientid, {re, "(?=a)"}}, all, ["a"]}.
+{allow, all, {publish, [{qos, 3}]}, ["a"]}.
+{allow, {ipaddrs, ["x"]}, all, ["a"]}.`
+      ),
+      [
+        "1: ${zone} is not known here; there are ${username} and ${clientid}",
+        `2: "(?" other than "(?:", got {clientid, {re, "(?=a)"}}`,
+        "3: expected publish, subscribe or pubsub, got {publish, [{qos, 3}]}",
+        `4: expected addresses or ranges as "10.0.0.0/8", got {ipaddrs, ["x"]}`
+      ]
+    )
+  })
+
   it("a full stop ends a rule only before white space, a comment or the end", () => {
     assert.deepStrictEqual(faultsOf("acl_config", "{allow, all}.x\n{allow, all}.%c\n{deny, all}."), [
       `1: expected "." after the rule`
@@ -54,7 +72,7 @@ describe("acl.config", () => {
       ),
       [
         `2: expected allow or deny, got permit`,
-        `3: expected all or a "name" after user, got {user, 7}`,
+        `3: expected all, a "name" or {re, "expression"}, got {user, 7}`,
         `4: "a/#/b" is no topic filter`,
         `4: "+a" is no topic filter`,
         `4: expected a "topic filter" or {eq, "text"}, got {eq, ""}`,

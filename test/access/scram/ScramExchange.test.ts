@@ -201,6 +201,25 @@ describe("SCRAM", () => {
       }))
   })
 
+  it.effect("a user who was removed, or has another password since the exchange began, does not get in", () =>
+    Effect.gen(function* () {
+      const [made, other] = [yield* keys(), yield* makeScramKeys("SCRAM-SHA-256", "another", 64)]
+      for (
+        const [now, expected] of [
+          [{ keys: made, known: true }, "Success"],
+          [{ keys: made, known: false }, "Failure"],
+          [{ keys: other, known: true }, "Failure"]
+        ] as const
+      ) {
+        let found: typeof now = { keys: made, known: true }
+        const exchange = new ScramExchange("SCRAM-SHA-256", () => found, serverNonce)
+        const challenge = exchange.take(bytes(`n,,${bare}`))
+        found = now
+        const data = challenge._tag === "Challenge" ? text(challenge.data) : ""
+        assert.strictEqual(exchange.take(bytes(clientFinal("SCRAM-SHA-256", "pencil", bare, data)))._tag, expected)
+      }
+    }))
+
   it.effect("a user who is not there looks as one who is: the same salt each time, and never in", () =>
     Effect.gen(function* () {
       const secret = bytes("secret of this node")

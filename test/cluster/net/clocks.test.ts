@@ -72,24 +72,25 @@ describeNet(`clocks ten minutes apart, seed ${seed}`, { timeout: 240_000 + round
     }
   )
 
-  it("a session that outlives its client for a minute, and what it is owed for a minute, are there on every other node", async () => {
+  it("a session that outlives its client for five minutes, and what it is owed for as long, are there on every other node", async () => {
     const run = await apart()
     const open = async (node: ClusterNode, clientId: string) =>
       (await TestClient.over((events) => overSocket(String(node.door), events), 5)).connect({
         clientId,
         clean: false,
-        properties: { sessionExpiryInterval: 60 }
+        properties: { sessionExpiryInterval: 300 }
       })
     const publisher = await open(run.node(0), "p")
     const first = await open(run.node(0), "s")
     await first.subscribe("q", 1)
     first.drop()
     for (const at of [1, 2, 0, 2, 1, 0]) {
-      await publisher.publish("q", `${at}`, { qos: 1, properties: { messageExpiryInterval: 60 } })
+      await publisher.publish("q", `${at}`, { qos: 1, properties: { messageExpiryInterval: 300 } })
       const client = await open(run.node(at), "s")
       assert.isTrue(client.connack.sessionPresent)
       const packet = await client.receive("publish", { payload: Buffer.from(`${at}`) })
-      assert.include([58, 59, 60], packet.properties?.messageExpiryInterval)
+      const left = packet.properties?.messageExpiryInterval ?? 0
+      assert.isTrue(left > 200 && left <= 300, `${left} s`)
       client.send({ cmd: "puback", messageId: packet.messageId ?? 0 })
       await client.ping()
       client.drop()

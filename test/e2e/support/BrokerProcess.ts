@@ -75,7 +75,7 @@ export class BrokerProcess {
     const broker = new BrokerProcess(port, folder, args)
     let end: Ended | undefined
     void broker.ended.then((ended) => (end = ended), () => (end = { code: null, signal: null }))
-    const deadline = Date.now() + 20_000
+    const deadline = Date.now() + 100_000
     while (!(await answers(port))) {
       if (end !== undefined || Date.now() > deadline) {
         await broker.stop()

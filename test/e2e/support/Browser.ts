@@ -14,7 +14,7 @@ export const missing: string | undefined = program === undefined ? "chromium not
 
 const bundle = path.resolve(import.meta.dirname, "../../../node_modules/mqtt/dist/mqtt.min.js")
 /** A page has to answer within this time, ms: Chromium alone needs some seconds on a busy machine. */
-const patience = 25_000
+const patience = 100_000
 
 const pageOf = (script: string): string =>
   `<!doctype html><meta charset="utf-8"><title>test</title><script src="/mqtt.js"></script><script type="module">

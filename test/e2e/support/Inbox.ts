@@ -14,8 +14,10 @@ export class Inbox<A> {
       const late = setTimeout(() => {
         this.wake = undefined
         const there = JSON.stringify(this.items.slice(this.taken))
-        reject(new Error(`${this.items.length - this.taken} of ${count} arrived within 5 s: ${there.slice(0, 500)}`))
-      }, 5_000)
+        reject(
+          new Error(`${this.items.length - this.taken} of ${count} arrived within a minute: ${there.slice(0, 500)}`)
+        )
+      }, 60_000)
       this.wake = () => {
         if (this.items.length - this.taken < count) return
         this.wake = undefined

@@ -56,23 +56,24 @@ class Inner implements TcpHandlers<TcpSocket> {
   }
 }
 
-const set = () => {
+const set = (pingMillis = 0) => {
   const inner = new Inner()
   const timers = new Set<{ onTimer(): void }>()
   const options: WebSocketOptions = {
     rules: {
-      path: "/mqtt",
+      paths: ["/mqtt"],
       requireSubprotocol: true,
       allowedOrigins: [],
       trustForwardedFor: false,
       favoursLoopback: false
     },
-    isLoopback: () => false,
     maxMessageSize: 100_000,
     maxHeaderSize: 1_000,
     onRefused: () => {},
+    onUntrustedProxy: () => {},
     onFault: () => {},
-    linger: (timed) => {
+    pingMillis,
+    after: (_, timed) => {
       timers.add(timed)
       return () => timers.delete(timed)
     }
@@ -92,7 +93,29 @@ const set = () => {
 }
 
 describe("WebSocketSocket", () => {
-  it("a flush is one frame and, up to 32 KiB, one write; the caller's buffer is its own again at once", () => {
+  it("sends a Ping only if nothing else was sent, and not to a client that does not read", () => {
+    const { handlers, timers, upgraded } = set(30_000)
+    const { raw, socket } = upgraded()
+    const passes = (): ReadonlyArray<string> => {
+      raw.written.length = 0
+      const [timer] = timers
+      timers.clear()
+      timer?.onTimer()
+      return raw.written.map((bytes) => bytes.toString("hex"))
+    }
+    assert.deepStrictEqual(passes(), ["8900"])
+    socket.write(Buffer.from("x"), 0, 1)
+    assert.deepStrictEqual(passes(), [])
+    assert.deepStrictEqual(passes(), ["8900"])
+    raw.bufferedBytes = 1
+    assert.deepStrictEqual(passes(), [])
+    assert.strictEqual(timers.size, 1)
+    handlers.close(socket, undefined)
+    assert.strictEqual(timers.size, 0)
+    assert.strictEqual(set().upgraded() && set().timers.size, 0)
+  })
+
+  it("sends each flush as one frame, up to 32 KiB in one write, and the caller can reuse its buffer at once", () => {
     const { raw, socket } = set().upgraded()
     const buffer = Buffer.from("-hello-")
     assert.isTrue(socket.write(buffer, 1, 6))
@@ -105,7 +128,7 @@ describe("WebSocketSocket", () => {
     assert.strictEqual(raw.written[2]?.toString("hex"), "827f0000000000011170")
   })
 
-  it("back-pressure passes through both ways", () => {
+  it("passes back-pressure on in both directions", () => {
     const { handlers, inner, upgraded } = set()
     const { raw, socket } = upgraded()
     raw.blocked = true
@@ -119,7 +142,7 @@ describe("WebSocketSocket", () => {
     assert.deepStrictEqual(raw.calls, ["write", "pause", "resume"])
   })
 
-  it("one chunk comes as one chunk, whatever its frames", () => {
+  it("passes a chunk on as one chunk, however many frames it has", () => {
     const { handlers, inner, upgraded } = set()
     const { socket } = upgraded()
     handlers.data(socket, Buffer.concat([clientFrame(2, "a", false), clientFrame(9, "?"), clientFrame(0, "bc")]))
@@ -142,7 +165,7 @@ describe("WebSocketSocket", () => {
     assert.lengthOf(raw.written, 2)
   })
 
-  it("nothing is said after the end, and nothing heard", () => {
+  it("sends and receives nothing after the end", () => {
     const { handlers, inner, upgraded } = set()
     const { raw, socket } = upgraded()
     socket.end()
@@ -155,7 +178,7 @@ describe("WebSocketSocket", () => {
     assert.deepStrictEqual(inner.events, ["close "])
   })
 
-  it("a Close frame is the close, once; who then does not close is cut off", () => {
+  it("a Close frame ends the connection once, and the socket is destroyed if the client does not close it", () => {
     const { handlers, inner, timers, upgraded } = set()
     const { raw, socket } = upgraded()
     handlers.data(socket, Buffer.concat([clientFrame(2, "last"), clientFrame(8, "")]))
@@ -169,7 +192,7 @@ describe("WebSocketSocket", () => {
     assert.strictEqual(timers.size, 0)
   })
 
-  it("who is waited for has a bound: those above it are closed at once", () => {
+  it("limits the number of sockets that wait for their client to close", () => {
     const { handlers, open, timers } = set()
     const refused = Array.from({ length: lingeringAtATime + 2 }, () => {
       const opened = open()

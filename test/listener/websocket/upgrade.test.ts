@@ -1,9 +1,9 @@
 // The request with which a WebSocket begins: what is accepted, and what everybody else reads.
 import { assert, describe, it } from "@effect/vitest"
-import { answerUpgrade, endOfHead, notHttp, type UpgradeRules } from "../../../src/listener/websocket/upgrade.ts"
+import { answerUpgrade, notHttp, type UpgradeRules } from "../../../src/listener/websocket/upgrade.ts"
 
 const rules: UpgradeRules = {
-  path: "/mqtt",
+  paths: ["/mqtt"],
   requireSubprotocol: true,
   allowedOrigins: [],
   trustForwardedFor: false,
@@ -29,14 +29,18 @@ const request = (changes: Readonly<Record<string, string>> = {}, line = "GET /mq
   return Buffer.from(`${line}\r\n${[...headers].map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`)
 }
 
-const answer = (head: Buffer, changed: Partial<UpgradeRules> = {}, address = "192.0.2.1") => {
-  const peer = { isLoopback: (forwarded: string | undefined) => (forwarded ?? address) === "127.0.0.1" }
-  const answer = answerUpgrade(head, { ...rules, ...changed }, peer)
+const answer = (
+  head: Buffer,
+  changed: Partial<UpgradeRules> = {},
+  remoteAddress = "192.0.2.1",
+  hasCertificate = false
+) => {
+  const answer = answerUpgrade(head, { ...rules, ...changed }, { remoteAddress, hasCertificate })
   return { ...answer, text: answer.response.toString() }
 }
 
 describe("answerUpgrade", () => {
-  it("the example of RFC 6455: the key is answered", () => {
+  it("answers the example of RFC 6455", () => {
     assert.strictEqual(
       answer(request()).text,
       "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
@@ -57,7 +61,7 @@ describe("answerUpgrade", () => {
     )
   })
 
-  it("names of headers in any case, and a query behind the path", () => {
+  it("accepts header names in any case, and a query after the path", () => {
     const shouted = request({}, "GET /mqtt?token=1 HTTP/1.1").toString().replace(
       "Upgrade: websocket",
       "UPGRADE:WebSocket"
@@ -83,18 +87,18 @@ describe("answerUpgrade", () => {
     ["a wrong path", request({}, "GET /ws HTTP/1.1"), 404, "path /ws", /ws:\/\/…\/mqtt/],
     ["a path that only begins well", request({}, "GET /mqtt/x HTTP/1.1"), 404, "path /mqtt/x", /404 Not Found/],
     ["no GET", request({}, "PUT /mqtt HTTP/1.1"), 405, "not a GET request", /\r\nAllow: GET\r\n/],
-    ["HTTP/1.0", request({}, "GET /mqtt HTTP/1.0"), 400, "no HTTP/1.1 request", /400 Bad Request/],
-    ["a header without a colon", request({ "X\r\nNonsense": "1" }), 400, "no HTTP/1.1 request", /400 Bad Request/],
+    ["HTTP/1.0", request({}, "GET /mqtt HTTP/1.0"), 400, "not an HTTP/1.1 request", /400 Bad Request/],
+    ["a header without a colon", request({ "X\r\nNonsense": "1" }), 400, "not an HTTP/1.1 request", /400 Bad Request/],
     [
       "version 8",
       request({ "Sec-WebSocket-Version": "8" }),
       426,
-      "another version of WebSocket",
+      "unsupported WebSocket version",
       /\r\nSec-WebSocket-Version: 13\r\n/
     ],
-    ["no version", request({ "Sec-WebSocket-Version": "" }), 426, "another version of WebSocket", /version 13/],
-    ["no key", request({ "Sec-WebSocket-Key": "" }), 400, "no good Sec-WebSocket-Key", /16 bytes/],
-    ["a short key", request({ "Sec-WebSocket-Key": "YWJj" }), 400, "no good Sec-WebSocket-Key", /16 bytes/],
+    ["no version", request({ "Sec-WebSocket-Version": "" }), 426, "unsupported WebSocket version", /version 13/],
+    ["no key", request({ "Sec-WebSocket-Key": "" }), 400, "invalid Sec-WebSocket-Key", /16 bytes/],
+    ["a short key", request({ "Sec-WebSocket-Key": "YWJj" }), 400, "invalid Sec-WebSocket-Key", /16 bytes/],
     ["no subprotocol", request({ "Sec-WebSocket-Protocol": "" }), 400, "no subprotocol", /must offer .*"mqtt"/],
     [
       "another subprotocol",
@@ -113,7 +117,7 @@ describe("answerUpgrade", () => {
     assert.match(top, /\r\nConnection: .*close/)
   })
 
-  it("without require_subprotocol none is fine, another one is not", () => {
+  it("without require_subprotocol, accepts a client without a subprotocol, but not with an unknown one", () => {
     const lenient = { requireSubprotocol: false }
     const none = answer(request({ "Sec-WebSocket-Protocol": "" }), lenient)
     assert.strictEqual(none._tag, "Accepted")
@@ -121,7 +125,7 @@ describe("answerUpgrade", () => {
     assert.strictEqual(answer(request({ "Sec-WebSocket-Protocol": "soap" }), lenient)._tag, "Refused")
   })
 
-  it("pages of other origins are refused where origins are named; a client that is no page has none", () => {
+  it("refuses pages of other origins if origins are configured, and accepts clients that send no origin", () => {
     const strict = { allowedOrigins: ["https://example.com", "http://localhost:8080"] }
     assert.strictEqual(answer(request({ Origin: "https://elsewhere.com" }))._tag, "Accepted")
     assert.strictEqual(answer(request({ Origin: "https://Example.com" }), strict)._tag, "Accepted")
@@ -131,7 +135,7 @@ describe("answerUpgrade", () => {
     }
   })
 
-  it("where loopback is favoured, a browser on this machine does not connect for pages from elsewhere", () => {
+  it("if local clients have more rights, refuses a browser on this machine for pages of other sites", () => {
     const from = (origin: string, address: string, changed: Partial<UpgradeRules> = {}): string =>
       answer(request({ Origin: origin }), { favoursLoopback: true, ...changed }, address)._tag
     const own = ["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80", "http://app.localhost"]
@@ -146,39 +150,81 @@ describe("answerUpgrade", () => {
     const proxied = request({ Origin: "https://example.com", "X-Forwarded-For": "192.0.2.1" })
     const trusting = { favoursLoopback: true, trustForwardedFor: true }
     assert.strictEqual(answer(proxied, trusting, "127.0.0.1")._tag, "Accepted")
-    assert.match(answer(proxied, { favoursLoopback: true }, "127.0.0.1").text, /^HTTP\/1.1 403 /)
+    // The proxy names somebody elsewhere, so this is no browser on the broker's machine, whether the header is trusted or not.
+    assert.strictEqual(answer(proxied, { favoursLoopback: true }, "127.0.0.1")._tag, "Accepted")
   })
 
-  it.each<readonly [string, string | undefined]>([
+  it("with a client certificate, only pages of the request's own origin connect", () => {
+    const from = (origin: string, host: string, changed: Partial<UpgradeRules> = {}) =>
+      answer(request({ Origin: origin, Host: host }), changed, "192.0.2.1", true)
+    const own = [["https://mqtt.example:8084", "mqtt.example:8084"], [
+      "https://mqtt.example",
+      "mqtt.example:443"
+    ]] as const
+    for (const [origin, host] of own) assert.strictEqual(from(origin, host)._tag, "Accepted", origin)
+    const others = [
+      "https://example.com",
+      "https://mqtt.example",
+      "http://mqtt.example:8084",
+      "https://mqtt.example:80844",
+      "https://mqtt.example:8084.example.com",
+      "null"
+    ]
+    for (const origin of others) {
+      const refused = from(origin, "mqtt.example:8084")
+      assert.match(refused.text, /^HTTP\/1.1 403 /, origin)
+      assert.include(refused._tag === "Refused" ? refused.reason : "", "ws_allowed_origins")
+      assert.strictEqual(from(origin, "mqtt.example:8084", { allowedOrigins: [origin] })._tag, "Accepted", origin)
+    }
+    assert.strictEqual(answer(request({ Host: "" }), {}, "192.0.2.1", true)._tag, "Accepted", "no browser")
+    assert.strictEqual(answer(request({ Host: "", Origin: "https://" }), {}, "192.0.2.1", true)._tag, "Refused")
+  })
+
+  it.each<readonly [string, string]>([
     ["192.0.2.1", "192.0.2.1"],
     ["10.9.9.9, 192.0.2.1", "192.0.2.1"],
     ["192.0.2.1:4711", "192.0.2.1"],
     ["[2001:db8::1]:4711", "2001:db8::1"],
     ["2001:db8::1", "2001:db8::1"],
-    ["unknown", undefined],
-    ["192.0.2.1, ", "192.0.2.1"],
-    ["192.0.2.1, <script>", undefined]
-  ])("X-Forwarded-For: %s is %s where it is trusted, and nothing where not", (value, address) => {
+    ["192.0.2.1, ", "192.0.2.1"]
+  ])("trusted X-Forwarded-For: %s is %s", (value, address) => {
     const head = request({ "X-Forwarded-For": value })
-    assert.deepInclude(answer(head, { trustForwardedFor: true }), { _tag: "Accepted", forwardedFor: address })
-    assert.deepInclude(answer(head), { _tag: "Accepted", forwardedFor: undefined })
+    assert.deepInclude(answer(head, { trustForwardedFor: true }, "127.0.0.1"), { _tag: "Accepted", address })
   })
-})
 
-describe("the head of a request", () => {
-  it("ends with an empty line, wherever it was cut", () => {
-    const head = Buffer.concat([request(), Buffer.from("rest")])
-    const end = head.length - 4
-    for (let seen = 0; seen < end; seen++) {
-      assert.strictEqual(endOfHead(head.subarray(0, seen), 0), 0)
-      assert.strictEqual(endOfHead(head, seen), end)
+  it("trusted X-Forwarded-For: a loopback address belongs to the proxy's machine", () => {
+    const head = request({ "X-Forwarded-For": "127.0.0.1" })
+    for (const proxy of ["127.0.0.1", "192.0.2.9"]) {
+      assert.deepInclude(answer(head, { trustForwardedFor: true }, proxy), { _tag: "Accepted", address: undefined })
     }
   })
 
-  it("what is no HTTP is known by its first byte", () => {
-    assert.isUndefined(notHttp("G".charCodeAt(0), "/mqtt"))
-    assert.match(notHttp(0x10, "/mqtt")?.reason ?? "", /^MQTT without WebSocket/)
-    assert.match(notHttp(0x16, "/mqtt")?.reason ?? "", /^TLS/)
-    assert.strictEqual(notHttp(0, "/mqtt")?.status, 400)
+  it.each(["", "unknown", "192.0.2.1, unknown", "192.0.2.1, <script>", "_hidden", ","])(
+    "trusted X-Forwarded-For: with %j the client is refused",
+    (value) => {
+      const refused = answer(request({ "X-Forwarded-For": value }), { trustForwardedFor: true }, "127.0.0.1")
+      assert.match(refused.text, /^HTTP\/1.1 400 [^]*X-Forwarded-For/)
+    }
+  )
+
+  it.each<readonly [string, string, string | undefined]>([
+    ["X-Forwarded-For", "192.0.2.1", "0.0.0.0"],
+    ["X-Forwarded-For", "192.0.2.1, 127.0.0.1", "0.0.0.0"],
+    ["X-Forwarded-For", "unknown", "0.0.0.0"],
+    ["X-Real-IP", "2001:db8::1", "0.0.0.0"],
+    ["Forwarded", `for="[2001:db8::1]:4711";proto=https`, "0.0.0.0"],
+    ["Forwarded", "proto=https;For=192.0.2.1, for=127.0.0.1", "0.0.0.0"],
+    ["X-Forwarded-For", "127.0.0.1, ::1", undefined],
+    ["Forwarded", `by=192.0.2.1;for="[::1]:4711"`, undefined]
+  ])("untrusted %s: %s makes a client of a proxy on this machine %s", (name, value, address) => {
+    assert.deepInclude(answer(request({ [name]: value }), {}, "127.0.0.1"), { _tag: "Accepted", address })
+    assert.deepInclude(answer(request({ [name]: value })), { _tag: "Accepted", address: undefined })
+  })
+
+  it("recognises other protocols by their first byte", () => {
+    assert.isUndefined(notHttp("G".charCodeAt(0), ["/mqtt"]))
+    assert.match(notHttp(0x10, ["/mqtt"])?.reason ?? "", /^MQTT without WebSocket/)
+    assert.match(notHttp(0x16, ["/mqtt"])?.reason ?? "", /^TLS/)
+    assert.strictEqual(notHttp(0, ["/mqtt"])?.status, 400)
   })
 })

@@ -1,4 +1,4 @@
-// A process with a store of its own: opens the file that it is given, and for each number that it reads commits a group of that number.
+// A process with a store of its own: opens the file that it is given, and for each number that it reads commits a batch of that number.
 // Answers one line of JSON each: what came of it.
 import { Effect } from "effect"
 import * as readline from "node:readline"
@@ -22,7 +22,7 @@ const next = Effect.callback<string>((resume) => {
   if (!take()) wake = take
 })
 
-const deliveriesOfGroup = 50
+const deliveriesOfBatch = 50
 
 await Effect.runPromise(
   Effect.gen(function* () {
@@ -34,13 +34,13 @@ await Effect.runPromise(
     yield* answer({ opened: true })
     while (true) {
       const number = Number(yield* next)
-      const numbers = Array.from({ length: deliveriesOfGroup }, (_, index) => number * deliveriesOfGroup + index)
-      const group = changes({
+      const numbers = Array.from({ length: deliveriesOfBatch }, (_, index) => number * deliveriesOfBatch + index)
+      const batch = changes({
         sessions: [session(1)],
         messages: numbers.map((one) => message(one)),
         deliveries: numbers.map((one) => delivery(1, one, one))
       })
-      yield* Effect.matchEffect(engine.commit(group, number), {
+      yield* Effect.matchEffect(engine.commit(batch, number), {
         onSuccess: () => answer({ committed: number }),
         onFailure: ({ kind, message: text }) => answer({ failed: number, kind, text })
       })

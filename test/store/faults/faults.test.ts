@@ -94,16 +94,16 @@ class Committer {
 const committer = (file: string, fault = "") =>
   Effect.acquireRelease(Effect.sync(() => new Committer(file, fault)), (made) => made.end)
 
-/** The groups that a store opened anew has, each proved whole. */
+/** The batches that a store opened anew has, each proved whole. */
 const groupsIn = Effect.fnUntraced(function* (open: ReturnType<typeof openOf>) {
   const engine = yield* open
   const rows = yield* engine.readDeliveries(1, 0, 100_000)
   const counts = new Map<number, number>()
   for (const { sequence } of rows) {
-    const group = Math.floor(sequence / 50)
-    counts.set(group, (counts.get(group) ?? 0) + 1)
+    const batch = Math.floor(sequence / 50)
+    counts.set(batch, (counts.get(batch) ?? 0) + 1)
   }
-  for (const [group, count] of counts) assert.strictEqual(count, 50, `group ${group} is whole`)
+  for (const [batch, count] of counts) assert.strictEqual(count, 50, `batch ${batch} is whole`)
   return [...counts.keys()]
 })
 const openOf = (folder: Effect.Success<typeof sqliteFolder>) => folder.open()
@@ -115,9 +115,11 @@ const test = (title: string, run: Effect.Effect<void, unknown, import("effect").
   })
 
 describe("the disk", () => {
-  for (const [fault, kind] of [["full", "full"], ["io", "other"], ["sync", "other"]] as const) {
+  for (
+    const [fault, kind] of [["full", "full"], ["quota", "failing"], ["io", "failing"], ["sync", "failing"]] as const
+  ) {
     test(
-      `${fault}: a group fails as ${kind} until the disk is well again, and none is lost or half there`,
+      `${fault}: a batch fails as ${kind} until the disk is well again, and none is lost or half there`,
       Effect.gen(function* () {
         const folder = yield* sqliteFolder
         yield* Effect.scoped(Effect.gen(function* () {
@@ -142,7 +144,7 @@ describe("the disk", () => {
   }
 
   test(
-    "torn: a write that stopped in its middle takes its group away and nothing else",
+    "torn: a write that stopped in its middle takes its batch away and nothing else",
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
       yield* Effect.scoped(Effect.gen(function* () {

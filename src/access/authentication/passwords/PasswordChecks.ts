@@ -1,63 +1,126 @@
-// How much of the node's CPU may go into passwords: so many checks at a time, so many that wait, for all links together. Invariant: a check
-// that has begun keeps its place until it is done, also when its client has gone; so nobody gets more than their number.
-import { Effect, Semaphore } from "effect"
+// Limits the CPU time for password checks. Only a limited number of checks run at a time, and a limited number wait,
+// for all authenticators together. Invariants: a check that has begun keeps its place until it is done, even if its
+// client has gone, so the limit always holds. Addresses take turns, so many passwords from one address do not block the
+// clients of others.
+import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import type { Deny, LinkFailure } from "../AuthLink.ts"
+import { networkKey } from "../../addresses.ts"
+import type { AuthenticatorFailure, Deny } from "../Authenticator.ts"
+import { FairQueue } from "./FairQueue.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
 import { verifyPassword } from "./verifyPassword.ts"
 
-export type PasswordLimits = Pick<AuthenticationSettings, "hashesAtATime" | "hashesWaiting">
+export type PasswordLimits =
+  & Pick<AuthenticationSettings, "hashesAtATime" | "hashesWaiting">
+  & Partial<Pick<AuthenticationSettings, "hashesWaitingPerAddress">>
 
-/** What a link answers when there is no room to find out. */
-export const tooBusy: Deny = {
+/** The queue is full, in all or for this address. */
+export type Busy = "busy" | "address busy"
+
+/** The answer of an authenticator in that case. */
+export const tooBusy = (why: Busy): Deny => ({
   _tag: "Deny",
   reasonCode: ReasonCode.ServerBusy,
-  reason: "authentication.hashes_waiting passwords wait already to be checked"
+  reason: why === "busy"
+    ? "authentication.hashes_waiting passwords wait already to be checked"
+    : "authentication.hashes_waiting_per_address passwords from this address wait already to be checked"
+})
+
+interface Waiter {
+  begun: boolean
+  readonly answer: (answer: "begin" | Busy) => void
 }
 
 export class PasswordChecks {
   private readonly counters: Counters
-  private readonly permits: Semaphore.Semaphore
+  private readonly waiting = new FairQueue<Waiter>()
   private limits: PasswordLimits
-  private present = 0
+  private running = 0
 
   constructor(limits: PasswordLimits, counters: Counters) {
     this.limits = limits
     this.counters = counters
-    this.permits = Semaphore.makeUnsafe(limits.hashesAtATime)
   }
 
-  /** After a reload. */
+  /** Takes the limits of a reload. */
   change(limits: PasswordLimits): Effect.Effect<void> {
-    this.limits = limits
-    return this.permits.resize(limits.hashesAtATime)
-  }
-
-  /** Being checked, and waiting for it. */
-  get size(): number {
-    return this.present
-  }
-
-  /** Whether it is this password. For any work that burns CPU: see `run`. */
-  check(hash: PasswordHash, password: Uint8Array): Effect.Effect<boolean | "busy", LinkFailure> {
-    return this.run(verifyPassword(hash, password))
-  }
-
-  /** `work` happens beside the event loop; "busy": there is no room for it. */
-  run<A>(work: Effect.Effect<A, LinkFailure>): Effect.Effect<A | "busy", LinkFailure> {
-    return Effect.suspend((): Effect.Effect<A | "busy", LinkFailure> => {
-      const { hashesAtATime, hashesWaiting } = this.limits
-      if (this.present >= hashesAtATime + hashesWaiting) {
-        this.counters.password_checks_refused_total++
-        return Effect.succeed("busy" as const)
-      }
-      this.present++
-      return this.permits.withPermits(1)(Effect.uninterruptible(Effect.suspend(() => {
-        this.counters.password_checks_total++
-        return work
-      }))).pipe(Effect.ensuring(Effect.sync(() => void this.present--)))
+    return Effect.sync(() => {
+      this.limits = limits
+      this.beginNext()
     })
+  }
+
+  /** The number of checks that run or wait. */
+  get size(): number {
+    return this.running + this.waiting.size
+  }
+
+  /**
+   * Says whether the password fits the hash. `address` is that of the client. `run` takes other work that needs much
+   * CPU.
+   */
+  check(hash: PasswordHash, password: Uint8Array, address = ""): Effect.Effect<boolean | Busy, AuthenticatorFailure> {
+    return this.run(verifyPassword(hash, password), address)
+  }
+
+  /** `work` has to run beside the event loop. */
+  run<A>(work: Effect.Effect<A, AuthenticatorFailure>, address = ""): Effect.Effect<A | Busy, AuthenticatorFailure> {
+    const done = Effect.sync(() => this.done())
+    return Effect.uninterruptibleMask((restore) =>
+      Effect.flatMap(
+        restore(this.turn(networkKey(address))),
+        (answer): Effect.Effect<A | Busy, AuthenticatorFailure> => {
+          if (answer !== "begin") return Effect.succeed(answer)
+          this.counters.password_checks_total++
+          return Effect.ensuring(work, done)
+        }
+      )
+    )
+  }
+
+  private turn(address: string): Effect.Effect<"begin" | Busy> {
+    return Effect.callback((resume) => {
+      const waiter: Waiter = { begun: false, answer: (answer) => resume(Effect.succeed(answer)) }
+      const { hashesAtATime, hashesWaiting, hashesWaitingPerAddress = Infinity } = this.limits
+      if (this.running < hashesAtATime) return this.begin(waiter)
+      if (this.waiting.countOf(address) >= hashesWaitingPerAddress) return this.refuse(waiter, "address busy")
+      if (this.waiting.size >= hashesWaiting) {
+        const displaced = this.waiting.makeRoomFor(address)
+        if (displaced === undefined) return this.refuse(waiter, "busy")
+        this.refuse(displaced, "busy")
+      }
+      this.waiting.push(address, waiter)
+      return Effect.sync(() => {
+        if (waiter.begun) this.done()
+        else this.waiting.delete(address, waiter)
+      })
+    })
+  }
+
+  private begin(waiter: Waiter): void {
+    this.running++
+    waiter.begun = true
+    waiter.answer("begin")
+  }
+
+  private refuse(waiter: Waiter, why: Busy): void {
+    this.counters.password_checks_refused_total++
+    if (why === "address busy") this.counters.password_checks_refused_address_total++
+    waiter.answer(why)
+  }
+
+  private done(): void {
+    this.running--
+    this.beginNext()
+  }
+
+  private beginNext(): void {
+    while (this.running < this.limits.hashesAtATime) {
+      const next = this.waiting.take()
+      if (next === undefined) return
+      this.begin(next)
+    }
   }
 }

@@ -1,5 +1,6 @@
-// What is kept of a password: read from text, written as text, made anew. Plain data; `verifyPassword` compares. Invariants: what a hash
-// may cost is bounded, so that a file cannot stop the broker; text that is no hash is never taken for a password in the clear.
+// Password hashes: parses them, writes them and makes new ones. `verifyPassword` compares.
+// Invariants: the cost of a hash is bounded, so a file cannot block the broker. Text that is no hash never counts as a
+// password in plain text.
 import { randomBytes } from "node:crypto"
 
 export type PasswordHash =
@@ -11,7 +12,7 @@ export type PasswordHash =
     readonly iterations: number
     readonly salt: Uint8Array
     readonly hash: Uint8Array
-    /** Written as Mosquitto does, `$7$…`. */
+    /** True for the form that Mosquitto writes, `$7$…`. */
     readonly mosquitto: boolean
   }
   | {
@@ -31,7 +32,7 @@ export type PasswordHash =
     readonly salt: Uint8Array
     readonly hash: Uint8Array
   }
-  /** As it stands in the file: `$2b$…`. */
+  /** The text as it is in the file: `$2b$…`. */
   | { readonly _tag: "Bcrypt"; readonly text: string }
 
 const fromBase64 = (text: string): Uint8Array | undefined => {
@@ -48,7 +49,7 @@ const inRange = (text: string | undefined, minimum: number, maximum: number): nu
   return value >= minimum && value <= maximum ? value : undefined
 }
 
-/** Iterations of PBKDF2; the costs below are about as much work at the most: a second or two. */
+/** The highest number of PBKDF2 iterations. The highest costs below take about as long, a second or two. */
 export const maxIterations = 10_000_000
 const maxMemoryKiB = 262_144
 
@@ -67,7 +68,7 @@ const options = (text: string | undefined): ReadonlyMap<string, string> =>
     })
   )
 
-/** Undefined: no hash of a kind that we know, or one that costs too much. */
+/** Returns undefined if the text is no known hash, or if the hash costs too much. */
 export const parsePasswordHash = (text: string): PasswordHash | undefined => {
   if (/^\$2[abxy]\$(?:0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}$/.test(text)) return { _tag: "Bcrypt", text }
   const parts = text.split("$")
@@ -86,7 +87,7 @@ export const parsePasswordHash = (text: string): PasswordHash | undefined => {
     }
     case "pbkdf2-sha256":
     case "pbkdf2-sha512": {
-      // Also as passlib writes it, with the bare number.
+      // passlib writes the bare number.
       const iterations = inRange(options(rest[0]).get("i") ?? rest[0], 1, maxIterations)
       const bytes = saltAndHash(rest[1], rest[2])
       if (iterations === undefined || bytes === undefined || rest.length !== 3) return undefined
@@ -141,7 +142,7 @@ export const formatPasswordHash = (hash: PasswordHash): string => {
   }
 }
 
-/** Costs what `hash` costs and fits no password: what a user is checked against who is not there. */
+/** Returns a hash that costs as much as `hash` and fits no password. Unknown users are checked against it. */
 export const decoyOf = (hash: PasswordHash): PasswordHash => {
   if (hash._tag === "Bcrypt") {
     const random = randomBytes(40).toString("base64").replaceAll("+", ".").slice(0, 53)
@@ -153,13 +154,13 @@ export const decoyOf = (hash: PasswordHash): PasswordHash => {
 export const algorithms = ["pbkdf2-sha256", "pbkdf2-sha512", "scrypt", "argon2id", "mosquitto"] as const
 export type Algorithm = typeof algorithms[number]
 
-/** Mosquitto 2.0 takes 12 bytes and no other number. */
+/** Mosquitto 2.0 accepts exactly 12 bytes. */
 const newSalt = (algorithm: Algorithm) => randomBytes(algorithm === "mosquitto" ? 12 : 16)
 const nothing = new Uint8Array(0)
 
 /**
- * A hash to be, without its bytes. What it costs: PBKDF2 some 10 to 40 ms here, scrypt (16 MiB) and argon2id (19 MiB) as much. "mosquitto"
- * is what Mosquitto 2 reads. `iterations` is for PBKDF2.
+ * Returns the parameters of a new hash, without its bytes. PBKDF2 takes some 10 to 40 ms here, scrypt (16 MiB) and
+ * argon2id (19 MiB) take as long. "mosquitto" is the form that Mosquitto 2 reads. `iterations` is for PBKDF2.
  */
 export const templateFor = (algorithm: Algorithm, iterations: number): PasswordHash => {
   const blank = { salt: newSalt(algorithm), hash: nothing }

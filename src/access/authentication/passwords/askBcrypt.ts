@@ -1,9 +1,10 @@
-// bcrypt in a thread of its own: it is a hash of others' files, computed in JavaScript, and never on the event loop. Started at the first
-// question; the process does not wait for it. Invariant: every question is answered, also when the thread dies.
+// Checks bcrypt hashes in a thread of its own, because bcrypt is computed in JavaScript and would block the event loop.
+// The thread starts with the first question, and the process does not wait for it to end.
+// Invariant: every question is answered, even if the thread dies.
 import { Effect } from "effect"
 import { Worker } from "node:worker_threads"
 import { threadUrl } from "../../../platform/threadUrl.ts"
-import { type LinkFailure, linkFailure } from "../AuthLink.ts"
+import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"
 
 export interface BcryptQuestion {
   readonly id: number
@@ -19,9 +20,9 @@ export interface BcryptAnswer {
 class BcryptThread {
   private thread: Worker | undefined
   private lastId = 0
-  private readonly asked = new Map<number, (answer: Effect.Effect<boolean, LinkFailure>) => void>()
+  private readonly asked = new Map<number, (answer: Effect.Effect<boolean, AuthenticatorFailure>) => void>()
 
-  verify(hash: string, password: Uint8Array): Effect.Effect<boolean, LinkFailure> {
+  verify(hash: string, password: Uint8Array): Effect.Effect<boolean, AuthenticatorFailure> {
     return Effect.callback((resume) => {
       const id = ++this.lastId
       this.asked.set(id, resume)
@@ -46,7 +47,7 @@ class BcryptThread {
       this.thread = undefined
       const waiting = [...this.asked.values()]
       this.asked.clear()
-      for (const resume of waiting) resume(Effect.fail(linkFailure("the thread that checks bcrypt has died")))
+      for (const resume of waiting) resume(Effect.fail(authenticatorFailure("the thread that checks bcrypt has died")))
     }
     thread.on("error", died)
     thread.on("exit", died)

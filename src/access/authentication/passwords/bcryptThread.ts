@@ -1,11 +1,11 @@
-// The thread that checks bcrypt hashes. An entry point of its own. Invariant: it answers every question once, in the order in which they came.
+// The entry point of the thread that checks bcrypt hashes. It answers every question once, in order.
 import { compareSync } from "bcryptjs"
 import { parentPort } from "node:worker_threads"
 import type { BcryptAnswer, BcryptQuestion } from "./askBcrypt.ts"
 
 const decoder = new TextDecoder("utf-8", { fatal: true })
 
-/** bcryptjs takes text; bytes that are none are no password that anybody could have set. */
+/** bcryptjs needs text. Nobody can have set a password that is not valid text. */
 const isRight = ({ hash, password }: BcryptQuestion): boolean => {
   try {
     return compareSync(decoder.decode(password), hash)

@@ -1,8 +1,9 @@
-// Derives and compares password hashes, beside the event loop: on the runtime's own threads, bcrypt on one of ours. Invariant: what is
-// compared is compared in constant time.
+// Derives and compares password hashes beside the event loop: bcrypt in a thread of the broker, all others in threads
+// of the runtime.
+// Invariant: hashes are compared in constant time.
 import * as crypto from "node:crypto"
 import { Effect } from "effect"
-import { type LinkFailure, linkFailure } from "../AuthLink.ts"
+import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"
 import { bcryptThread } from "./askBcrypt.ts"
 import { type Algorithm, type PasswordHash, templateFor } from "./PasswordHash.ts"
 
@@ -21,28 +22,32 @@ type Argon2 = (
   done: Done
 ) => void
 
-/** Not every runtime has it. */
+/** Not every runtime has argon2. */
 const argon2: Argon2 | undefined = Reflect.get(crypto, "argon2")
 
 export const hasArgon2id = argon2 !== undefined
 
-/** What this runtime cannot check; undefined: it can. */
+/** Returns why this runtime cannot check the hash, or undefined if it can. */
 export const unsupported = (hash: PasswordHash): string | undefined =>
   hash._tag === "Argon2id" && !hasArgon2id ? "argon2id is not known to this runtime" : undefined
 
-const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, LinkFailure> =>
+const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, AuthenticatorFailure> =>
   Effect.callback((resume) =>
     start((error, derived) =>
-      resume(error === null || error === undefined ? Effect.succeed(derived) : Effect.fail(linkFailure(error.message)))
+      resume(
+        error === null || error === undefined
+          ? Effect.succeed(derived)
+          : Effect.fail(authenticatorFailure(error.message))
+      )
     )
   )
 
-/** The bytes that this password gives with this hash's salt and costs. */
+/** Derives the hash of this password with the salt and the costs of `hash`. */
 const derived = (
   hash: Exclude<PasswordHash, { readonly _tag: "Bcrypt" }>,
   password: Uint8Array,
   length: number
-): Effect.Effect<Uint8Array, LinkFailure> => {
+): Effect.Effect<Uint8Array, AuthenticatorFailure> => {
   const { salt } = hash
   switch (hash._tag) {
     case "Sha512":
@@ -56,7 +61,7 @@ const derived = (
       return derive((done) => crypto.scrypt(password, salt, length, { N, r, p, maxmem: 256 * r * (N + p) }, done))
     }
     case "Argon2id": {
-      if (argon2 === undefined) return Effect.fail(linkFailure("argon2id is not known to this runtime"))
+      if (argon2 === undefined) return Effect.fail(authenticatorFailure("argon2id is not known to this runtime"))
       const { memoryKiB: memory, parallelism, passes } = hash
       const parameters = { message: password, nonce: salt, parallelism, tagLength: length, memory, passes }
       return derive((done) => argon2("argon2id", parameters, done))
@@ -66,7 +71,10 @@ const derived = (
   }
 }
 
-export const verifyPassword = (hash: PasswordHash, password: Uint8Array): Effect.Effect<boolean, LinkFailure> =>
+export const verifyPassword = (
+  hash: PasswordHash,
+  password: Uint8Array
+): Effect.Effect<boolean, AuthenticatorFailure> =>
   hash._tag === "Bcrypt" ? bcryptThread.verify(hash.text, password) : Effect.map(
     derived(hash, password, hash.hash.length),
     (bytes) => bytes.length === hash.hash.length && crypto.timingSafeEqual(bytes, hash.hash)
@@ -76,9 +84,11 @@ export const hashPassword = (
   algorithm: Algorithm,
   password: Uint8Array,
   iterations: number
-): Effect.Effect<PasswordHash, LinkFailure> => {
+): Effect.Effect<PasswordHash, AuthenticatorFailure> => {
   const template = templateFor(algorithm, iterations)
-  if (template._tag === "Bcrypt") return Effect.fail(linkFailure("bcrypt is only read"))
+  if (template._tag === "Bcrypt") {
+    return Effect.fail(authenticatorFailure("the broker can check bcrypt hashes but not make them"))
+  }
   const length = algorithm === "mosquitto" || algorithm === "pbkdf2-sha512" ? 64 : 32
   return Effect.map(derived(template, password, length), (hash) => ({ ...template, hash }))
 }

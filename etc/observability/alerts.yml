@@ -1,0 +1,145 @@
+# Alert rules for Prometheus. Name this file under rule_files in prometheus.yml. docs/metrics.md says what to do about
+# each alert. The first rule needs the job name "emqttd".
+groups:
+  - name: emqttd
+    rules:
+      - alert: EmqttdDown
+        expr: up{job="emqttd"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: The broker is down, or Prometheus cannot reach its HTTP listener.
+
+      - alert: EmqttdWorkerMissing
+        expr: emqttd_workers_answering < emqttd_workers
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: only {{ $value }} worker processes answer"
+          description: A worker has crashed and does not start again. The log has the reason.
+
+      - alert: EmqttdRefusesClients
+        expr: emqttd_limit_reached == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients: {{ $labels.limit }}"
+          description: Connected clients keep their service. Raise the limit, or add a node.
+
+      - alert: EmqttdConnectionsNearLimit
+        expr: emqttd_connections / emqttd_connections_limit > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: listener {{ $labels.listener }} has {{ $value | humanizePercentage }} of its connections"
+          description: Clients are refused at the limit. Raise max_connections of the listener, or the limit of open files.
+
+      - alert: EmqttdOpenFilesNearLimit
+        expr: emqttd_open_files / emqttd_open_files_limit > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open files"
+          description: Raise the limit with ulimit -n, or with LimitNOFILE= in the systemd unit.
+
+      - alert: EmqttdMemoryNearLimit
+        expr: emqttd_memory_resident_bytes / emqttd_memory_limit_bytes > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
+          description: At 100 % the broker refuses clients until memory is free again.
+
+      - alert: EmqttdQueuesNearLimit
+        expr: emqttd_queued_bytes / emqttd_queued_limit_bytes > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: waiting messages use {{ $value | humanizePercentage }} of their memory"
+          description: Subscribers are offline or too slow. At 100 % sessions without a store drop messages.
+
+      - alert: EmqttdStoreFailing
+        expr: emqttd_store_failing == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: the store takes no changes"
+          description: Messages that must be stored are refused. The log has the reason, such as a full disk.
+
+      - alert: EmqttdStoreSlow
+        expr: emqttd_store_oldest_batch_seconds > 5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: a batch has waited {{ $value | humanizeDuration }} for the disk"
+          description: Publishers with QoS 1 and 2 wait for their acknowledgements.
+
+      - alert: EmqttdStoreNearLimit
+        expr: emqttd_store_used_bytes / emqttd_store_limit_bytes > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the store has {{ $value | humanizePercentage }} of store.max_size"
+          description: At 100 % messages that must be stored are refused.
+
+      - alert: EmqttdSlow
+        expr: histogram_quantile(0.99, rate(emqttd_event_loop_delay_seconds_bucket[5m])) > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: clients wait {{ $value | humanizeDuration }} because the process is busy"
+          description: The process needs more CPU time. Use more workers, or move clients to another node.
+
+      - alert: EmqttdMessagesDropped
+        expr: increase(emqttd_deliveries_dropped_total{reason=~"queue_full|mailbox_full|congested"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has dropped {{ $value | humanize }} messages: {{ $labels.reason }}"
+          description: Subscribers read more slowly than others publish.
+
+      - alert: EmqttdAuthenticatorFailing
+        expr: increase(emqttd_authentication_failures_total[5m]) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: an authenticator does not answer"
+          description: Clients may be unable to connect. The log names the authenticator and the reason.
+
+      - alert: EmqttdCertificateExpires
+        expr: emqttd_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.setting }} {{ $labels.of }} expires in {{ $value | humanizeDuration }}"
+          description: Replace the file. Listeners read it again within seconds, the cluster after a reload.
+
+      - alert: EmqttdClusterNodeMissing
+        expr: emqttd_cluster_nodes{state="stopped"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} misses {{ $value }} members of its cluster"
+          description: Start the node again, or remove it with emqttd ctl cluster remove.
+
+      - alert: EmqttdBridgeNotConnected
+        expr: emqttd_bridge_connected == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} is not connected"
+          description: Its messages are kept until the peer takes them. emqttd ctl bridges show says why it does not connect.
+
+      - alert: EmqttdBridgeQueueNearLimit
+        expr: emqttd_bridge_queue_nearly_full == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} has reached 80 % of {{ $labels.limit }}"
+          description: At 100 % it drops messages. Get the peer back, or raise the limit.
+
+      - alert: EmqttdBridgeDropsMessages
+        expr: increase(emqttd_bridge_dropped_total{reason!~"too_old|expired|offline_qos0|loop|duplicate"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} has dropped {{ $value | humanize }} messages: {{ $labels.reason }}"
+          description: The log names the topics and what to do.

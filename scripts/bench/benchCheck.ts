@@ -1,0 +1,161 @@
+// Compares the speed of two builds of emqttd on one machine: make bench-check BASE=/path/to/released/emqttd On a shared
+// machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load, and only
+// the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is below the
+// bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15, BAR=0.97, and
+// in seconds of the broker's CPU WARMUP=1, TURN=0.2.
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
+import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
+import { medianInterval, showsLoss } from "./medianInterval.ts"
+import { faultKeys, type Scenario, scenarioNamed } from "./scenarios.ts"
+
+const numberFrom = (name: string, otherwise: number): number => {
+  const value = Number(process.env[name] || otherwise)
+  if (!(value > 0)) throw new Error(`${name}=${process.env[name]}: expected a number above 0`)
+  return value
+}
+
+const programFrom = (name: string, otherwise?: string): string => {
+  const given = process.env[name] || otherwise
+  if (given === undefined) throw new Error(`${name} is missing: make bench-check ${name}=/path/to/released/emqttd`)
+  const file = path.resolve(given)
+  if (!fs.existsSync(file)) throw new Error(`${name}=${given}: this file does not exist`)
+  return file
+}
+
+const rounds = numberFrom("ROUNDS", 15)
+const bar = numberFrom("BAR", 0.97)
+const cpuSeconds = numberFrom("TURN", 0.2)
+const warmup = numberFrom("WARMUP", 1)
+
+/** The just-in-time compiler optimizes differently in each process, so the rounds use several processes. */
+const roundsPerProcess = 5
+
+const isConnecting = (scenario: Scenario): boolean => scenario.load[0] === "churn"
+
+const run = (scenario: Scenario, broker: RunningBroker, secs: number): Promise<Result> => {
+  const warm = isConnecting(scenario) ? [] : ["--warmup", "0.1"]
+  return runLoadGenerator([...scenario.load, "--secs", String(secs), ...warm], broker)
+}
+
+/**
+ * Returns the broker's CPU seconds for one message, or for one client that connects, subscribes and disconnects.
+ * Returns Infinity if no message arrived.
+ */
+const costOf = (scenario: Scenario, result: Result): number =>
+  1 / (Number(result[isConnecting(scenario) ? "cycles_per_broker_cpu_s" : "msgs_per_broker_cpu_s"]) || 0)
+
+/** Runs one turn. On a busy machine, a broker may get no processor during a turn. Then the turn is repeated. */
+const takeTurn = async (scenario: Scenario, broker: RunningBroker, seconds: number): Promise<Result> => {
+  for (let attempt = 1; attempt <= 10; attempt++) {
+    const result = await run(scenario, broker, seconds)
+    if (Number.isFinite(costOf(scenario, result))) return result
+  }
+  throw new Error(`${scenario.id}: no message arrived in 10 turns`)
+}
+
+const faultsOf = (result: Result): ReadonlyArray<string> =>
+  faultKeys.flatMap((key) => Number(result[key] ?? 0) > 0 ? [`${key} ${result[key]}`] : [])
+
+interface Round {
+  /** Above 1 if the new build does more in a second of CPU. */
+  readonly ratio: number
+  readonly faults: ReadonlyArray<string>
+}
+
+/**
+ * Runs the load until the just-in-time compiler has optimized the broker. Returns the share of a processor that the
+ * broker got.
+ */
+const warmUp = async (scenario: Scenario, broker: RunningBroker): Promise<number> => {
+  for (let used = 0;;) {
+    const result = await run(scenario, broker, 1)
+    const cpu = Number(result["broker_cpu_s"])
+    if (!(cpu > 0)) throw new Error(`${scenario.id}: the load generator measured no CPU time of the broker`)
+    used += cpu
+    if (used >= warmup) return Number(result["broker_cpu_percent"]) / 100
+  }
+}
+
+/**
+ * The builds take turns in the order A, B, B, A, so a machine that steadily becomes slower affects both in the same
+ * way.
+ */
+const measureRound = async (
+  scenario: Scenario,
+  base: RunningBroker,
+  next: RunningBroker,
+  seconds: number,
+  baseFirst: boolean
+): Promise<Round> => {
+  const cost = { base: 0, next: 0 }
+  const faults: Array<string> = []
+  for (const isBase of baseFirst ? [true, false, false, true] : [false, true, true, false]) {
+    const result = await takeTurn(scenario, isBase ? base : next, seconds)
+    cost[isBase ? "base" : "next"] += costOf(scenario, result)
+    if (!isBase) faults.push(...faultsOf(result))
+  }
+  return { ratio: cost.base / cost.next, faults }
+}
+
+/** Rounds with one process of each build. */
+const measureProcesses = async (
+  scenario: Scenario,
+  programs: { readonly base: string; readonly next: string },
+  count: number
+): Promise<ReadonlyArray<Round>> => {
+  const base = await startEmqttd({ keeping: "nothing", command: [programs.base] })
+  try {
+    const next = await startEmqttd({ keeping: "nothing", command: [programs.next] })
+    try {
+      const share = Math.min(await warmUp(scenario, base), await warmUp(scenario, next))
+      // On a busy machine a broker gets only a part of a processor, so its turns are longer.
+      const seconds = Math.min(10, Math.max(0.2, cpuSeconds / share))
+      const measured: Array<Round> = []
+      while (measured.length < count) {
+        measured.push(await measureRound(scenario, base, next, seconds, measured.length % 2 === 0))
+      }
+      return measured
+    } finally {
+      await next.stop()
+    }
+  } finally {
+    await base.stop()
+  }
+}
+
+const main = async (): Promise<number> => {
+  const base = programFrom("BASE")
+  const next = programFrom("NEW", path.join(projectRoot, "dist/emqttd"))
+  const chosen = (process.env["ONLY"] || "qos0,qos1,qos2,fanout,churn").split(",").map(scenarioNamed)
+  buildLoadGenerator()
+  console.log(`${next} against ${base}: work per second of the broker's CPU, ${rounds} rounds`)
+  let failures = 0
+  for (const scenario of chosen) {
+    const measured: Array<Round> = []
+    while (measured.length < rounds) {
+      const count = Math.min(roundsPerProcess, rounds - measured.length)
+      measured.push(...await measureProcesses(scenario, { base, next }, count))
+    }
+    const interval = medianInterval(measured.map(({ ratio }) => ratio))
+    const faults = measured.flatMap((round) => round.faults)
+    const isLoss = showsLoss(interval, bar)
+    if (isLoss || faults.length > 0) failures++
+    const verdict = isLoss ? `LOSS: below ${bar}` : interval.low < bar && interval.median < bar ? "not certain" : "ok"
+    console.log(
+      `${scenario.id.padEnd(8)} median ${interval.median.toFixed(3)}  ` +
+        `${Math.round(100 * interval.confidence)} % interval ${interval.low.toFixed(3)} to ${
+          interval.high.toFixed(3)
+        }  ${[verdict, ...faults].join(", ")}`
+    )
+  }
+  return failures > 0 ? 1 : 0
+}
+
+try {
+  process.exitCode = await main()
+} catch (error) {
+  console.error(`bench-check: ${error instanceof Error ? error.message : String(error)}`)
+  process.exitCode = 2
+}

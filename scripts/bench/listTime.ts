@@ -1,0 +1,168 @@
+// Measures how long the lists of the management API hold the event loop of a broker with many clients, subscriptions and
+// retained messages:
+//   node_modules/.bin/bun scripts/bench/listTime.ts [clients, default 15000] [requests of each kind, default 20]
+// The broker runs in this process, so that every pause of its event loop is seen. The clients and the requests come from
+// a second process. It fails if the median of the longest pauses of some list is above 5 ms. Both processes need one open
+// file for each client (ulimit -n).
+import { Effect, Exit, Scope } from "effect"
+import { type ChildProcess, spawn } from "node:child_process"
+import { mkdtempSync, rmSync } from "node:fs"
+import * as http from "node:http"
+import * as net from "node:net"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { createInterface } from "node:readline"
+import { Broker } from "../../src/app/Broker.ts"
+import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
+import { Message } from "../../src/mqtt/Message.ts"
+import { brokerSource } from "../../src/publish/Source.ts"
+import { waitedBy } from "./loopDelay.ts"
+
+const mostMillis = 5
+const subscriptionsEach = 7
+const retained = 100_000
+
+const lists = [
+  "clients/",
+  "clients/?limit=10000",
+  "clients/?sort=connected_at&order=desc&limit=10000",
+  "clients/c7",
+  "sessions/?limit=10000",
+  "subscriptions/?limit=10000",
+  "topics/?limit=10000",
+  "topics/match?topic=all&limit=10000",
+  "retained/?limit=10000",
+  "retained/?sort=received_at&search=77"
+]
+
+const text = (value: string): Buffer =>
+  Buffer.concat([Buffer.of(value.length >> 8, value.length & 0xff), Buffer.from(value)])
+
+const packet = (header: number, ...parts: ReadonlyArray<Buffer>): Buffer => {
+  const body = Buffer.concat(parts)
+  const length = body.length < 128 ? [body.length] : [body.length & 0x7f | 0x80, body.length >> 7]
+  return Buffer.concat([Buffer.of(header, ...length), body])
+}
+
+const connectClient = (port: number, clientId: string): Promise<net.Socket> =>
+  new Promise((resolve, reject) => {
+    const filters = ["all", ...Array.from({ length: subscriptionsEach - 1 }, (_, number) => `t/${clientId}/${number}`)]
+    const socket = net.connect({ port, host: "127.0.0.1" }, () => {
+      socket.write(packet(0x10, text("MQTT"), Buffer.of(4, 2, 0, 0), text(clientId)))
+      socket.write(
+        packet(0x82, Buffer.of(0, 1), ...filters.map((filter) => Buffer.concat([text(filter), Buffer.of(0)])))
+      )
+    })
+    let bytes = 0
+    socket.on("data", (chunk) => {
+      bytes += chunk.length
+      if (bytes === 4 + 4 + subscriptionsEach) resolve(socket)
+    })
+    socket.once("error", reject)
+  })
+
+const request = (socketPath: string, path: string): Promise<number> =>
+  new Promise((resolve, reject) => {
+    http.get({ socketPath, path: `/api/v1/${path}`, agent: false }, (answer) => {
+      let bytes = 0
+      answer.on("data", (chunk: Buffer) => bytes += chunk.length)
+      answer.on("end", () => answer.statusCode === 200 ? resolve(bytes) : reject(new Error(`${answer.statusCode}`)))
+    }).once("error", reject)
+  })
+
+/** The second process: connects the clients, then sends a request for each line that it reads. */
+const runClients = async (port: number, socketPath: string, clients: number): Promise<void> => {
+  const atATime = 200
+  for (let first = 0; first < clients; first += atATime) {
+    const count = Math.min(atATime, clients - first)
+    await Promise.all(Array.from({ length: count }, (_, index) => connectClient(port, `c${first + index}`)))
+  }
+  console.log("connected")
+  for await (const path of createInterface({ input: process.stdin })) console.log(await request(socketPath, path))
+  process.exit(0)
+}
+
+const waited = waitedBy()
+
+/**
+ * Returns the longest time between two rounds of the event loop until `done` resolves, in ms. Time in which this thread
+ * waited for a processor does not count.
+ */
+const longestPause = async (done: Promise<unknown>): Promise<number> => {
+  let isOver = false
+  void done.finally(() => (isOver = true))
+  let longest = 0
+  for (let before = performance.now() - waited(); !isOver;) {
+    await new Promise((resolve) => setImmediate(resolve))
+    const now = performance.now() - waited()
+    longest = Math.max(longest, now - before)
+    before = now
+  }
+  return longest
+}
+
+const measure = async (clients: number, requests: number): Promise<void> => {
+  const dataDir = mkdtempSync(join(tmpdir(), "emqttd-lists-"))
+  const scope = Scope.makeUnsafe()
+  let child: ChildProcess | undefined
+  try {
+    const broker = await Effect.runPromise(
+      Broker.start({
+        ...defaultSettings,
+        node: { ...defaultSettings.node, dataDir },
+        log: { ...defaultSettings.log, level: "error" },
+        http: { ...defaultSettings.http, enabled: false },
+        store: { ...defaultSettings.store, durability: "memory" },
+        listeners: [{ ...defaultListener, address: "127.0.0.1", port: 0 }]
+      }).pipe(Effect.provideService(Scope.Scope, scope))
+    )
+    const { publish, scheduler } = broker.services
+    for (let number = 0; number < retained; number++) {
+      const payload = Buffer.from(`${number}`)
+      const topic = `r/${number % 1_000}/${number}`
+      const properties = null
+      publish(
+        Message.make({ topic, payload, qos: 0, retain: true, publisher: "", properties, now: scheduler.now }),
+        brokerSource
+      )
+      if (number % 1_000 === 0) await new Promise((resolve) => setImmediate(resolve))
+    }
+    const place = [String(broker.addresses[0]?.port), join(dataDir, "emqttd.sock")]
+    const script = [import.meta.filename, "--clients", ...place, String(clients)]
+    const running = child = spawn(process.execPath, script, { stdio: ["pipe", "pipe", "inherit"] })
+    const lines = createInterface({ input: running.stdout })[Symbol.asyncIterator]()
+    const nextLine = async () => {
+      const { done, value } = await lines.next()
+      if (done === true) throw new Error("the process with the clients has ended")
+      return String(value)
+    }
+    await nextLine()
+    const ask = (path: string) => {
+      running.stdin.write(`${path}\n`)
+      return nextLine()
+    }
+    const { filterCount, subscriptionCount } = broker.services.router
+    console.log(`${broker.connections} clients, ${subscriptionCount} subscriptions to ${filterCount} filters`)
+    console.log(`${broker.services.retainer.count} retained messages`)
+    console.log("longest pause of the event loop in ms, median and maximum:")
+    for (const path of lists) {
+      // The first requests load code and compile it.
+      for (let warm = 0; warm < 3; warm++) await ask(path)
+      const pauses: Array<number> = []
+      for (let number = 0; number < requests; number++) pauses.push(await longestPause(ask(path)))
+      pauses.sort((a, b) => a - b)
+      const median = pauses[pauses.length >> 1] ?? 0
+      console.log(`${median.toFixed(2).padStart(7)} ${(pauses.at(-1) ?? 0).toFixed(2).padStart(7)}  ${path}`)
+      if (median > mostMillis) process.exitCode = 1
+    }
+    if (process.exitCode === 1) console.error(`above the limit of ${mostMillis} ms`)
+  } finally {
+    child?.kill("SIGKILL")
+    await Effect.runPromise(Scope.close(scope, Exit.void))
+    rmSync(dataDir, { recursive: true, force: true })
+  }
+}
+
+const [first, ...rest] = process.argv.slice(2)
+if (first === "--clients") await runClients(Number(rest[0]), rest[1] ?? "", Number(rest[2]))
+else await measure(Number(first ?? 15_000), Number(rest[0] ?? 20))

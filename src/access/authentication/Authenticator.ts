@@ -1,0 +1,104 @@
+// An authenticator is one step of the authentication chain. It is asked who a client is, and answers allow, deny or
+// ignore. The folder `authenticators` has a file for each type. An authenticator that fails or does not answer in time
+// has allowed nobody.
+import type { Effect } from "effect"
+import type { RuleFile } from "../rules/Rule.ts"
+
+/** The claims of a client in its CONNECT, and the facts that the listener knows about it. */
+export interface Credentials {
+  readonly clientId: string
+  /** True if the client gave no client id and the server chose `clientId`. */
+  readonly assigned?: boolean
+  readonly userName: string | undefined
+  readonly password: Uint8Array | undefined
+  /** The address of the socket's other end. */
+  readonly address: string
+  readonly listener: string
+  /** The common name in a certificate that the listener has verified. */
+  readonly certificateName: string | undefined
+  readonly certificateSubject: string | undefined
+  /** Whether `userName` is from a certificate that the listener has verified (`listeners.*.certificate_as`). */
+  readonly isNameCertified?: boolean
+  readonly protocolVersion: 3 | 4 | 5
+}
+
+export interface Allow {
+  readonly _tag: "Allow"
+  readonly superuser: boolean
+  /** The user name that was checked, as the source spells it. Undefined means that none was checked. */
+  readonly userName?: string | undefined
+  /** The client id from now on. Undefined keeps the client's own. */
+  readonly clientId?: string | undefined
+  /** Rules for this client alone, from claims of a JWT. They are asked before all other sources. */
+  readonly rules?: RuleFile | undefined
+  /** The connection ends at this time, in ms since 1970. Undefined means never. */
+  readonly expiresAt?: number | undefined
+}
+
+export interface Deny {
+  readonly _tag: "Deny"
+  /**
+   * 0x86 for a wrong password, 0x87 for a client that may not connect. The code for MQTT 3.x clients is derived from
+   * it.
+   */
+  readonly reasonCode: number
+  /** For the operator's log. It never contains a secret. */
+  readonly reason: string
+}
+
+/** This authenticator does not know the client, so the next one is asked. */
+export interface Ignore {
+  readonly _tag: "Ignore"
+}
+
+export type Answer = Allow | Deny | Ignore
+
+/** The answer of the chain. `by` names the authenticator that gave it, for the log. It is "" if none did. */
+export type Verdict = (Allow | Deny) & { readonly by: string }
+
+export const ignore: Ignore = { _tag: "Ignore" }
+/** An allow without a user name, because none was checked. */
+export const allow: Allow = { _tag: "Allow", superuser: false }
+
+/**
+ * Returns the user name that counts for rules, mount points, bans and sessions. A name that the client only claims does
+ * not count. Otherwise a client that is let in without a password could take the rights of any user.
+ */
+export const checkedUserName = (
+  { isNameCertified, userName }: Pick<Credentials, "isNameCertified" | "userName">,
+  { userName: checked }: Pick<Allow, "userName">
+): string | undefined => checked ?? (isNameCertified === true ? userName : undefined)
+
+/**
+ * A back end cannot be reached or its answer makes no sense. `message` is one line for the operator.
+ * `authentication.on_failure` says what it means for the client.
+ */
+export interface AuthenticatorFailure {
+  readonly _tag: "AuthenticatorFailure"
+  readonly message: string
+}
+
+export const authenticatorFailure = (message: string): AuthenticatorFailure => ({
+  _tag: "AuthenticatorFailure",
+  message
+})
+
+/** A client that was allowed to connect, with its checked names. */
+export type AdmittedClient = Pick<Credentials, "clientId" | "userName" | "address" | "listener" | "certificateName"> & {
+  readonly certificateSubject?: string | undefined
+  readonly superuser: boolean
+}
+
+export interface Authenticator {
+  /** Names the authenticator in the log and in counters: "password_file etc/passwd", "http", "postgres". */
+  readonly name: string
+  /** True if an allow costs a request or much CPU, so the chain may remember it for a limited time. */
+  readonly cacheable: boolean
+  /** Answers at once, or with an Effect if it takes time. Never throws. */
+  check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure>
+  /**
+   * Asked after a reload: says at once, without the password, whether a client that this type of authenticator let in
+   * may stay with the same rights. An authenticator that cannot tell leaves it out, and its clients stay.
+   */
+  stillAllows?(who: AdmittedClient): boolean
+}

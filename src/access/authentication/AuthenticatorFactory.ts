@@ -1,0 +1,36 @@
+// How an authenticator is made from the settings, and which parts of the node it may use. makeAuthenticators.ts lists
+// the factories. An authenticator is made whole or not at all, and each fault is reported in one line.
+import { Data, type Effect, type FileSystem, type Scope } from "effect"
+import type { Settings } from "../../config/Settings.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { UserDatabase } from "../users/UserDatabase.ts"
+import type { Authenticator } from "./Authenticator.ts"
+import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
+
+/** The parts of the node that an authenticator may use. */
+export interface AuthenticatorParts {
+  readonly log: EventLog
+  readonly counters: Counters
+  /** Milliseconds since 1970, by the node's own clock. */
+  readonly now: () => number
+  /** The users that the node keeps itself. */
+  readonly users: Pick<UserDatabase, "find">
+  /** All work on passwords that takes much CPU goes through this. */
+  readonly passwords: PasswordChecks
+}
+
+/** Each fault is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */
+export class AuthenticationInvalid
+  extends Data.TaggedError("AuthenticationInvalid")<{ readonly faults: ReadonlyArray<string> }> {
+  /** EX_CONFIG of sysexits.h. */
+  readonly exitCode = 78
+  override get message(): string {
+    return this.faults.join("\n")
+  }
+}
+
+export type AuthenticatorFactory = (
+  settings: Settings,
+  parts: AuthenticatorParts
+) => Effect.Effect<Authenticator, AuthenticationInvalid, Scope.Scope | FileSystem.FileSystem>

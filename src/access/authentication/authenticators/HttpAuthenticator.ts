@@ -1,0 +1,124 @@
+// Asks an HTTP service whether a client may connect and whether it is a superuser, with the requests auth_req and
+// super_req of the original emqttd.
+// Invariants: a value that cannot be put into the request as it is refuses the client. The password goes to the service
+// and nowhere else.
+import { Effect } from "effect"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { HttpBackend } from "../../http/HttpBackend.ts"
+import { type HttpVerdict, verdictOf } from "../../http/httpAnswer.ts"
+import type { RequestTemplate, RequestValues } from "../../http/RequestTemplate.ts"
+import { rulesFromJson } from "../../rules/rulesFromJson.ts"
+import {
+  type Answer,
+  type Authenticator,
+  type AuthenticatorFailure,
+  authenticatorFailure,
+  checkedUserName,
+  type Credentials,
+  type Deny,
+  ignore
+} from "../Authenticator.ts"
+
+export class HttpAuthenticator implements Authenticator {
+  readonly name = "http"
+  readonly cacheable = true
+  private readonly backend: HttpBackend
+  private readonly authRequest: RequestTemplate
+  /** Undefined if the answer to auth_req also says whether the client is a superuser, or if there are no superusers. */
+  private readonly superRequest: RequestTemplate | undefined
+  /** True if the request contains the user name, so the answer is about that user. */
+  private readonly asksName: boolean
+  private readonly wantsNames: boolean
+
+  constructor(backend: HttpBackend, authRequest: RequestTemplate, superRequest: RequestTemplate | undefined) {
+    this.backend = backend
+    this.authRequest = authRequest
+    this.superRequest = superRequest
+    this.asksName = authRequest.uses("userName")
+    this.wantsNames = this.asksName || authRequest.uses("password")
+  }
+
+  check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+    const { password } = credentials
+    // The client has given neither a user name nor a password, so there is nothing to ask.
+    if (this.wantsNames && credentials.userName === undefined && password === undefined) return ignore
+    const secret = password === undefined ? "" : textOf(password)
+    if (secret === undefined) return denied("the password is no text")
+    const values = valuesOf(credentials, secret)
+    return Effect.flatMap(this.ask(this.authRequest, values), (verdict) => {
+      if ("_tag" in verdict) return Effect.succeed(verdict)
+      const { acl, expiresAt, result, superuser, userName } = verdict
+      if (result === "ignore") return Effect.succeed(ignore)
+      if (result === "deny") return Effect.succeed(denied("the service denies it"))
+      const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
+      if (typeof rules === "string") return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules}`))
+      return Effect.map(
+        superuser
+          ? Effect.succeed(true)
+          // If auth_req did not contain the user name, the name is only a claim of the client.
+          : this.isSuperuser(
+            this.asksName ? values : { ...values, userName: checkedUserName(credentials, { userName }) ?? "" }
+          ),
+        (isSuperuser): Answer => ({
+          _tag: "Allow",
+          superuser: isSuperuser,
+          userName: userName ?? (this.asksName ? credentials.userName : undefined),
+          rules,
+          expiresAt
+        })
+      )
+    })
+  }
+
+  private isSuperuser(values: RequestValues): Effect.Effect<boolean, AuthenticatorFailure> {
+    if (this.superRequest === undefined) return Effect.succeed(false)
+    return Effect.map(
+      this.ask(this.superRequest, values),
+      (verdict) => !("_tag" in verdict) && verdict.result === "allow"
+    )
+  }
+
+  private ask(
+    template: RequestTemplate,
+    values: RequestValues
+  ): Effect.Effect<HttpVerdict | Deny, AuthenticatorFailure> {
+    const request = template.fill(values)
+    if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
+    return Effect.flatMap(this.backend.send(request), (answer) => {
+      const verdict = verdictOf(answer)
+      return typeof verdict === "string"
+        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict}`))
+        : Effect.succeed(verdict)
+    })
+  }
+}
+
+const denied = (reason: string): Deny => ({
+  _tag: "Deny",
+  reasonCode: ReasonCode.BadUserNameOrPassword,
+  reason: `http: ${reason}`
+})
+
+const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
+
+const textOf = (bytes: Uint8Array): string | undefined => {
+  try {
+    return utf8.decode(bytes)
+  } catch {
+    return undefined
+  }
+}
+
+const valuesOf = (credentials: Credentials, password: string): RequestValues => ({
+  clientId: credentials.clientId,
+  userName: credentials.userName ?? "",
+  password,
+  address: credentials.address,
+  listener: credentials.listener,
+  certificateName: credentials.certificateName ?? "",
+  certificateSubject: credentials.certificateSubject ?? "",
+  topic: "",
+  access: "",
+  qos: "",
+  retain: ""
+})

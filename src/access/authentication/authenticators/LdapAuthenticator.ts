@@ -1,0 +1,211 @@
+// The authenticator "ldap": a password is right if the directory accepts a bind with it. The entry's name is made from
+// a template or found by a search.
+// Invariants: an empty password is never right, whatever the directory says. A client's name is escaped, so it is a
+// value in a DN or filter, never a part of its syntax. If a search finds two entries, the client is refused. The user
+// name counts as the directory spells it.
+import { Effect } from "effect"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { AuthLdapSettings } from "../../../config/Settings.ts"
+import { type BackendFailure, backendFailure } from "../../backends/Backend.ts"
+import { attributeOf, spelledAs, valuesOfName } from "../../backends/directoryNames.ts"
+import { directoryText, directoryValue, parseDirectoryTemplate } from "../../backends/parseDirectoryTemplate.ts"
+import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
+import { readReachSettings } from "../../backends/transport.ts"
+import { ConnectionPool } from "../../backends/ConnectionPool.ts"
+import { type Answer, type Authenticator, type Credentials, type Deny, ignore } from "../Authenticator.ts"
+import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
+
+const denied = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason })
+
+const otherClientId: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.ClientIdentifierNotValid,
+  reason: "ldap: the directory spells this client id in another way"
+}
+
+type Asked<A> = Effect.Effect<A, BackendFailure>
+
+/** Attributes and their values, as the directory spells them. */
+type Spelled = ReadonlyArray<readonly [attribute: string, value: string]>
+
+class LdapAuthenticator implements Authenticator {
+  readonly name = "ldap"
+  readonly cacheable = true
+  private readonly settings: AuthLdapSettings
+  private readonly bindPassword: string
+  private readonly pool: ConnectionPool<LdapConnection>
+  private readonly dn: ReturnType<typeof parseDirectoryTemplate>
+  private readonly filter: ReturnType<typeof parseDirectoryTemplate>
+
+  constructor(settings: AuthLdapSettings, bindPassword: string, pool: ConnectionPool<LdapConnection>) {
+    this.settings = settings
+    this.bindPassword = bindPassword
+    this.pool = pool
+    this.dn = parseDirectoryTemplate(settings.dn)
+    this.filter = parseDirectoryTemplate(settings.searchFilter)
+  }
+
+  check(credentials: Credentials): ReturnType<Authenticator["check"]> {
+    const names = namesOf(credentials)
+    const searches = this.settings.dn === ""
+    const who = directoryText(searches ? this.filter : this.dn, names)
+    if (who === undefined || credentials.password === undefined) return ignore
+    const { password } = names
+    if (password === undefined || password === "") return denied("no password, or one that is no text")
+    return denyWhenBusy(
+      this.pool.use((connection) =>
+        searches
+          ? this.bySearch(connection, who, password, credentials)
+          : this.byName(connection, who, password, credentials)
+      )
+    )
+  }
+
+  private bySearch(
+    connection: LdapConnection,
+    filter: string,
+    password: string,
+    credentials: Credentials
+  ): Asked<Answer> {
+    const { searchBase, searchFilter, userNameAttribute } = this.settings
+    const attributes = [userNameAttribute, attributeOf(searchFilter, "%u"), attributeOf(searchFilter, "%c")]
+      .flatMap((one) => one === undefined || one === "" ? [] : [one])
+    return Effect.gen({ self: this }, function* () {
+      yield* this.asService(connection)
+      const entries = yield* connection.search({
+        base: searchBase,
+        filter,
+        scope: "sub",
+        attributes: attributes.length === 0 ? ["1.1"] : [...new Set(attributes)]
+      })
+      const [entry] = entries
+      if (entry === undefined) return ignore
+      if (entries.length > 1) return denied("search_filter finds more than one entry")
+      const spelled = [...valuesOfEntry(entry), ...valuesOfName(entry.dn)]
+      return yield* this.byName(connection, entry.dn, password, credentials, spelled)
+    })
+  }
+
+  /** `found` is what the search returned of the entry. */
+  private byName(
+    connection: LdapConnection,
+    dn: string,
+    password: string,
+    { clientId, userName }: Credentials,
+    found?: Spelled
+  ): Asked<Answer> {
+    return Effect.gen({ self: this }, function* () {
+      if (!(yield* connection.bind(dn, password))) return denied("wrong name or password")
+      const spelled = found ?? (yield* this.boundAs(connection, dn))
+      if (this.spelling(spelled, "%c", clientId) !== clientId) return otherClientId
+      const named = found === undefined ? undefined : valueIn(found, this.settings.userNameAttribute)
+      return {
+        _tag: "Allow",
+        superuser: yield* this.isSuperuser(connection, dn),
+        userName: named ??
+          (userName === undefined || !this.asks("%u") ? undefined : this.spelling(spelled, "%u", userName))
+      }
+    })
+  }
+
+  /**
+   * Finds out which entry is bound. Some servers return its name, and others allow the entry to read itself. Some
+   * servers do neither.
+   */
+  private boundAs(connection: LdapConnection, dn: string): Asked<Spelled> {
+    return Effect.gen(function* () {
+      const who = yield* connection.whoAmI
+      if (who?.startsWith("dn:") === true) return valuesOfName(who.slice(3))
+      // Active Directory names the account ("u:EXAMPLE\\bob") and also accepts names such as "bob@example.org".
+      const account: Spelled = who?.startsWith("u:") === true ? [["u", who.slice(2).replace(/^.*\\/s, "")]] : []
+      if (!dn.includes("=")) return account
+      const entries = yield* connection.search({
+        base: dn,
+        filter: "(objectClass=*)",
+        scope: "base",
+        attributes: ["1.1"]
+      })
+        .pipe(Effect.catch((failure) => failure.kind === "refused" ? Effect.succeed([]) : Effect.fail(failure)))
+      return [...entries.flatMap((entry) => valuesOfName(entry.dn)), ...account]
+    })
+  }
+
+  private get template(): string {
+    return this.settings.dn === "" ? this.settings.searchFilter : this.settings.dn
+  }
+
+  private asks(placeholder: "%u" | "%c"): boolean {
+    return (this.settings.dn === "" ? this.filter : this.dn).some((piece) =>
+      "placeholder" in piece && piece.placeholder === placeholder
+    )
+  }
+
+  private spelling(spelled: Spelled, placeholder: "%u" | "%c", given: string): string {
+    if (!this.asks(placeholder)) return given
+    const attribute = attributeOf(this.template, placeholder)
+    const values = spelled.filter(([name]) => name === attribute).map(([, value]) => value)
+    const [only] = values
+    if (only !== undefined && values.length === 1) return only
+    return spelledAs(values.length > 0 ? values : spelled.map(([, value]) => value), given)
+  }
+
+  private isSuperuser(connection: LdapConnection, dn: string): Asked<boolean> {
+    const { bindDn, superGroup } = this.settings
+    if (superGroup === "") return Effect.succeed(false)
+    const member = directoryValue(dn)
+    return Effect.andThen(
+      // Without a service account the client itself searches the group.
+      bindDn === "" ? Effect.void : this.asService(connection),
+      Effect.map(
+        connection.search({
+          base: superGroup,
+          filter: `(|(member=${member})(uniqueMember=${member}))`,
+          scope: "base",
+          attributes: ["1.1"]
+        }),
+        (found) => found.length === 1
+      )
+    )
+  }
+
+  /** Binds the service account again after a client was bound. */
+  private asService(connection: LdapConnection): Asked<void> {
+    const { bindDn } = this.settings
+    return Effect.flatMap(
+      bindDn === "" ? connection.bindNobody : connection.bind(bindDn, this.bindPassword),
+      (bound) => bound ? Effect.void : Effect.fail(backendFailure("refused", "ldap: bind_dn: wrong name or password"))
+    )
+  }
+}
+
+const valuesOfEntry = (entry: LdapEntry): Spelled =>
+  Object.entries(entry).filter(([attribute]) => attribute !== "dn").flatMap(([attribute, value]) =>
+    [value].flat().flatMap((one) =>
+      typeof one === "string" && one !== "" ? [[attribute.toLowerCase(), one] as const] : []
+    )
+  )
+
+const valueIn = (spelled: Spelled, attribute: string): string | undefined =>
+  spelled.find(([name]) => name === attribute.toLowerCase())?.[1]
+
+export const makeLdapAuthenticator: AuthenticatorFactory = ({ auth_ldap: settings }, host) =>
+  Effect.gen(function* () {
+    const reach = yield* Effect.mapError(readReachSettings("auth_ldap", settings), (faults) =>
+      new AuthenticationInvalid({ faults }))
+    if (settings.dn === "" && settings.searchBase === "") {
+      return yield* new AuthenticationInvalid({ faults: ["auth_ldap: dn or search_base is needed"] })
+    }
+    if (settings.bindDn !== "" && reach.password === "") {
+      return yield* new AuthenticationInvalid({ faults: ["auth_ldap.password: needed with bind_dn"] })
+    }
+    const open = Effect.flatMap(
+      Effect.promise(() =>
+        import("../../backends/openLdap.ts")
+      ),
+      ({ openLdap }) => openLdap("ldap", reach)
+    )
+    const pool = new ConnectionPool({ name: "ldap", settings, open, host })
+    yield* Effect.addFinalizer(() => pool.close)
+    return new LdapAuthenticator(settings, reach.password, pool)
+  })

@@ -1,0 +1,42 @@
+// The authenticator "anonymous" lets clients in without a password if `access.anonymous` allows their address.
+// Invariant: if the chain has other authenticators, it lets in only clients without a user name, because the others are
+// there to check names.
+import type { AnonymousAccess } from "../../../config/Settings.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { isLoopback } from "../../addresses.ts"
+import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
+
+/**
+ * `alone` means that the chain has no other authenticator, so clients with a user name are let in too. `takesNames`
+ * means that nothing on this node checks user names, so the names that clients give are used as they are.
+ */
+export const anonymousAuthenticator = (
+  anonymous: AnonymousAccess,
+  alone: boolean,
+  takesNames = alone
+): Authenticator => {
+  const keptOut: Deny = {
+    _tag: "Deny",
+    reasonCode: ReasonCode.NotAuthorized,
+    reason: addressRefusal(anonymous)
+  }
+  const lets = (address: string): boolean =>
+    anonymous === "anywhere" || (anonymous === "loopback" && isLoopback(address))
+  return {
+    name: "anonymous",
+    cacheable: false,
+    check: ({ address, userName }) => {
+      if (userName !== undefined && !alone) return ignore
+      if (lets(address)) return takesNames && userName !== undefined ? { ...allow, userName } : allow
+      return alone ? keptOut : ignore
+    },
+    // If the name of a client was not checked, the client has to connect again when an authenticator begins to check
+    // names.
+    stillAllows: ({ address, certificateName, certificateSubject, userName }) =>
+      lets(address) &&
+      (userName === undefined || (alone && (takesNames || [certificateName, certificateSubject].includes(userName))))
+  }
+}
+
+export const addressRefusal = (anonymous: AnonymousAccess): string =>
+  `access.anonymous = "${anonymous}" refuses this address`

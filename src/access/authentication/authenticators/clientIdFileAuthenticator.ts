@@ -1,0 +1,40 @@
+// The authenticator "client_id_file" allows the client ids in a file, each only from its own addresses, as the original
+// emqttd did. Invariant: it allows no other client id and no other address. It checks no user name, so the client's
+// user name does not count.
+import { Effect } from "effect"
+import type { AuthClientIdFileSettings } from "../../../config/Settings.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
+import { clientIdsParser, type ParsedClientIds } from "./parseClientIds.ts"
+import { readLineFile } from "./readLineFile.ts"
+
+const denied = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason })
+
+export const clientIdFileAuthenticator = (
+  name: string,
+  clients: ParsedClientIds["clients"],
+  unknown: AuthClientIdFileSettings["unknown"]
+): Authenticator => {
+  const elsewhere = denied("this client id may not come from this address")
+  const notThere = denied("the client id is not in the file")
+  /** Undefined means that the client id is not in the file. */
+  const lets = (clientId: string, address: string): boolean | undefined => {
+    const ranges = clients.get(clientId)
+    return ranges === undefined ? undefined : ranges.length === 0 || ranges.some((range) => range.contains(address))
+  }
+  return {
+    name,
+    cacheable: false,
+    check: ({ address, clientId }) => {
+      const answer = lets(clientId, address)
+      if (answer === undefined) return unknown === "deny" ? notThere : ignore
+      return answer ? allow : elsewhere
+    },
+    stillAllows: ({ address, clientId }) => lets(clientId, address) === true
+  }
+}
+
+export const makeClientIdFileAuthenticator = Effect.fnUntraced(function* ({ path, unknown }: AuthClientIdFileSettings) {
+  const { clients } = yield* readLineFile("auth_client_id_file.path", path, clientIdsParser())
+  return clientIdFileAuthenticator(`client_id_file ${path}`, clients, unknown)
+})

@@ -1,0 +1,132 @@
+// The authenticators "postgres", "mysql" and "redis": the database finds the user, and this code compares the password.
+// Invariants: a user that the database does not know is left to the next authenticator, after the same time as a wrong
+// password. An empty password is never right. Whether the user is a superuser is asked only after the right password.
+import { Effect } from "effect"
+import type { DatabaseType } from "../../../config/Settings.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { Backend, BackendFailure, UserRow } from "../../backends/Backend.ts"
+import { makeBackend } from "../../backends/makeBackend.ts"
+import { type Names, passwordText } from "../../backends/placeholders.ts"
+import {
+  decoyFor,
+  parsePasswordForm,
+  type PasswordForm,
+  passwordForms,
+  verifyStoredPassword
+} from "../../backends/PasswordForm.ts"
+import {
+  type Answer,
+  type Authenticator,
+  authenticatorFailure,
+  checkedUserName,
+  type Credentials,
+  type Deny,
+  ignore
+} from "../Authenticator.ts"
+import type { AuthenticatorFailure } from "../Authenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
+import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
+
+export const namesOf = (credentials: Omit<Credentials, "protocolVersion" | "listener">): Names => ({
+  clientId: credentials.clientId,
+  userName: credentials.userName,
+  address: credentials.address,
+  certificateName: credentials.certificateName,
+  certificateSubject: credentials.certificateSubject,
+  password: passwordText(credentials.password)
+})
+
+const wrongPassword: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.BadUserNameOrPassword,
+  reason: "wrong password"
+}
+const withoutPassword: Deny = { ...wrongPassword, reason: "no password" }
+
+const otherClientId: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.ClientIdentifierNotValid,
+  reason: "the database spells this client id in another way"
+}
+
+const serverBusy = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.ServerBusy, reason })
+
+/** If the back end is busy, the client is told so. `authentication.on_failure` decides about all other failures. */
+export const denyWhenBusy = (answer: Effect.Effect<Answer, BackendFailure | AuthenticatorFailure>) =>
+  Effect.catch(
+    answer,
+    (failure): Effect.Effect<Answer, AuthenticatorFailure> =>
+      failure._tag === "AuthenticatorFailure"
+        ? Effect.fail(failure)
+        : failure.kind === "busy"
+        ? Effect.succeed(serverBusy(failure.message))
+        : Effect.fail(authenticatorFailure(failure.message))
+  )
+
+export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, checks: PasswordChecks): Authenticator => {
+  let decoy = decoyFor(hash, undefined)
+  const verify = (
+    form: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
+    user: UserRow,
+    password: Uint8Array,
+    address: string
+  ) =>
+    Effect.mapError(
+      verifyStoredPassword(form, user, password, checks, address),
+      ({ message }) => authenticatorFailure(`${backend.name}: ${message}`)
+    )
+  return {
+    name: backend.name,
+    cacheable: true,
+    check: (credentials) => {
+      const { password, userName } = credentials
+      // The original emqttd does not ask about a client that gives neither a user name nor a password.
+      if (userName === undefined && password === undefined) return ignore
+      const names = namesOf(credentials)
+      return denyWhenBusy(Effect.gen(function* () {
+        if (hash._tag === "InQuery" && (names.password === undefined || names.password === "")) return ignore
+        const user = yield* backend.findUser(names)
+        if (user === undefined) {
+          if (hash._tag === "InQuery" || decoy === undefined || password === undefined) return ignore
+          const busy = yield* verify(hash, decoy, password, credentials.address)
+          return typeof busy === "string" ? tooBusy(busy) : ignore
+        }
+        if (hash._tag !== "InQuery") {
+          if (password === undefined || password.length === 0) return withoutPassword
+          const right = yield* verify(hash, user, password, credentials.address)
+          if (typeof right === "string") return tooBusy(right)
+          decoy ??= decoyFor(hash, user)
+          if (!right) return wrongPassword
+        }
+        if (user.clientId !== undefined && user.clientId !== credentials.clientId) return otherClientId
+        const claimed = backend.judgesUserName ? userName : undefined
+        const checked = user.userName === undefined ? claimed : user.userName ?? undefined
+        // Asks with the user name that counts. Otherwise a client that was found by its client id could claim the name
+        // of a superuser.
+        const superuser = yield* backend.isSuperuser({
+          ...names,
+          userName: checkedUserName(credentials, { userName: checked })
+        })
+        return { _tag: "Allow", superuser, userName: checked }
+      }))
+    }
+  }
+}
+
+export const makeDatabaseAuthenticator = (type: DatabaseType, ...[settings, parts]: Parameters<AuthenticatorFactory>) =>
+  Effect.gen(function* () {
+    const table = `auth_${type}` as const
+    const hash = parsePasswordForm(settings[table].passwordHash)
+    const backend = yield* Effect.mapError(
+      makeBackend(type, settings[table], parts),
+      (faults) => new AuthenticationInvalid({ faults })
+    )
+    if (hash === undefined) {
+      return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: expected ${passwordForms}`] })
+    }
+    // Otherwise a client would be let in with any password.
+    if (hash._tag === "InQuery" && !backend.judgesPassword) {
+      return yield* new AuthenticationInvalid({ faults: [`${table}.password_hash: "in_query" needs %P in auth_query`] })
+    }
+    return databaseAuthenticator(backend, hash, parts.passwords)
+  })

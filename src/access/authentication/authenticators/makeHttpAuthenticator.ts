@@ -1,0 +1,35 @@
+// Makes the authenticator "http" from `[auth_http]`. A template with a fault is never used.
+import { Effect } from "effect"
+import { headersOf, makeHttpBackend } from "../../http/makeHttpBackend.ts"
+import { placesOfConnect, type RequestSettings, RequestTemplate } from "../../http/RequestTemplate.ts"
+import { HttpAuthenticator } from "./HttpAuthenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
+
+export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHttp }, parts) =>
+  Effect.gen(function* () {
+    const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = authHttp
+    const headers = headersOf(authHttp)
+    const faults: Array<string> = []
+    const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
+      const parsed = RequestTemplate.parse(request, headers, placesOfConnect)
+      if (typeof parsed !== "string") return parsed
+      faults.push(`auth_http.${key}: ${parsed}`)
+      return undefined
+    }
+    if (authReq === "") faults.push("auth_http.auth_req: needed by the authenticator")
+    const auth = authReq === ""
+      ? undefined
+      : template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
+    const superuser = superReq === ""
+      ? undefined
+      : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
+    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (fault) =>
+      Effect.sync(() => {
+        faults.push(fault)
+        return undefined
+      }))
+    if (auth === undefined || backend === undefined || faults.length > 0) {
+      return yield* new AuthenticationInvalid({ faults })
+    }
+    return new HttpAuthenticator(backend, auth, superuser)
+  })

@@ -1,0 +1,78 @@
+// The authenticator "password_file": users and password hashes of a file.
+// Invariants: an unknown user takes as long as a wrong password, and the client gets the same answer to both.
+import { Effect } from "effect"
+import type { EventLog } from "../../../metrics/EventLog.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { type Answer, type Authenticator, type AuthenticatorFailure, type Deny, ignore } from "../Authenticator.ts"
+import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
+import { type PasswordEntry, passwordFileParser } from "./parsePasswordFile.ts"
+import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
+import { decoyOf, type PasswordHash } from "../passwords/PasswordHash.ts"
+import { unsupported } from "../passwords/verifyPassword.ts"
+import { isReadableByAll, readLineFile } from "./readLineFile.ts"
+
+const wrongPassword: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.BadUserNameOrPassword,
+  reason: "wrong password"
+}
+
+/** How many users are read to find the most frequent cost. */
+const lookedAt = 1_000
+
+/** Returns a hash with the most frequent cost in the file, which unknown users are checked against. */
+const usual = (users: ReadonlyMap<string, PasswordEntry>): PasswordHash => {
+  const kinds = new Map<string, { count: number; readonly hash: PasswordHash }>()
+  let seen = 0
+  for (const { hash } of users.values()) {
+    if (++seen > lookedAt) break
+    const cost = Object.entries(hash).filter(([name]) => name !== "salt" && name !== "hash" && name !== "text")
+    const key = hash._tag === "Bcrypt" ? hash.text.slice(0, 7) : JSON.stringify(cost)
+    const kind = kinds.get(key)
+    if (kind === undefined) kinds.set(key, { count: 1, hash })
+    else kind.count++
+  }
+  const [first] = [...kinds.values()].toSorted((a, b) => b.count - a.count)
+  return decoyOf(first?.hash ?? { _tag: "Sha512", salt: new Uint8Array(12), hash: new Uint8Array(64) })
+}
+
+export const passwordFileAuthenticator = (
+  name: string,
+  users: ReadonlyMap<string, PasswordEntry>,
+  passwords: PasswordChecks
+): Authenticator => {
+  const decoy = usual(users)
+  return {
+    name,
+    cacheable: true,
+    check: ({ address, password, userName }): Answer | Effect.Effect<Answer, AuthenticatorFailure> => {
+      if (userName === undefined) return ignore
+      const entry = users.get(userName)
+      if (password === undefined) return entry === undefined ? ignore : wrongPassword
+      return Effect.map(passwords.check(entry?.hash ?? decoy, password, address), (right) => {
+        if (typeof right === "string") return tooBusy(right)
+        if (entry === undefined) return ignore
+        return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
+      })
+    },
+    stillAllows: ({ superuser, userName }) => {
+      const entry = userName === undefined ? undefined : users.get(userName)
+      return entry !== undefined && (entry.superuser || !superuser)
+    }
+  }
+}
+
+export const makePasswordFileAuthenticator = Effect.fnUntraced(function* (
+  path: string,
+  passwords: PasswordChecks,
+  log: EventLog
+) {
+  const { users } = yield* readLineFile("auth_password_file.path", path, passwordFileParser())
+  const faults = [...users.values()].flatMap(({ hash, line }) => {
+    const fault = unsupported(hash)
+    return fault === undefined ? [] : [`${path}:${line}: ${fault}`]
+  })
+  if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+  if (yield* isReadableByAll(path)) log.warning("password file can be read by everybody: chmod o-r", { file: path })
+  return passwordFileAuthenticator(`password_file ${path}`, users, passwords)
+})

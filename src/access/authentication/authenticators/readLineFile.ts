@@ -1,0 +1,42 @@
+// Reads a file for an authenticator, at the start and at each reload. Faults are reported with file and line. A long
+// file is read in several turns, so clients do not wait.
+import { Effect, FileSystem } from "effect"
+import { readTextFile } from "../../../config/readTextFile.ts"
+import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
+import { type FileFault, type LineParser, linesOfFile } from "./parsePasswordFile.ts"
+
+/** These take a few ms, then other work has its turn. A file may have a hundred thousand lines. */
+const linesAtATime = 500
+
+/** `key` is the setting that names the file. */
+export const readLineFile = Effect.fnUntraced(function* <A extends { readonly faults: ReadonlyArray<FileFault> }>(
+  key: string,
+  path: string,
+  { parsed, take }: LineParser<A>
+) {
+  if (path === "") return yield* new AuthenticationInvalid({ faults: [`${key}: not set`] })
+  const text = yield* Effect.mapError(
+    readTextFile(path),
+    ({ message }) => new AuthenticationInvalid({ faults: [`${message} (${key})`] })
+  )
+  const lines = linesOfFile(text)
+  for (let index = 0; index < lines.length; index++) {
+    take(lines[index] ?? "", index + 1)
+    if (index % linesAtATime === linesAtATime - 1) yield* Effect.yieldNow
+  }
+  if (parsed.faults.length > 0) {
+    return yield* new AuthenticationInvalid({
+      faults: parsed.faults.map(({ line, message }) => `${path}:${line}: ${message}`)
+    })
+  }
+  return parsed
+})
+
+/** Says whether every user of the machine may read the file. False if that cannot be found out. */
+export const isReadableByAll = Effect.fnUntraced(function* (path: string) {
+  const fs = yield* FileSystem.FileSystem
+  return yield* fs.stat(path).pipe(
+    Effect.map(({ mode }) => (mode & 0o004) !== 0),
+    Effect.orElseSucceed(() => false)
+  )
+})

@@ -1,0 +1,48 @@
+// The authenticator "users": the users that the node keeps itself.
+// Invariants: an unknown user takes as long as a wrong password, and the client gets the same answer to both.
+import { Effect } from "effect"
+import type { AuthUsersSettings } from "../../../config/Settings.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import type { UserDatabase } from "../../users/UserDatabase.ts"
+import { iterations } from "../../users/makeUser.ts"
+import { type Answer, type Authenticator, type AuthenticatorFailure, type Deny, ignore } from "../Authenticator.ts"
+import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
+import { templateFor } from "../passwords/PasswordHash.ts"
+
+const wrongPassword: Deny = {
+  _tag: "Deny",
+  reasonCode: ReasonCode.BadUserNameOrPassword,
+  reason: "wrong password"
+}
+
+export const usersAuthenticator = (
+  { key }: AuthUsersSettings,
+  users: Pick<UserDatabase, "find">,
+  passwords: PasswordChecks
+): Authenticator => {
+  const decoy = { ...templateFor("pbkdf2-sha256", iterations), hash: new Uint8Array(32) }
+  return {
+    name: "users",
+    // Changes of users clear what the chain remembers.
+    cacheable: true,
+    check: ({ address, clientId, password, userName }): Answer | Effect.Effect<Answer, AuthenticatorFailure> => {
+      const name = key === "client_id" ? clientId : userName
+      if (name === undefined) return ignore
+      const user = users.find(name)
+      if (password === undefined) return user === undefined ? ignore : wrongPassword
+      return Effect.map(passwords.check(user?.passwordHash ?? decoy, password, address), (right): Answer => {
+        if (typeof right === "string") return tooBusy(right)
+        if (user === undefined) return ignore
+        // The user was changed or removed during the check.
+        if (users.find(name) !== user) return wrongPassword
+        if (!right) return wrongPassword
+        // With this setting the password belongs to the client id, so it says nothing about the user name.
+        return { _tag: "Allow", superuser: user.superuser, userName: key === "client_id" ? undefined : userName }
+      })
+    },
+    stillAllows: ({ clientId, superuser, userName }) => {
+      const user = users.find((key === "client_id" ? clientId : userName) ?? "")
+      return user !== undefined && (user.superuser || !superuser)
+    }
+  }
+}

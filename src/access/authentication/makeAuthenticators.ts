@@ -1,0 +1,132 @@
+// Makes the authenticators from the settings, in the order of the chain, with one line for each type. Invariant: either
+// all are made, or none and every fault is reported. Their connections and files are closed with the scope.
+import { Effect } from "effect"
+import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
+import { forEachDatabase } from "../../config/sections/databases.ts"
+import { Counters } from "../../metrics/Counters.ts"
+import { EventLog } from "../../metrics/EventLog.ts"
+import { addressRefusal, anonymousAuthenticator } from "./authenticators/anonymousAuthenticator.ts"
+import type { Authenticator, Credentials } from "./Authenticator.ts"
+import { makeClientIdFileAuthenticator } from "./authenticators/clientIdFileAuthenticator.ts"
+import { makeCertificateAuthenticator } from "./authenticators/certificateAuthenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory, type AuthenticatorParts } from "./AuthenticatorFactory.ts"
+import { makePasswordFileAuthenticator } from "./authenticators/passwordFileAuthenticator.ts"
+import { usersAuthenticator } from "./authenticators/usersAuthenticator.ts"
+import { PasswordChecks } from "./passwords/PasswordChecks.ts"
+
+export { AuthenticationInvalid, type AuthenticatorParts } from "./AuthenticatorFactory.ts"
+
+const databases = Effect.promise(() => import("./authenticators/databaseAuthenticator.ts"))
+
+/** Types that need a library are loaded only where they are used. */
+const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
+  client_id_file: ({ auth_client_id_file }) => makeClientIdFileAuthenticator(auth_client_id_file),
+  password_file: ({ auth_password_file: { path } }, { log, passwords }) =>
+    makePasswordFileAuthenticator(path, passwords, log),
+  anonymous: (settings) => Effect.succeed(anonymousOf(settings, settings.authentication.links)),
+  certificate: makeCertificateAuthenticator,
+  http: (settings, parts) =>
+    Effect.flatMap(
+      Effect.promise(() => import("./authenticators/makeHttpAuthenticator.ts")),
+      (made) => made.makeHttpAuthenticator(settings, parts)
+    ),
+  jwt: (settings, parts) =>
+    Effect.flatMap(
+      Effect.promise(() => import("./authenticators/jwt/makeJwtAuthenticator.ts")),
+      (made) => made.makeJwtAuthenticator(settings, parts)
+    ),
+  users: ({ auth_users }, { passwords, users }) => Effect.succeed(usersAuthenticator(auth_users, users, passwords)),
+  ...forEachDatabase((type): AuthenticatorFactory => (settings, parts) =>
+    Effect.flatMap(databases, (made) => made.makeDatabaseAuthenticator(type, settings, parts))
+  ),
+  ldap: (settings, parts) =>
+    Effect.flatMap(
+      Effect.promise(() => import("./authenticators/LdapAuthenticator.ts")),
+      (made) => made.makeLdapAuthenticator(settings, parts)
+    )
+}
+
+const anonymousOf = (settings: Settings, chain: ReadonlyArray<AuthenticatorType>): Authenticator =>
+  anonymousAuthenticator(settings.access.anonymous, chain.length === 1, !checksUserNames(settings))
+
+/**
+ * Returns the listeners that do not use `authentication.links`. They include closed listeners, because `emqttd ctl` can
+ * open them.
+ */
+const withOwnAuthentication = ({ listeners }: Settings) =>
+  listeners.filter(({ authentication }) => authentication.length > 0)
+
+/**
+ * Says whether anything on this node checks user names. If nothing does, user names only tell clients apart, and rules
+ * for a name hold for every client that gives it. If something does, an unchecked client must not get the rights of a
+ * checked one.
+ */
+const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
+  [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous") ||
+  auth_scram.mechanisms.length > 0 ||
+  listeners.some(({ certificateAs, enabled }) => enabled && certificateAs.startsWith("user_name"))
+
+export interface NodeAuthenticators {
+  /** The authenticators of `authentication.links`. */
+  readonly common: ReadonlyArray<Authenticator>
+  /** The authenticators of `listeners.*.authentication`, by the listener's name. */
+  readonly byListener: ReadonlyMap<string, ReadonlyArray<Authenticator>>
+}
+
+/**
+ * All listeners share one authenticator of each type, so a file is read once and a database has one pool of
+ * connections.
+ */
+export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
+  function* (settings: Settings, parts: AuthenticatorParts) {
+    const made = new Map<AuthenticatorType, Authenticator>()
+    const faults: Array<string> = []
+    const own = withOwnAuthentication(settings)
+    for (const type of new Set([settings.authentication.links, ...own.map((one) => one.authentication)].flat())) {
+      yield* makers[type](settings, parts).pipe(
+        Effect.map((authenticator) => made.set(type, authenticator)),
+        Effect.catch((invalid) => Effect.sync(() => faults.push(...invalid.faults)))
+      )
+    }
+    if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+    const chain = (types: ReadonlyArray<AuthenticatorType>): ReadonlyArray<Authenticator> =>
+      types.flatMap((type) => type === "anonymous" ? anonymousOf(settings, types) : made.get(type) ?? [])
+    const all: NodeAuthenticators = {
+      common: chain(settings.authentication.links),
+      byListener: new Map(own.map(({ authentication, name }) => [name, chain(authentication)]))
+    }
+    return all
+  }
+)
+
+/** Makes those of `authentication.links`. */
+export const makeAuthenticators = (settings: Settings, parts: AuthenticatorParts) =>
+  Effect.map(makeAllAuthenticators(settings, parts), ({ common }) => common)
+
+/**
+ * For `emqttd check`: finds faults in the settings and files of the authenticators. An authenticator sends no request
+ * when it is made.
+ */
+export const checkAuthenticators = (settings: Settings) => {
+  const counters = new Counters()
+  const parts = {
+    counters,
+    passwords: new PasswordChecks(settings.authentication, counters),
+    users: { find: () => undefined },
+    log: new EventLog(() => {}, () => 0, 1),
+    now: () => 0
+  }
+  return Effect.scoped(makeAuthenticators(settings, parts))
+}
+
+/**
+ * Says for the operator why a client was refused that no authenticator knew. `listener` is given if it has
+ * authenticators of its own.
+ */
+export const unknownClientReason = ({ access, authentication, listeners }: Settings, listener?: string) => {
+  const setting = listener === undefined ? "authentication.links" : `listeners.${listener}.authentication`
+  const types = listeners.find(({ name }) => name === listener)?.authentication ?? authentication.links
+  const unknown = `no authenticator of ${setting} (${types.join(", ")}) knows this client`
+  const anonymous = types.includes("anonymous") ? `${unknown}, and ${addressRefusal(access.anonymous)}` : unknown
+  return ({ userName }: Credentials): string => userName === undefined ? anonymous : unknown
+}

@@ -1,0 +1,132 @@
+// One connection to an LDAP server, for bind and search. Loaded only if a directory is asked.
+// Invariants: wrong credentials are an answer, not a failure. After a client was bound, the connection is bound again
+// before it searches.
+import { Effect, type Scope } from "effect"
+import { Client, ResultCodeError } from "ldapts"
+import * as net from "node:net"
+import { connect as connectTls } from "node:tls"
+import { type BackendFailure, backendFailure } from "./Backend.ts"
+import type { DatabaseConnection } from "./ConnectionPool.ts"
+import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+
+export interface LdapEntry {
+  readonly dn: string
+  readonly [attribute: string]: unknown
+}
+
+export interface LdapSearch {
+  readonly base: string
+  readonly filter: string
+  readonly scope: "sub" | "base"
+  /** "1.1" asks for no attributes. */
+  readonly attributes: ReadonlyArray<string>
+}
+
+export interface LdapConnection extends DatabaseConnection {
+  /** Gives false if the name or the password is wrong. An empty password is always wrong. */
+  readonly bind: (dn: string, password: string) => Effect.Effect<boolean, BackendFailure>
+  /** Binds without a name. Gives false if the server does not allow that. */
+  readonly bindNobody: Effect.Effect<boolean, BackendFailure>
+  /** Asks the server who is bound (RFC 4532): "dn:uid=bob,…" or "u:bob". Gives undefined if the server does not say. */
+  readonly whoAmI: Effect.Effect<string | undefined, BackendFailure>
+  /** Gives at most two entries, so the caller can see that there is more than one. */
+  readonly search: (asked: LdapSearch) => Effect.Effect<ReadonlyArray<LdapEntry>, BackendFailure>
+}
+
+/** ldap://host:389, with `tls` StartTLS; ldaps://host:636; ldapi://%2Frun%2Fslapd%2Fldapi */
+export const openLdap = (
+  name: string,
+  settings: Omit<ReachSettings, "password">
+): Effect.Effect<LdapConnection, BackendFailure, Scope.Scope> =>
+  Effect.gen(function* () {
+    const { timeoutMillis } = settings
+    const { hostname, protocol, host } = new URL(settings.url)
+    const socketPath = protocol === "ldapi:" ? decodeURIComponent(host) : undefined
+    const secure = protocol === "ldaps:"
+    const tls = secure || settings.tls
+      ? yield* tlsOptions(name, settings, socketPath === undefined ? hostname.replace(/^\[(.*)\]$/, "$1") : undefined)
+      : undefined
+    // The library copies the whole answer for each chunk. The connection is closed before that takes long.
+    let answered = 0
+    const bounded = <S extends net.Socket>(socket: S): S => {
+      socket.on("data", (chunk: Buffer) => {
+        answered += chunk.length
+        if (answered > maxAnswer) socket.destroy(new Error(`an answer of more than ${maxAnswer} bytes`))
+      })
+      return socket
+    }
+    const ask = <A>(request: () => A): A => {
+      answered = 0
+      return request()
+    }
+    const client = yield* Effect.acquireRelease(
+      Effect.sync(() =>
+        new Client({
+          url: socketPath === undefined ? settings.url : "ldap://localhost",
+          connectTimeout: timeoutMillis,
+          timeout: timeoutMillis,
+          ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
+          createConnection: ((port: number, host: string) =>
+            bounded(
+              socketPath === undefined ? net.connect(port, host) : net.connect(socketPath)
+            )) as typeof net.connect,
+          createSecureConnection: ((...given: Parameters<typeof connectTls>) => {
+            // With StartTLS, the bytes of the plain socket are no longer the answer.
+            const [options] = given
+            if (typeof options === "object") options.socket?.removeAllListeners("data")
+            return bounded(connectTls(...given))
+          }) as typeof connectTls
+        })
+      ),
+      (made) => Effect.ignore(Effect.tryPromise(() => made.unbind()))
+    )
+    const away = (error: unknown) => backendFailure("away", `${name}: ${reasonOf(error)}`)
+    const failed = (error: unknown) =>
+      error instanceof ResultCodeError ? backendFailure("refused", `${name}: ${nameOf(error)}`) : away(error)
+    if (settings.tls && !secure && tls !== undefined) {
+      yield* Effect.tryPromise({ try: () => client.startTLS({ ...tls }), catch: away })
+    }
+    const bound = (dn: string, password: string) =>
+      Effect.tryPromise({
+        try: () => ask(() => client.bind(dn, password)),
+        catch: (error) => isNobody(error) ? nobody : failed(error)
+      }).pipe(
+        Effect.as(true),
+        Effect.catch((failure) => failure === nobody ? Effect.succeed(false) : Effect.fail(failure))
+      )
+    return {
+      // The library connects with the first request. Later requests need that connection.
+      isOpen: () => client.isConnected,
+      // [RFC 4513, 5.1.2] Some servers accept a name without a password as an anonymous bind.
+      bind: (dn, password) => password === "" ? Effect.succeed(false) : bound(dn, password),
+      bindNobody: bound("", ""),
+      whoAmI: Effect.tryPromise({ try: () => ask(() => client.exop(whoAmI)), catch: failed }).pipe(
+        Effect.map(({ value }) => value === undefined || value === "" ? undefined : value),
+        Effect.catch((failure) => failure.kind === "refused" ? Effect.succeed(undefined) : Effect.fail(failure))
+      ),
+      search: ({ attributes, base, filter, scope }) =>
+        Effect.tryPromise({
+          try: () => ask(() => client.search(base, { scope, filter, attributes: [...attributes], sizeLimit: 2 })),
+          catch: failed
+        }).pipe(Effect.map(({ searchEntries }) => searchEntries))
+    }
+  })
+
+/** The highest number of bytes in all answers to one request. Two entries with a few short attributes need far less. */
+const maxAnswer = 262_144
+
+/** RFC 4532, section 2.1 */
+const whoAmI = "1.3.6.1.4.1.4203.1.11.3"
+
+/** The failure of a bind that is the client's fault. */
+const nobody = "nobody"
+const isNobody = (error: unknown): boolean => error instanceof ResultCodeError && refusals.has(error.code)
+
+/**
+ * The result codes of RFC 4511, section 4.1.9, that are about one client: constraintViolation (too many attempts),
+ * noSuchObject, invalidDNSyntax, inappropriateAuthentication (the entry has no password), invalidCredentials,
+ * insufficientAccessRights, unwillingToPerform (locked).
+ */
+const refusals: ReadonlySet<number> = new Set([19, 32, 34, 48, 49, 50, 53])
+
+const nameOf = (error: ResultCodeError): string => `${error.name.replace(/Error$/, "")}: ${reasonOf(error)}`

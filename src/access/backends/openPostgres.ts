@@ -1,0 +1,95 @@
+// One connection to PostgreSQL, for queries. Loaded only if such a database is asked.
+// Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
+import * as PgConnection from "@effect/sql-pg/PgConnection"
+import * as PgTypes from "@effect/sql-pg/PgTypes"
+import { Effect, Redacted, type Scope } from "effect"
+import type { SqlError } from "effect/sql/SqlError"
+import { type BackendFailure, backendFailure } from "./Backend.ts"
+import type { SqlConnection } from "./SqlBackend.ts"
+import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+
+/** The highest number of bytes in one row. */
+const maxMessageSize = 16 * 1024 * 1024
+
+/** postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file */
+export const openPostgres = (
+  name: string,
+  settings: ReachSettings
+): Effect.Effect<SqlConnection, BackendFailure, Scope.Scope> =>
+  Effect.gen(function* () {
+    const { password, timeoutMillis, url } = settings
+    const host = hostOf(url)
+    const ssl = settings.tls ? yield* tlsOptions(name, settings, host) : undefined
+    const connection = yield* Effect.mapError(
+      PgConnection.make({
+        url: Redacted.make(url),
+        ...(password === "" ? {} : { password: Redacted.make(password) }),
+        ...(ssl === undefined ? {} : { ssl }),
+        applicationName: "emqttd",
+        connectTimeout: timeoutMillis,
+        keepAlive: "10 seconds",
+        maxMessageSize
+      }),
+      (error) => backendFailure("away", `${name}: ${messageOf(error)}`)
+    )
+    /** Queries whose parameter types the server cannot find out, as in concat($1, $2). */
+    const asText = new Set<string>()
+    const ask = (sql: string, parameters: ReadonlyArray<string | null>) =>
+      // Without a type, the server converts each value to the type of its column: uuid, integer, citext.
+      connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters)
+    return {
+      // A closed connection fails at its next query, which is then repeated on a new one.
+      isOpen: () => true,
+      query: (sql, parameters, most) =>
+        ask(sql, parameters).pipe(
+          Effect.catch((error) => {
+            if (asText.has(sql) || !needsType.has(stateOf(error) ?? "")) return Effect.fail(error)
+            asText.add(sql)
+            return ask(sql, parameters)
+          }),
+          Effect.map(({ rows }) => rows.slice(0, most)),
+          Effect.mapError((error) => ({
+            ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
+            isBadValue: badValue.has(stateOf(error) ?? ""),
+            ...withState(stateOf(error))
+          }))
+        )
+    }
+  })
+
+const hostOf = (url: string): string | undefined => {
+  const { hostname, searchParams } = new URL(url)
+  const named = searchParams.get("host") ?? hostname
+  return named.startsWith("/") || named === "" ? undefined : named
+}
+
+const withState = (state: string | undefined) => state === undefined ? {} : { state }
+
+const messageOf = ({ reason }: SqlError): string => reasonOf(reason.cause ?? new Error(reason.message))
+
+/**
+ * Returns the server's SQLSTATE, or undefined if the error did not come from the server. The messages are in the
+ * server's language, so only codes count.
+ */
+const stateOf = ({ reason: { cause } }: SqlError): string | undefined =>
+  // Errors of the socket have a code too, such as EPIPE.
+  cause instanceof Error && "severity" in cause && "code" in cause && typeof cause.code === "string"
+    ? cause.code
+    : undefined
+
+/** indeterminate_datatype, ambiguous_function, datatype_mismatch */
+const needsType: ReadonlySet<string> = new Set(["42P18", "42725", "42804"])
+
+/** A value that does not fit its column's type: text for an integer, out of range, no uuid, no date. */
+const badValue: ReadonlySet<string> = new Set(["22P02", "22003", "22007", "22008", "22021"])
+
+/**
+ * The classes for connection, authorization (of the broker itself), insufficient resources (too many clients), operator
+ * intervention (shutting down, starting up, connection terminated) and system error. A cancelled statement says nothing
+ * about the connection.
+ */
+const kindOf = (error: SqlError): BackendFailure["kind"] => {
+  const state = stateOf(error)
+  if (state === undefined) return "away"
+  return state !== "57014" && /^(?:08|28|53|57|58)/.test(state) ? "away" : "refused"
+}

@@ -1,0 +1,65 @@
+// One connection to Redis or Valkey. Loaded only if one is asked.
+// Invariant: after an error that Redis reports, the connection is still usable. All other failures are "away".
+import { createClient, ErrorReply } from "@redis/client"
+import { Effect, type Scope } from "effect"
+import { type BackendFailure, backendFailure } from "./Backend.ts"
+import type { DatabaseConnection } from "./ConnectionPool.ts"
+import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
+
+export interface RedisConnection extends DatabaseConnection {
+  readonly command: (words: ReadonlyArray<string>) => Effect.Effect<unknown, BackendFailure>
+}
+
+/** Redis is starting, has lost its master, or is blocked by a script. */
+const cannotServe: ReadonlySet<string> = new Set(["LOADING", "MASTERDOWN", "CLUSTERDOWN", "BUSY", "TRYAGAIN"])
+
+/** redis://user@host:6379/0, or ?socket=/run/redis/redis.sock for a socket file */
+export const openRedis = (
+  name: string,
+  settings: ReachSettings
+): Effect.Effect<RedisConnection, BackendFailure, Scope.Scope> =>
+  Effect.gen(function* () {
+    const { password, timeoutMillis } = settings
+    const { hostname, pathname, port, protocol, searchParams, username } = new URL(settings.url)
+    const path = searchParams.get("socket")
+    const host = hostname.replace(/^\[(.*)\]$/, "$1")
+    const common = { connectTimeout: timeoutMillis, reconnectStrategy: false } as const
+    const tls = path === null && (settings.tls || protocol === "rediss:")
+      ? yield* tlsOptions(name, settings, host)
+      : undefined
+    const address = { host, port: Number(port || 6379) }
+    const client = yield* Effect.acquireRelease(
+      Effect.sync(() => {
+        const made = createClient({
+          socket: path !== null
+            ? { ...common, path, tls: false }
+            : tls === undefined
+            ? { ...common, ...address }
+            : { ...common, ...address, ...tls, tls: true },
+          ...(username === "" ? {} : { username: decodeURIComponent(username) }),
+          ...(password === "" ? {} : { password }),
+          database: Number(pathname.slice(1) || 0),
+          RESP: 2,
+          disableOfflineQueue: true
+        })
+        // Without this handler, an idle connection that ends would end the process.
+        made.on("error", () => {})
+        return made
+      }),
+      (made) => Effect.sync(() => made.isOpen && made.destroy())
+    )
+    // The first word of an error is its code.
+    const failed = (error: unknown) =>
+      backendFailure(
+        error instanceof ErrorReply && !cannotServe.has(error.message.split(" ", 1)[0] ?? "") ? "refused" : "away",
+        `${name}: ${reasonOf(error)}`
+      )
+    yield* Effect.tryPromise({
+      try: () => client.connect(),
+      catch: (error) => backendFailure("away", `${name}: ${reasonOf(error)}`)
+    })
+    return {
+      isOpen: () => client.isReady,
+      command: (words) => Effect.tryPromise({ try: () => client.sendCommand(words), catch: failed })
+    }
+  })

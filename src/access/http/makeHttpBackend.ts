@@ -1,0 +1,36 @@
+// Makes what the authenticator and the rule source "http" have in common from `[auth_http]`: the service and the
+// headers of each request. Each of the two gets its own back end, so a slow one does not delay the other.
+// Invariant: the value of a header reaches no log line and no fault.
+import { Effect, Redacted } from "effect"
+import type { AuthHttpSettings } from "../../config/Settings.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { readPem } from "../readText.ts"
+import { HttpBackend } from "./HttpBackend.ts"
+
+interface Parts {
+  readonly log: EventLog
+  readonly counters: Counters
+}
+
+export const headersOf = ({ headers }: AuthHttpSettings): ReadonlyArray<string> =>
+  headers.map((one) => Redacted.value(one))
+
+export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSettings, { counters, log }: Parts) {
+  return yield* HttpBackend.make({
+    name: "auth_http",
+    ca: yield* readPem("auth_http.ca", settings.ca),
+    timeoutMillis: settings.timeoutMillis,
+    connections: settings.poolSize,
+    waiting: settings.maxWaiting,
+    maxAnswer: settings.maxAnswerBytes,
+    proxyNearby: settings.proxyNearby,
+    counters,
+    breaker: {
+      failures: settings.breakerFailures,
+      restMillis: settings.breakerRestMillis,
+      onOpen: (reason) => log.error("auth_http does not answer, requests stop for a while", { reason }),
+      onClose: () => log.info("auth_http answers again", {})
+    }
+  })
+})

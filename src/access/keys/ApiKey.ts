@@ -1,0 +1,61 @@
+// A key for the HTTP API, and its record in the store. The record is JSON, so `emqttd store export` shows it.
+// Invariant: it never contains the secret itself. A secret that the broker makes has 256 random bits, so a plain hash
+// protects it.
+import { Result, Schema } from "effect"
+import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
+
+export const keyRoles = ["administrator", "viewer", "publisher"] as const
+export type KeyRole = (typeof keyRoles)[number]
+
+export interface ApiKey {
+  readonly name: string
+  readonly secretHash: Uint8Array
+  readonly role: KeyRole
+  /** A publisher may publish to topics that match one of these filters. Empty = all topics. */
+  readonly topics: ReadonlyArray<string>
+  /** In ms since 1970. */
+  readonly since: number
+  /** In ms since 1970. Null means never. */
+  readonly expiresAt: number | null
+}
+
+/** The kind of these records in the store. */
+export const keyKind = "api_key"
+
+const Stored = Schema.fromJsonString(Schema.Struct({
+  secret_sha256: Schema.String,
+  role: Schema.Literals(keyRoles),
+  topics: Schema.Array(Schema.String),
+  since: Schema.Finite,
+  expires_at: Schema.NullOr(Schema.Finite)
+}))
+const decode = Schema.decodeUnknownResult(Stored)
+
+export const storedKey = ({ expiresAt, role, secretHash, since, topics }: ApiKey): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({
+    secret_sha256: Buffer.from(secretHash).toString("hex"),
+    role,
+    topics,
+    since,
+    expires_at: expiresAt
+  }))
+
+/** Returns undefined if `storedKey` has not written the value. */
+export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
+  const found = decode(new TextDecoder().decode(value))
+  if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined
+  const { expires_at, role, secret_sha256, since, topics } = found.success
+  return { name, secretHash: Buffer.from(secret_sha256, "hex"), role, topics, since, expiresAt: expires_at }
+}
+
+export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()
+
+/** Returns a new secret. It has only letters, digits, - and _, so it needs no quotes in a shell or a URL. */
+export const makeSecret = (): string => randomBytes(32).toString("base64url")
+
+/** Takes the same time for each wrong secret. */
+export const hasSecret = ({ secretHash }: ApiKey, secret: string): boolean =>
+  timingSafeEqual(secretHash, hashSecret(secret))
+
+/** A name is the user name in an Authorization header, which ends at the first colon. */
+export const isKeyName = (name: string): boolean => /^[\w.@-]{1,64}$/.test(name)

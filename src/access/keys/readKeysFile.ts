@@ -1,0 +1,37 @@
+// Parses `http.keys_file`: a key a line, as key:secret or key:secret:role. EMQX uses the same format for its bootstrap
+// file. Empty lines and lines that begin with # are ignored. Pure.
+import { type ApiKey, hashSecret, isKeyName, type KeyRole, keyRoles } from "./ApiKey.ts"
+
+export interface KeysFileFault {
+  readonly line: number
+  readonly message: string
+}
+
+export interface KeysInFile {
+  readonly keys: ReadonlyArray<ApiKey>
+  readonly faults: ReadonlyArray<KeysFileFault>
+}
+
+const roleOf = (text: string | undefined): KeyRole | undefined =>
+  text === undefined || text === "" ? "administrator" : keyRoles.find((role) => role === text)
+
+/** `now` is the time since which the keys exist, in ms since 1970. */
+export const readKeysFile = (text: string, now: number): KeysInFile => {
+  const keys: Array<ApiKey> = []
+  const faults: Array<KeysFileFault> = []
+  for (const [index, line] of text.split(/\r\n|\r|\n/).entries()) {
+    const content = line.trim()
+    if (content === "" || content.startsWith("#")) continue
+    const fault = (message: string) => faults.push({ line: index + 1, message })
+    // A fourth part names scopes in EMQX. There are none here, and ignoring them would give the key more rights.
+    const [name = "", secret, role, ...more] = content.split(":")
+    const known = roleOf(role)
+    if (secret === undefined || secret === "") fault("expected key:secret or key:secret:role")
+    else if (!isKeyName(name)) fault("the name of a key has 1 to 64 letters, digits and . _ @ -")
+    else if (known === undefined) fault(`expected one of the roles ${keyRoles.join(", ")}`)
+    else if (more.length > 0) fault("scopes are not supported: give the key a role with fewer rights")
+    else if (keys.some((key) => key.name === name)) fault(`the key ${name} is there twice`)
+    else keys.push({ name, secretHash: hashSecret(secret), role: known, topics: [], since: now, expiresAt: null })
+  }
+  return { keys, faults }
+}

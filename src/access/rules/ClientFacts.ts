@@ -1,0 +1,52 @@
+// Answers the questions of the access rules about one client: whether a condition is true for it, and which texts
+// replace %u and %c. The answers are cached, because thousands of conditions may be checked for each new topic.
+// Invariant: the cache is bounded.
+import type { Entry } from "./Entry.ts"
+import { concerns, type Subject, type TopicSpec, type Who } from "./Rule.ts"
+import { hasPlainNames, putLevel, substitute } from "./substitute.ts"
+
+const rememberedAtMost = 1_024
+
+export class ClientFacts {
+  readonly hasPlainNames: boolean
+  private readonly subject: Subject
+  private readonly conditions = new Bounded<Who, boolean>()
+  private readonly levels = new Bounded<string, string | null>()
+  private readonly filters = new Bounded<TopicSpec, string | null>()
+
+  constructor(subject: Subject) {
+    this.subject = subject
+    this.hasPlainNames = hasPlainNames(subject)
+  }
+
+  meets({ decision, who }: Entry): boolean {
+    return who === undefined || this.conditions.get(who, () => concerns(who, this.subject, !decision.allowed))
+  }
+
+  /** Returns the text of a level with %u or %c. Null means that no topic can have this level for the client. */
+  level(template: string): string | null {
+    return this.levels.get(template, () => putLevel(template, this.subject))
+  }
+
+  /**
+   * Returns a filter with the client's names in place of %u and %c. Null means that the rule has no such topic for the
+   * client.
+   */
+  filter(topic: TopicSpec, allows: boolean): string | null {
+    return this.filters.get(topic, () => substitute(topic, this.subject, allows))
+  }
+}
+
+/** Is cleared when it is full. */
+class Bounded<K, V extends boolean | string | null> {
+  private known: Map<K, V> | undefined
+
+  get(key: K, find: () => V): V {
+    const known = this.known?.get(key)
+    if (known !== undefined) return known
+    const found = find()
+    if (this.known === undefined || this.known.size >= rememberedAtMost) this.known = new Map()
+    this.known.set(key, found)
+    return found
+  }
+}

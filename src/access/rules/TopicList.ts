@@ -1,0 +1,110 @@
+// Finds rules by topic among a few, one after the other.
+// Invariant: it finds the same as TopicIndex among the same entries.
+import type { ClientFacts } from "./ClientFacts.ts"
+import { type Entry, isConditional } from "./Entry.ts"
+import type { TopicSpec } from "./Rule.ts"
+import { isPersonal } from "./substitute.ts"
+import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
+
+/** Entries that are evaluated in their order. */
+export interface RuleTable {
+  /** False if the answer is the same for all clients. */
+  readonly differs: boolean
+  readonly size: number
+  add(entry: Entry): void
+  /** Removes the entry with this order, which has this topic. */
+  remove(topic: TopicSpec | undefined, order: number): void
+  /** Returns the first matching entry, or `best` if that comes earlier. For `packet` see Entry.packets. */
+  publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined
+  /** `filter` comes without `$share/…` and the like. */
+  subscribe(
+    filter: string,
+    packet: number,
+    denyCovers: boolean,
+    facts: ClientFacts,
+    best: Entry | undefined
+  ): Entry | undefined
+  /** Says whether QoS or RETAIN of a PUBLISH matter for this client. */
+  conditional(facts: ClientFacts): boolean
+}
+
+/** Keeps the entries in ascending order. */
+export const insert = (entries: Array<Entry>, entry: Entry): void => {
+  const before = entries.findLastIndex(({ order }) => order < entry.order)
+  entries.splice(before + 1, 0, entry)
+}
+
+export const takeOut = (entries: Array<Entry> | undefined, order: number): void => {
+  const at = entries?.findIndex((entry) => entry.order === order) ?? -1
+  if (at >= 0) entries?.splice(at, 1)
+}
+
+export class TopicList implements RuleTable {
+  readonly entries: Array<Entry> = []
+  differs = false
+
+  get size(): number {
+    return this.entries.length
+  }
+
+  add(entry: Entry): void {
+    insert(this.entries, entry)
+    this.differs ||= entry.who !== undefined || (entry.topic !== undefined && isPersonal(entry.topic))
+  }
+
+  remove(_: TopicSpec | undefined, order: number): void {
+    takeOut(this.entries, order)
+  }
+
+  publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined {
+    return this.first(packet, facts, best, (entry, filter) => {
+      // A text with wildcards matches nothing, because nobody can publish to it.
+      return entry.topic?.exact === true ? filter === topic : matchesName(filter, topic)
+    })
+  }
+
+  subscribe(
+    filter: string,
+    packet: number,
+    denyCovers: boolean,
+    facts: ClientFacts,
+    best: Entry | undefined
+  ): Entry | undefined {
+    return this.first(packet, facts, best, (entry, own) => concernsFilter(entry, own, filter, denyCovers))
+  }
+
+  conditional(facts: ClientFacts): boolean {
+    return this.entries.some((entry) => isConditional(entry) && facts.meets(entry))
+  }
+
+  private first(
+    packet: number,
+    facts: ClientFacts,
+    best: Entry | undefined,
+    matches: (entry: Entry, filter: string) => boolean
+  ): Entry | undefined {
+    for (const entry of this.entries) {
+      if (best !== undefined && best.order < entry.order) return best
+      if ((entry.packets & packet) === 0) continue
+      const { decision, topic } = entry
+      if (topic !== undefined) {
+        const filter = isPersonal(topic) ? facts.filter(topic, decision.allowed) : topic.filter
+        if (filter === null || !matches(entry, filter)) continue
+      }
+      if (facts.meets(entry)) return entry
+    }
+    return best
+  }
+}
+
+/**
+ * An allowing rule has to cover the whole filter. With `denyCovers`, a denying rule applies to every filter that could
+ * match a denied topic. Without it, the rule's filter is compared with the requested one as if that were a name, as in
+ * the original emqttd.
+ */
+export const concernsFilter = (entry: Entry, own: string, filter: string, denyCovers: boolean): boolean => {
+  const exact = entry.topic?.exact === true
+  if (entry.decision.allowed) return exact ? own === filter : covers(own, filter)
+  if (exact) return own === filter || (denyCovers && covers(filter, own))
+  return denyCovers ? overlaps(own, filter) : matchesName(own, filter)
+}

@@ -1,0 +1,14 @@
+// The part of AdminNode that helps to find faults. app/admin/adminSupport.ts implements it.
+import type { Effect } from "effect"
+import type { LogLevel } from "../config/Settings.ts"
+import type { Diagnostics, ListedSetting } from "./supportApi.ts"
+
+export interface AdminSupport {
+  readonly logLevel: () => LogLevel
+  /** Holds until the next restart or reload. */
+  readonly changeLogLevel: (level: LogLevel) => Effect.Effect<void>
+  /** The settings in force, without secrets. */
+  readonly settings: () => ReadonlyArray<ListedSetting>
+  /** What a bug report needs. Client ids, addresses and the like are hidden unless `withNames` is true. */
+  readonly diagnostics: (withNames: boolean) => Diagnostics
+}

@@ -1,0 +1,81 @@
+// Who sends a request to the management API, and what each role may do. The admin socket and the HTTP listener say who
+// the caller is; the API checks its role before each endpoint.
+// Invariant: an endpoint that changes something is for administrators, unless it says otherwise.
+import { Context, Effect, Layer, Schema } from "effect"
+import { HttpServerRequest } from "effect/http"
+import { HttpApiMiddleware } from "effect/http-api"
+import type { HttpApiEndpoint } from "effect/http-api"
+import type { Subject } from "../access/rules/Rule.ts"
+
+/** The roles of API keys. */
+export const roles = ["administrator", "viewer", "publisher"] as const
+export type Role = (typeof roles)[number]
+
+/** A client with an MQTT password has the role "user": it may do what its access rules allow, and nothing else. */
+export type CallerRole = Role | "user"
+
+export interface CallerFacts {
+  /** For the log, such as "ctl", "key backend" or "user ann". */
+  readonly name: string
+  readonly role: CallerRole
+  /** True for a caller with an API key, which has a rate of its own for publishing. */
+  readonly isKey?: boolean
+  /** The caller as the access rules see it when it publishes or subscribes. */
+  readonly subject: Subject
+  /** The mount point of its topics; "" = none. */
+  readonly mountpoint: string
+}
+
+export class Caller extends Context.Service<Caller, CallerFacts>()("emqttd/admin/Caller") {}
+
+/** The name of the caller, for the log line of each change. `emqttd ctl` is "ctl". */
+export const Author = Context.Reference<string>("emqttd/admin/Author", { defaultValue: () => "ctl" })
+
+/** The caller is known, but may not do this. */
+export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", {
+  message: Schema.String
+}, { httpApiStatus: 403 }) {}
+
+/** Annotates an endpoint with the roles that may use it. */
+export const AllowedRoles = Context.Reference<ReadonlyArray<CallerRole> | undefined>("emqttd/admin/AllowedRoles", {
+  defaultValue: () => undefined
+})
+
+/** Viewers may read, and administrators may do everything. */
+export const rolesOfMethod = (method: string): ReadonlyArray<CallerRole> =>
+  method === "GET" ? ["administrator", "viewer"] : ["administrator"]
+
+export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<CallerRole> =>
+  Context.get(endpoint.annotations, AllowedRoles) ?? rolesOfMethod(endpoint.method)
+
+/** Checks the role of the caller before each endpoint, and tells the endpoint who the caller is. */
+export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: Caller }>()(
+  "emqttd/admin/RoleCheck",
+  { error: Forbidden }
+) {}
+
+/** `callerOf` returns the caller of a request that webHandler.ts has got. */
+export const roleCheck = (callerOf: (request: object) => CallerFacts | undefined) =>
+  Layer.succeed(
+    RoleCheck,
+    RoleCheck.of((answer, { endpoint }) =>
+      Effect.gen(function* () {
+        const { source } = yield* HttpServerRequest.HttpServerRequest
+        const caller = callerOf(source)
+        const message = refusalOf(caller, rolesFor(endpoint))
+        if (caller === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
+        return yield* answer.pipe(Effect.provideService(Caller, caller), Effect.provideService(Author, caller.name))
+      })
+    )
+  )
+
+/** Says why this caller may not do what only these roles may. Returns undefined if it may. */
+export const refusalOf = (
+  caller: CallerFacts | undefined,
+  allowed: ReadonlyArray<CallerRole>
+): string | undefined =>
+  caller !== undefined && allowed.includes(caller.role)
+    ? undefined
+    : `${caller?.name ?? "this caller"} has the role ${caller?.role ?? "none"}, and this request is only for ${
+      allowed.join(" and ")
+    }. Make a key for it with: emqttd ctl keys add NAME --role ${allowed[0] ?? ""}`

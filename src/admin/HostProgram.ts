@@ -1,0 +1,15 @@
+// What the broker's administrator needs from the program that started the broker. cli/start.ts implements it, because
+// only the program knows where the settings come from, and it owns the logger.
+import type { SettingsWithOrigin } from "../config/listSettings.ts"
+import type { LogLevel } from "../config/Settings.ts"
+
+export interface HostProgram {
+  /** The settings of the last reload, then those of the start. */
+  readonly loaded: () => ReadonlyArray<SettingsWithOrigin>
+  readonly changeLogLevel: (level: LogLevel) => void
+  /** True once all workers of this node have started. */
+  readonly hasAllWorkers: () => boolean
+}
+
+/** For brokers that a test or another program starts from settings alone. */
+export const noProgram: HostProgram = { loaded: () => [], changeLogLevel: () => {}, hasAllWorkers: () => false }

@@ -1,0 +1,131 @@
+// How the nodes of a cluster, and the workers of a node, answer the endpoints of the HTTP API together. The asked node
+// alone answers an endpoint that is not in this table. That is right for everything that all nodes have, such as users,
+// rules, bans, keys and retained messages.
+// Invariant: a change that the cluster copies to all nodes is made on one node.
+import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
+import type { PluginsList } from "../pluginsApi.ts"
+import type { ClusterStatus } from "../clusterApi.ts"
+import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.ts"
+import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
+import { bridgeWhereItRuns, combinedBridges } from "./bridges.ts"
+import { combinedCount, combinedMessageRules, combinedRule, combinedSetAside } from "./messageRules.ts"
+import { combinedPlugins } from "./plugins.ts"
+import {
+  type All,
+  combinedCluster,
+  combinedCounts,
+  combinedEvents,
+  combinedListeners,
+  combinedReloads,
+  combinedStatus,
+  combinedTree
+} from "./combine.ts"
+import type { Events } from "../eventsApi.ts"
+import { aboutTrace } from "../../trace/TraceQueue.ts"
+import type { Diagnostics } from "../supportApi.ts"
+import { pages } from "./mergePages.ts"
+import { eventsOfAll } from "./mergeStreams.ts"
+import { anyone, combined, everyone, type NodeAnswer, notWithWorkers, type Way, whoHasIt } from "./ways.ts"
+
+/** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
+const endpoints: { readonly [endpoint: string]: Way } = {
+  "GET /api/v1/status": combined<Status>("members", (all) => ({
+    ...combinedStatus(answersOf(all)),
+    nodes: answersOf(all)
+  })),
+  "GET /api/v1/counters": combined<Counts>("members", (all) => combinedCounts(answersOf(all)), false),
+  "GET /api/v1/tree": combined<TreePart>(
+    "workers",
+    ([first, ...rest]) =>
+      rest.length === 0
+        ? first.answer
+        : combinedTree([first, ...rest].map(({ answer, node }) => [node, answer] as const)),
+    false
+  ),
+  "POST /api/v1/reload": combined<Reloaded>("workers", (all) => combinedReloads(answersOf(all))),
+  "GET /api/v1/listeners": combined<ReadonlyArray<ListenerStatus>>(
+    "workers",
+    (all) => combinedListeners(answersOf(all)),
+    false
+  ),
+  "POST /api/v1/listeners/:name/start": everyone("workers"),
+  "POST /api/v1/listeners/:name/stop": everyone("workers"),
+  "GET /api/v1/clients": pages,
+  "GET /api/v1/clients/:id": whoHasIt,
+  "DELETE /api/v1/clients/:id": whoHasIt,
+  "GET /api/v1/clients/:id/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
+  "GET /api/v1/addresses/:address/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
+  "GET /api/v1/trace": eventsOfAll(({ node, reason }) =>
+    aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
+  ),
+  "PUT /api/v1/log/level": everyone("workers"),
+  "GET /api/v1/diagnostics": combined<Diagnostics>("workers", ([first, ...rest]) => ({
+    ...first.answer,
+    nodes: [first, ...rest].flatMap(({ answer }) => answer.nodes)
+  })),
+  "GET /api/v1/sessions": pages,
+  "GET /api/v1/sessions/:id": whoHasIt,
+  "DELETE /api/v1/sessions/:id": whoHasIt,
+  "GET /api/v1/topics": pages,
+  "GET /api/v1/topics/match": pages,
+  "GET /api/v1/subscriptions": pages,
+  "POST /api/v1/subscriptions": whoHasIt,
+  "DELETE /api/v1/subscriptions": whoHasIt,
+  // Each node disconnects its own clients of the user.
+  "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
+  "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
+  "POST /api/v1/rules/reload": everyone("workers"),
+  "GET /api/v1/bridges": combined<BridgesList>("members", (all) => combinedBridges(answersOf(all))),
+  "GET /api/v1/bridges/:name": combined<ListedBridge>("members", bridgeWhereItRuns, false),
+  "GET /api/v1/message-rules": combined<MessageRulesList>("members", (all) => combinedMessageRules(answersOf(all))),
+  "GET /api/v1/message-rules/:name": combined<ListedMessageRule>(
+    "members",
+    (all) => combinedRule(answersOf(all)),
+    false
+  ),
+  "GET /api/v1/message-rules/:name/set-aside": combined<SetAsideList>(
+    "members",
+    (all) => combinedSetAside(answersOf(all)),
+    false
+  ),
+  "POST /api/v1/message-rules/:name/set-aside/retry": combined<SetAsideCount>(
+    "members",
+    (all) => combinedCount(answersOf(all)),
+    false
+  ),
+  "DELETE /api/v1/message-rules/:name/set-aside": combined<SetAsideCount>(
+    "members",
+    (all) => combinedCount(answersOf(all)),
+    false
+  ),
+  "GET /api/v1/plugins": combined<PluginsList>("members", (all) => combinedPlugins(answersOf(all))),
+  "POST /api/v1/plugins/:name/load": everyone("workers"),
+  "POST /api/v1/plugins/:name/unload": everyone("workers"),
+  "GET /api/v1/cluster": combined<ClusterStatus>("workers", (all) => combinedCluster(answersOf(all))),
+  "POST /api/v1/cluster/join": everyone("workers"),
+  "POST /api/v1/cluster/leave": notWithWorkers("emqttd ctl cluster leave")
+}
+
+const answersOf = <A>([first, ...rest]: All<NodeAnswer<A>>): All<A> => [
+  first.answer,
+  ...rest.map(({ answer }) => answer)
+]
+
+const kicks = (body: unknown): boolean =>
+  typeof body === "object" && body !== null && "kick" in body && body.kick === true
+
+const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")
+
+const table = Object.entries(endpoints).map(([endpoint, way]) => {
+  const [method, path = ""] = endpoint.split(" ")
+  return { method, parts: partsOf(path), way }
+})
+
+/** Returns undefined for an endpoint that the asked node answers alone. */
+export const wayOf = (method: string, path: string): Way | undefined => {
+  const asked = partsOf(path)
+  return table.find((one) =>
+    one.method === method && one.parts.length === asked.length &&
+    one.parts.every((part, index) => part.startsWith(":") || part === asked[index])
+  )?.way
+}

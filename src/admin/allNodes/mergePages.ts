@@ -1,0 +1,121 @@
+// Makes one page of a long list from the pages of several nodes. Each node sends the same page of its own entries in
+// lines (pageAnswer.ts): the first one describes the page, and each further one has the cursor of a row and the row.
+// Invariant: no row stands before the last row of a node that has more rows behind it. So the cursor of the page is
+// right for all nodes.
+import { Buffer } from "node:buffer"
+import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { linesType, type PageHead } from "../pageAnswer.ts"
+import { comparePositions, type Position, readCursor, withinLimit } from "../pages.ts"
+import type { All } from "./combine.ts"
+import { type NodeAnswer, readAll, type Way } from "./ways.ts"
+
+/** Every list that is written by `pageAnswer` can be answered in this way. Each row gets the name of its node. */
+export const pages: Way = {
+  among: "members",
+  accept: linesType,
+  answer: async (question) => {
+    const read = await readAll(question)
+    if ("answer" in read) return read
+    const { missing, there } = read
+    const asked = question.query.get("limit")
+    const wanted = {
+      limit: withinLimit(asked === null ? undefined : Number(asked)),
+      order: question.query.get("order") === "desc" ? "desc" : "asc"
+    } as const
+    const body = await question.inSlices(() => mergePages(there, { ...wanted, more: { missing } }))
+    return { answer: { status: 200, headers: [["content-type", "application/json"]], body }, missing }
+  }
+}
+
+export interface WantedPage {
+  readonly limit: number
+  readonly order: "asc" | "desc"
+  /** Further fields of the answer. */
+  readonly more: object
+}
+
+/** Reads the page of one node row by row. */
+class NodePage {
+  readonly head: PageHead
+  /** The position of the present row. Undefined behind the last one. */
+  position: Position | undefined
+  cursor = ""
+  private readonly bytes: Buffer
+  private readonly prefix: Buffer
+  private rowStart = 0
+  private rowEnd: number
+
+  constructor({ answer: { body }, node }: NodeAnswer<ApiAnswer>) {
+    this.bytes = Buffer.from(body.buffer, body.byteOffset, body.length)
+    this.rowEnd = this.bytes.indexOf("\n")
+    this.head = JSON.parse(this.bytes.toString("utf8", 0, this.rowEnd))
+    this.prefix = Buffer.from(`{"node":${JSON.stringify(node)},`)
+    this.next()
+  }
+
+  /** The length of all lines, and what the name of the node adds to each of them. */
+  get lengths(): { readonly lines: number; readonly name: number } {
+    return { lines: this.bytes.length, name: this.prefix.length }
+  }
+
+  /** Writes the JSON of the present row and returns the place behind it. */
+  copyRow(target: Buffer, at: number): number {
+    const behind = at + this.prefix.copy(target, at)
+    return behind + this.bytes.copy(target, behind, this.rowStart + 1, this.rowEnd)
+  }
+
+  next(): void {
+    const start = this.rowEnd + 1
+    const space = this.bytes.indexOf(" ", start)
+    if (start >= this.bytes.length || space < 0) {
+      this.position = undefined
+      return
+    }
+    this.cursor = this.bytes.toString("latin1", start, space)
+    this.position = readCursor(this.cursor)
+    this.rowStart = space + 1
+    this.rowEnd = this.bytes.indexOf("\n", space)
+  }
+}
+
+const comma = 0x2c
+/** The costs of one step (otp/inSlices.ts). */
+const cost = { row: 10, look: 1 }
+
+export function* mergePages(
+  answers: All<NodeAnswer<ApiAnswer>>,
+  { limit, more: further, order }: WantedPage
+): Work<Uint8Array> {
+  const direction = order === "asc" ? 1 : -1
+  const all = answers.map((answer) => new NodePage(answer))
+  const total = all.reduce((sum, { head }) => sum + head.total, 0)
+  const more = JSON.stringify({ total, ...all[0]?.head.more, ...further }).slice(1)
+  // One piece of memory, because joining thousands of rows at the end would hold the event loop. The lines also contain
+  // the cursors of all rows, so there is space for that of the page.
+  const longestName = Math.max(...all.map(({ lengths }) => lengths.name))
+  const lines = all.reduce((sum, { lengths }) => sum + lengths.lines, 0)
+  const answer = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)
+  let length = answer.write(`{${JSON.stringify(all[0]?.head.field)}:[`)
+  let cursor: string | null = null
+  let count = 0
+  while (count < limit) {
+    let first: NodePage | undefined
+    for (const page of all) {
+      const { position } = page
+      if (position === undefined) continue
+      if (first?.position === undefined || comparePositions(position, first.position) * direction < 0) first = page
+    }
+    yield cost.row + cost.look * all.length
+    if (first === undefined) break
+    if (count++ > 0) answer[length++] = comma
+    length = first.copyRow(answer, length)
+    cursor = first.cursor
+    first.next()
+    // This node has more rows, which are not here.
+    if (first.position === undefined && first.head.next !== null) break
+  }
+  const hasMore = all.some(({ head, position }) => position !== undefined || head.next !== null)
+  length += answer.write(`],"next":${hasMore ? JSON.stringify(cursor) : null},${more}`, length)
+  return answer.subarray(0, length)
+}

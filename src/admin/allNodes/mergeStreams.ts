@@ -1,0 +1,73 @@
+// Makes one event stream from those of several nodes.
+// Invariant: an event is never cut, even if it arrives in several parts.
+import { Buffer } from "node:buffer"
+import { askAll, type Way } from "./ways.ts"
+import type { Missing } from "./missing.ts"
+
+export interface NodeStream {
+  readonly node: string
+  readonly stream: ReadableStream<Uint8Array>
+}
+
+/** All nodes send their events. `lost` makes the data of an event for a node whose stream has broken. */
+export const eventsOfAll = (lost: (missing: Missing) => object): Way => ({
+  among: "members",
+  answer: async (question) => {
+    const { answers, missing } = await askAll(question)
+    const streams = answers.flatMap(({ answer: { stream }, node }) => stream === undefined ? [] : [{ node, stream }])
+    const [first] = answers
+    // The request has a fault, or is not for this caller.
+    const refused = first?.answer.stream === undefined ? first : undefined
+    if (refused !== undefined) await Promise.all(streams.map(({ stream }) => stream.cancel()))
+    const answer = refused?.answer ?? first?.answer
+    if (answer === undefined || refused !== undefined) {
+      return { answer: answer ?? { status: 503, headers: [], body: new Uint8Array(0) }, missing }
+    }
+    return { answer: { ...answer, stream: mergeStreams(streams, lost) }, missing }
+  }
+})
+
+const eventEnd = "\n\n"
+
+export const mergeStreams = (
+  streams: ReadonlyArray<NodeStream>,
+  lost: (missing: Missing) => object
+): ReadableStream<Uint8Array> => {
+  const readers = streams.map(({ node, stream }) => ({ node, reader: stream.getReader() }))
+  /** Continues when the reader of the joint stream wants more. */
+  let wanted: Array<() => void> = []
+  return new ReadableStream<Uint8Array>({
+    start: (controller) => {
+      const follow = async ({ reader }: (typeof readers)[number]) => {
+        let rest: Buffer = Buffer.alloc(0)
+        for (;;) {
+          const { done, value } = await reader.read()
+          if (done) return
+          rest = Buffer.concat([rest, value])
+          const end = rest.lastIndexOf(eventEnd) + eventEnd.length
+          if (end < eventEnd.length) continue
+          controller.enqueue(new Uint8Array(rest.subarray(0, end)))
+          rest = rest.subarray(end)
+          if ((controller.desiredSize ?? 0) <= 0) await new Promise<void>((resolve) => wanted.push(resolve))
+        }
+      }
+      const all = readers.map((one) =>
+        follow(one).catch((error: unknown) => {
+          const reason = error instanceof Error ? error.message : String(error)
+          controller.enqueue(Buffer.from(`data: ${JSON.stringify(lost({ node: one.node, reason }))}${eventEnd}`))
+        })
+      )
+      // The reader of the joint stream may have gone.
+      void Promise.all(all).then(() => controller.close()).catch(() => {})
+    },
+    pull: () => {
+      const waiting = wanted
+      wanted = []
+      for (const go of waiting) go()
+    },
+    cancel: async () => {
+      for (const go of wanted) go()
+      await Promise.all(readers.map(({ reader }) => reader.cancel()))
+    }
+  })
+}

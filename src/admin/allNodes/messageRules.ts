@@ -1,0 +1,53 @@
+// Combines what the nodes of a cluster, or the workers of a node, know about message rules. Each node runs the rules on
+// the messages of its own publishers, so the sums over all nodes are right. Pure.
+import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
+import type { All } from "./combine.ts"
+
+const trouble = { faulty: 3, troubled: 2, running: 1, disabled: 0 } as const
+
+const added = (
+  one: Readonly<Record<string, number>>,
+  other: Readonly<Record<string, number>>
+): Readonly<Record<string, number>> =>
+  Object.fromEntries(
+    [...new Set([...Object.keys(one), ...Object.keys(other)])].map((key) => [key, (one[key] ?? 0) + (other[key] ?? 0)])
+  )
+
+const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessageRule => {
+  const worse = trouble[other.state] > trouble[one.state] ? other : one
+  const oldest = Math.max(one.oldest_seconds ?? -1, other.oldest_seconds ?? -1)
+  return {
+    ...worse,
+    matched: one.matched + other.matched,
+    written: one.written + other.written,
+    retried: one.retried + other.retried,
+    set_aside: one.set_aside + other.set_aside,
+    without_result: one.without_result + other.without_result,
+    left_out: one.left_out + other.left_out,
+    dropped: added(one.dropped, other.dropped),
+    stored: one.stored + other.stored,
+    stored_bytes: one.stored_bytes + other.stored_bytes,
+    oldest_seconds: oldest < 0 ? null : oldest
+  }
+}
+
+export const combinedRule = ([first, ...rest]: All<ListedMessageRule>): ListedMessageRule =>
+  rest.reduce(together, first)
+
+export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesList => {
+  const byName = new Map<string, ListedMessageRule>()
+  for (const rule of all.flatMap(({ rules }) => rules)) {
+    const known = byName.get(rule.name)
+    byName.set(rule.name, known === undefined ? rule : together(known, rule))
+  }
+  return { node: all[0].node, rules: [...byName.values()] }
+}
+
+export const combinedSetAside = (all: All<SetAsideList>): SetAsideList => ({
+  results: all.flatMap(({ results }) => results),
+  total: all.reduce((sum, { total }) => sum + total, 0)
+})
+
+export const combinedCount = (all: All<SetAsideCount>): SetAsideCount => ({
+  results: all.reduce((sum, { results }) => sum + results, 0)
+})

@@ -1,0 +1,110 @@
+// The part of the management API for bridges to other brokers. Api.ts includes it. This file has no server code.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
+import { missing } from "./allNodes/missing.ts"
+import { NotFound, Refused } from "./faults.ts"
+
+export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
+
+/** What one connection and the whole bridge have in common. */
+const connectionFields = {
+  /** "waiting" = it tries again at `retry_at`, "idle" = it connects when messages wait, "elsewhere" = see `node`. */
+  state: Schema.Literals(bridgeStates),
+  /** Why it is in this state, for people. It may be empty. */
+  reason: Schema.String,
+  /** When the state began. "connecting" and "waiting" take turns and count as one state. */
+  since: Schema.Finite,
+  retry_at: Schema.NullOr(Schema.Finite),
+  /** The address that is in use or was tried last. */
+  address: Schema.String,
+  /** The last failed attempt or lost connection. */
+  last_failure: Schema.NullOr(Schema.Struct({ at: Schema.Finite, reason: Schema.String })),
+  /** The client id at the peer. */
+  client_id: Schema.String,
+  /** The version of MQTT. Null without a connection. */
+  protocol: Schema.NullOr(Schema.Literals(["3.1.1", "5"])),
+  /** Messages that wait for the peer or its acknowledgement. Their size is estimated if they are on disk. */
+  queued_messages: Schema.Int,
+  queued_bytes: Schema.Finite,
+  /** The age of the oldest of them. Null if there is none, or if it is not known. */
+  oldest_seconds: Schema.NullOr(Schema.Finite),
+  /** How long the peer needs for an answer. */
+  round_trip_ms: Schema.NullOr(Schema.Finite)
+}
+
+export const ListedBridge = Schema.Struct({
+  name: Schema.String,
+  /** The node that runs the bridge. Null if none does. */
+  node: Schema.NullOr(Schema.String),
+  ...connectionFields,
+  messages_out: Schema.Int,
+  messages_in: Schema.Int,
+  /** The average of the last seconds. */
+  out_per_second: Schema.Finite,
+  in_per_second: Schema.Finite,
+  /** Failed attempts and lost connections. */
+  reconnects: Schema.Int,
+  /** The number of dropped messages by reason. */
+  dropped: Schema.Record(Schema.String, Schema.Int),
+  /** The limits of which the waiting messages have reached 80 %. */
+  nearly_full: Schema.Array(Schema.Literals(["queue_messages", "queue_bytes"])),
+  /** The fields above describe the connection with the most trouble, with the sums of all. */
+  connections: Schema.Array(Schema.Struct(connectionFields))
+})
+
+export const BridgesList = Schema.Struct({
+  /** The node that answers. */
+  node: Schema.String,
+  bridges: Schema.Array(ListedBridge),
+  missing
+})
+
+export const NewBridge = Schema.Struct({
+  /** Where the peer is, such as "10.0.0.2:1883", "mqtts://broker.example" or "emqttd@10.0.0.2". */
+  node: Schema.String,
+  /** A topic filter. */
+  topic: Schema.String,
+  /** The highest QoS, 1 by default. */
+  qos: Schema.optional(Schema.Literals([0, 1, 2])),
+  /** Put before and behind the topic at the peer. */
+  prefix: Schema.optional(Schema.String),
+  suffix: Schema.optional(Schema.String),
+  /** How many messages may wait for the peer. */
+  queue: Schema.optional(Schema.Int)
+})
+
+export const AddedBridge = Schema.Struct({ name: Schema.String })
+
+export type NewBridge = typeof NewBridge.Type
+export type AddedBridge = typeof AddedBridge.Type
+export type ListedBridge = typeof ListedBridge.Type
+export type BridgeConnection = ListedBridge["connections"][number]
+export type BridgesList = typeof BridgesList.Type
+
+const name = { params: { name: Schema.String } }
+const change = { ...name, success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
+
+export class BridgesApi extends HttpApiGroup.make("bridges").add(
+  HttpApiEndpoint.get("list", "/", { success: BridgesList }).annotateMerge(
+    about("List the bridges", "Answers with state, address, rates, waiting and dropped messages of each bridge.")
+  ),
+  HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }).annotateMerge(
+    about("Show a bridge", "Answers with the same fields as the list.")
+  ),
+  HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }).annotateMerge(
+    about(
+      "Make a bridge for one topic",
+      "Sends the messages of a topic filter to another broker that asks for no password. The bridge lasts until it is removed. For everything else, write a table [bridges.<name>] in the settings."
+    )
+  ),
+  HttpApiEndpoint.delete("remove", "/:name", change).annotateMerge(
+    about("Remove a bridge that was made in this way", "Bridges of the settings cannot be removed here.")
+  ),
+  HttpApiEndpoint.post("start", "/:name/start", change).annotateMerge(
+    about("Start a bridge", 'Also starts a bridge with the setting start = "manual".')
+  ),
+  HttpApiEndpoint.post("stop", "/:name/stop", change).annotateMerge(
+    about("Stop a bridge", "Its messages are kept. The bridge stays stopped until it is started again.")
+  )
+).prefix("/api/v1/bridges").annotateMerge(about("Bridges", "Connections from this broker to others.")) {}

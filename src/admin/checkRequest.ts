@@ -1,0 +1,175 @@
+// Checks path, query and body of a request against the definition of its endpoint, before the endpoint runs. The answer
+// names the field and the value. Also gives a message to the answers that Effect sends without one.
+// Invariant: every error of the management API has the form {_tag, message}, and a request with a fault changes nothing.
+import { Effect, Layer, Schema, SchemaIssue } from "effect"
+import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
+import { HttpApi, type HttpApiEndpoint } from "effect/http-api"
+import { deepestJson, isShallowJson } from "../access/parseBoundedJson.ts"
+import { Api } from "./Api.ts"
+import { Invalid, RequestCheck } from "./faults.ts"
+
+/**
+ * "refuse" answers unknown fields with an error, so that callers notice typing errors. "ignore" lets programs of another
+ * version talk to this node.
+ */
+export type UnknownFields = "refuse" | "ignore"
+
+/** `onDefect` is called when an endpoint fails unexpectedly. */
+export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: object, defect: unknown) => void) =>
+  Layer.succeed(
+    RequestCheck,
+    RequestCheck.of((answer, { endpoint }) =>
+      Effect.gen(function* () {
+        const request = yield* HttpServerRequest.HttpServerRequest
+        const { params } = yield* HttpRouter.RouteContext
+        const options = { onExcessProperty: unknownFields === "refuse" ? "error" : "ignore" } as const
+        if (endpoint.params !== undefined) yield* checkValue("parameter", endpoint.params, params, {})
+        const query = yield* HttpServerRequest.ParsedSearchParams
+        if (endpoint.query !== undefined) yield* checkValue("parameter", endpoint.query, query, options)
+        else if (unknownFields === "refuse") yield* refuseAny(query)
+        const type = mediaType(request.headers["content-type"], endpoint)
+        if (endpoint.payload.size > 0 && endpoint.method !== "GET") {
+          const body = endpoint.payload.get(type)
+          if (body === undefined) return wrongType(type, endpoint)
+          if (body.encoding._tag === "Json") {
+            const value = yield* parseBody(yield* Effect.promise(() => bodyOf(request.source)))
+            yield* checkValue("field", Schema.Union(body.schemas), value, options)
+          }
+        }
+        return yield* answer.pipe(
+          Effect.provideService(
+            HttpServerRequest.HttpServerRequest,
+            request.modify({ headers: Headers.set(request.headers, "content-type", type) })
+          ),
+          Effect.tapDefect((defect) => Effect.sync(() => onDefect(request.source, defect)))
+        )
+      })
+    )
+  )
+
+/** For a request without parameters. */
+const refuseAny = (query: object): Effect.Effect<void, Invalid> => {
+  const [name] = Object.keys(query)
+  return name === undefined ? Effect.void : new Invalid({ message: unknownName("parameter", shortened(name)) })
+}
+
+const unknownName = (what: "field" | "parameter", name: string): string =>
+  `there is no ${what} ${name} in this request. /docs lists all of them.`
+
+/** `curl -d` says that it sends a form, unless it is told otherwise. */
+const typeOfCurl = "application/x-www-form-urlencoded"
+
+/** A body without a type is JSON, and so is one of curl where no form is expected. */
+const mediaType = (header: string | undefined, { payload }: HttpApiEndpoint.Top): string => {
+  const type = (header ?? "application/json").split(";")[0]?.trim().toLowerCase() ?? ""
+  return type === typeOfCurl && !payload.has(type) ? "application/json" : type
+}
+
+const wrongType = (type: string, { payload }: HttpApiEndpoint.Top): HttpServerResponse.HttpServerResponse => {
+  const types = [...payload.keys()].join(" or ")
+  const message = `the body has the type ${shortened(type)}, and this request needs ${types}. ` +
+    `With curl, add: -H 'content-type: ${[...payload.keys()][0]}'`
+  return HttpServerResponse.jsonUnsafe({ _tag: "WrongContentType", message }, { status: 415 })
+}
+
+/** Reads a copy, because the endpoint may read the body itself. */
+const bodyOf = (source: object): Promise<string> =>
+  source instanceof Request ? source.clone().text() : Promise.resolve("")
+
+const parseBody = (text: string): Effect.Effect<unknown, Invalid> =>
+  Effect.suspend(() => {
+    if (text === "") return new Invalid({ message: "the body is empty. It must be JSON." })
+    if (!isShallowJson(text)) {
+      return new Invalid({ message: `the body is nested too deep: more than ${deepestJson} levels` })
+    }
+    try {
+      return Effect.succeed<unknown>(JSON.parse(text))
+    } catch {
+      return new Invalid({ message: "the body is not valid JSON" })
+    }
+  })
+
+type Decoder = (
+  value: unknown,
+  options: { readonly onExcessProperty?: "error" | "ignore" }
+) => Effect.Effect<unknown, Schema.SchemaError>
+
+const checkValue = (
+  what: "field" | "parameter",
+  schema: Schema.Top,
+  value: unknown,
+  options: { readonly onExcessProperty?: "error" | "ignore" }
+): Effect.Effect<void, Invalid> =>
+  (Schema.decodeUnknownEffect(schema) as Decoder)(value, options).pipe(
+    Effect.mapError(({ issue }) => new Invalid({ message: messageOf(what, issue, value) })),
+    Effect.asVoid
+  )
+
+const formatIssue = SchemaIssue.makeFormatterStandardSchemaV1({
+  leafHook: (issue) => {
+    if (issue._tag === "MissingKey") return "missing"
+    if (issue._tag === "UnexpectedKey") return "unknown"
+    return SchemaIssue.defaultLeafHook(issue)
+  }
+})
+
+const messageOf = (what: "field" | "parameter", issue: SchemaIssue.Issue, root: unknown): string => {
+  const [first] = formatIssue(issue).issues
+  const path = (first?.path ?? []).map((part) => typeof part === "object" ? part.key : part)
+  const name = shortened(path.map(String).join("."))
+  const message = first?.message ?? "invalid"
+  if (message === "missing") return `the ${what} ${name} is missing`
+  if (message === "unknown") return unknownName(what, name)
+  if (path.length === 0) return `the body is wrong. ${message}.`
+  // The message may end up in the log of a program.
+  if (/password|secret/.test(name)) return `the ${what} ${name} is wrong. ${message}.`
+  const value = path.reduce<unknown>((at, key) => Object(at)[key], root)
+  return `the ${what} ${name} is ${shortened(JSON.stringify(value) ?? "nothing")}. ${message}.`
+}
+
+const longest = 100
+
+const shortened = (text: string): string => text.length > longest ? `${text.slice(0, longest)}…` : text
+
+interface Route {
+  readonly method: string
+  readonly path: RegExp
+}
+
+let routes: ReadonlyArray<Route> | undefined
+
+const allRoutes = (): ReadonlyArray<Route> => {
+  const found: Array<Route> = []
+  HttpApi.reflect(Api, {
+    onGroup: () => {},
+    onEndpoint: ({ endpoint: { method, path } }) => {
+      const pattern = path.replace(/\/$/, "").replace(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`).replace(/:\w+/g, "[^/]+")
+      found.push({ method, path: new RegExp(`^${pattern}/?$`) })
+    }
+  })
+  return found
+}
+
+/** Gives a message to an error without one: for an unknown path, a wrong method, or a failure of the broker. */
+export const withMessage = (response: Response, request: Request): Response => {
+  if (response.status < 400 || response.headers.get("content-type")?.includes("json") === true) return response
+  const { pathname } = new URL(request.url)
+  const path = shortened(pathname)
+  if (response.status !== 404) {
+    const message = response.status >= 500
+      ? "the broker failed to answer; its log says why"
+      : `the broker cannot answer ${request.method} ${path}`
+    return Response.json({ _tag: response.status >= 500 ? "Failed" : "Invalid", message }, {
+      status: response.status
+    })
+  }
+  routes ??= allRoutes()
+  const methods = [...new Set(routes.filter((route) => route.path.test(pathname)).map(({ method }) => method))]
+  if (methods.length === 0 || methods.includes(request.method as Route["method"])) {
+    return Response.json({ _tag: "NotFound", message: `there is nothing at ${path}. /docs lists all requests.` }, {
+      status: 404
+    })
+  }
+  const message = `${path} does not answer ${request.method}, only ${methods.join(" and ")}`
+  return Response.json({ _tag: "MethodNotAllowed", message }, { status: 405, headers: { allow: methods.join(", ") } })
+}

@@ -1,0 +1,166 @@
+// The part of the management API for connected clients, and for what the node knows about one client id. Api.ts includes
+// it.
+// Invariant: no answer contains the payload of a message.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
+import { ClientEvent } from "./eventsApi.ts"
+import { Invalid, NotFound } from "./faults.ts"
+import { pageFields, pageQuery, paging } from "./pages.ts"
+
+export const Client = Schema.Struct({
+  client_id: Schema.String,
+  /** The node of the client, if several nodes answer. */
+  node: Schema.optional(Schema.String),
+  /** Null for a client without a user name. */
+  user_name: Schema.NullOr(Schema.String),
+  peer: Schema.String,
+  listener: Schema.String,
+  /** The protocol level: 3 for MQTT 3.1, 4 for 3.1.1, 5 for 5. */
+  protocol: Schema.Int,
+  subscriptions: Schema.Int,
+  /** Messages in the client's queue, and messages that it has not acknowledged yet. */
+  owed: Schema.Int,
+  connected_at: Schema.optional(Schema.Finite),
+  /** 0: the client may be silent for ever. */
+  keep_alive_seconds: Schema.optional(Schema.Int),
+  /** Clean Start, or Clean Session, of the CONNECT. */
+  clean_start: Schema.optional(Schema.Boolean),
+  /** How long the session outlives the connection. Null: for ever. */
+  expiry_seconds: Schema.optional(Schema.NullOr(Schema.Finite))
+})
+
+export const ClientsPage = Schema.Struct({ ...pageFields, clients: Schema.Array(Client) })
+
+export const clientsSorts = ["client_id", "owed", "connected_at"] as const
+
+export const ClientsQuery = Schema.Struct({
+  ...pageQuery,
+  sort: Schema.optional(Schema.Literals(clientsSorts)),
+  user_name: Schema.optional(Schema.String),
+  /** An IP address, or a network such as 10.0.0.0/8. */
+  address: Schema.optional(Schema.String),
+  listener: Schema.optional(Schema.String),
+  protocol: Schema.optional(Schema.FiniteFromString)
+})
+
+/** The connection of a client. */
+export const ClientConnected = Schema.Struct({
+  peer: Schema.String,
+  listener: Schema.String,
+  protocol: Schema.Int,
+  connected_at: Schema.Finite,
+  keep_alive_seconds: Schema.Int,
+  clean_start: Schema.Boolean,
+  /** The broker puts this text before all topics of the client. */
+  mountpoint: Schema.String,
+  /** The common name of the client's certificate. */
+  certificate_name: Schema.NullOr(Schema.String),
+  superuser: Schema.Boolean,
+  /** How many QoS 1 and 2 messages the client takes before it acknowledges one. */
+  receive_maximum: Schema.Int,
+  maximum_packet_size: Schema.Int
+})
+
+/** A message without its payload. */
+export const WaitingMessage = Schema.Struct({
+  topic: Schema.String,
+  qos: Schema.Int,
+  payload_bytes: Schema.Int,
+  received_at: Schema.Finite
+})
+
+export const ClientSubscription = Schema.Struct({
+  /** As the client wrote it, after its mount point. */
+  topic_filter: Schema.String,
+  qos: Schema.Int,
+  no_local: Schema.Boolean,
+  retain_as_published: Schema.Boolean,
+  retain_handling: Schema.Int,
+  /** 0: the subscription has no identifier. */
+  identifier: Schema.Int
+})
+
+export const ClientWill = Schema.Struct({
+  topic: Schema.String,
+  qos: Schema.Int,
+  retain: Schema.Boolean,
+  payload_bytes: Schema.Int,
+  delay_seconds: Schema.Int,
+  /** When the broker publishes the will. Null while the client is connected. */
+  due_at: Schema.NullOr(Schema.Finite)
+})
+
+export const ClientDetails = Schema.Struct({
+  client_id: Schema.String,
+  connected: Schema.Boolean,
+  user_name: Schema.NullOr(Schema.String),
+  /** Null if the client is not connected. */
+  connection: Schema.NullOr(ClientConnected),
+  session: Schema.Struct({
+    /** How long the session outlives the connection. Null: for ever. */
+    expiry_seconds: Schema.NullOr(Schema.Finite),
+    /** When the session ends if the client stays away. Null while it is connected, and for a session without end. */
+    expires_at: Schema.NullOr(Schema.Finite),
+    /** True if the session is on disk. */
+    stored: Schema.Boolean,
+    subscriptions: Schema.Int,
+    owed: Schema.Int
+  }),
+  /** The first 1,000 by their filters. `/api/v1/subscriptions` has all. */
+  subscriptions: Schema.Array(ClientSubscription),
+  /** Messages that wait until the client can take them. `messages` has the next 100. */
+  queue: Schema.Struct({
+    in_memory: Schema.Int,
+    bytes: Schema.Finite,
+    on_disk: Schema.Int,
+    messages: Schema.Array(WaitingMessage)
+  }),
+  /** Messages with QoS 1 and 2 that the client has not acknowledged. `messages` has the oldest 100. */
+  in_flight: Schema.Struct({
+    total: Schema.Int,
+    messages: Schema.Array(Schema.Struct({
+      packet_identifier: Schema.Int,
+      /** The packet that the broker waits for. */
+      awaits: Schema.Literals(["PUBACK", "PUBREC", "PUBCOMP"]),
+      /** Null after PUBREC, because the broker does not need the message any more. */
+      message: Schema.NullOr(WaitingMessage)
+    }))
+  }),
+  will: Schema.NullOr(ClientWill),
+  /** What happened to this client id on this node, the latest event last. */
+  events: Schema.Array(ClientEvent)
+})
+
+export type Client = typeof Client.Type
+export type ClientsPage = typeof ClientsPage.Type
+export type ClientsQuery = typeof ClientsQuery.Type
+export type ClientConnected = typeof ClientConnected.Type
+export type ClientDetails = typeof ClientDetails.Type
+export type ClientSubscription = typeof ClientSubscription.Type
+export type ClientWill = typeof ClientWill.Type
+export type WaitingMessage = typeof WaitingMessage.Type
+
+const params = { clientId: Schema.String }
+
+export class ClientsApi extends HttpApiGroup.make("clients").add(
+  HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }).annotateMerge(
+    about(
+      "List the connected clients",
+      `The filters user_name, address, listener and protocol narrow the list. ${paging}`
+    )
+  ),
+  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).annotateMerge(
+    about(
+      "Show a client",
+      "Answers for connected clients, and for sessions of clients that are away: connection, session, subscriptions, waiting messages and will."
+    )
+  ),
+  HttpApiEndpoint.delete("kick", "/:clientId", { params, success: HttpApiSchema.NoContent, error: NotFound })
+    .annotateMerge(
+      about(
+        "Disconnect a client",
+        "The session of the client stays, and the client may connect again. Ban it to keep it out."
+      )
+    )
+).prefix("/api/v1/clients").annotateMerge(about("Clients", "The clients that are connected to this node.")) {}

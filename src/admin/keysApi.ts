@@ -1,0 +1,53 @@
+// The part of the management API for the keys of the HTTP API. Api.ts includes it.
+// Invariant: only the answer to `add` contains a secret.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { keyRoles } from "../access/keys/ApiKey.ts"
+import { about } from "./about.ts"
+import { NotFound, Refused } from "./faults.ts"
+
+export const ListedKey = Schema.Struct({
+  name: Schema.String,
+  role: Schema.Literals(keyRoles),
+  /** A publisher may publish to topics that match one of these filters. Empty = all topics. */
+  topics: Schema.Array(Schema.String),
+  since: Schema.Finite,
+  /** Null for a key without end. */
+  expires_at: Schema.NullOr(Schema.Finite),
+  /** "store", or "file" for a key of http.keys_file. */
+  from: Schema.Literals(["store", "file"])
+})
+export const NewKey = Schema.Struct({
+  name: Schema.String,
+  role: Schema.optional(Schema.Literals(keyRoles)),
+  topics: Schema.optional(Schema.Array(Schema.String)),
+  /** Null or missing for a key without end. */
+  milliseconds: Schema.optional(Schema.NullOr(Schema.Finite))
+})
+export const AddedKey = Schema.Struct({
+  key: ListedKey,
+  secret: Schema.String,
+  /** Where programs on the machine of the node reach the HTTP API. Missing if HTTP listens on no port. */
+  url: Schema.optional(Schema.String)
+})
+
+export type ListedKey = typeof ListedKey.Type
+export type NewKey = typeof NewKey.Type
+export type AddedKey = typeof AddedKey.Type
+
+export class KeysApi extends HttpApiGroup.make("keys").add(
+  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListedKey) }).annotateMerge(
+    about("List the API keys", "No answer contains a secret.")
+  ),
+  HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }).annotateMerge(
+    about(
+      "Make an API key",
+      "Only this answer contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics."
+    )
+  ),
+  HttpApiEndpoint.delete("remove", "/:name", {
+    params: { name: Schema.String },
+    success: HttpApiSchema.NoContent,
+    error: [NotFound, Refused]
+  }).annotateMerge(about("Delete an API key", "The key stops working at once."))
+).prefix("/api/v1/keys").annotateMerge(about("Keys", "The keys with which programs use this API.")) {}

@@ -1,0 +1,88 @@
+// The part of the management API for message rules. `/api/v1/rules` has the access rules. This file has no server code.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import { about } from "./about.ts"
+import { missing } from "./allNodes/missing.ts"
+import { NotFound } from "./faults.ts"
+
+export const ListedMessageRule = Schema.Struct({
+  name: Schema.String,
+  /** "troubled" = its sink takes nothing now, and the results wait. "faulty" = its SQL or template is wrong. */
+  state: Schema.Literals(["running", "troubled", "disabled", "faulty"]),
+  /** Why it is in this state, for people. "" = it runs. */
+  reason: Schema.String,
+  /** "" = the results are published again. */
+  sink: Schema.String,
+  /** Results since the start: matched = written + set_aside + dropped + stored, once nothing is on its way. */
+  matched: Schema.Int,
+  written: Schema.Int,
+  /** Attempts that have failed because of the sink. */
+  retried: Schema.Int,
+  /** Results that the sink refuses for good. They are kept until somebody tries them again or deletes them. */
+  set_aside: Schema.Int,
+  /** Messages for which the rule had no result. */
+  without_result: Schema.Int,
+  /** Results that `on_change` or `every` has left out. */
+  left_out: Schema.Int,
+  /** The number of dropped results by reason. */
+  dropped: Schema.Record(Schema.String, Schema.Int),
+  /** Results that wait for the sink. */
+  stored: Schema.Int,
+  stored_bytes: Schema.Finite,
+  /** The age of the oldest of them. Null if there is none, or if it is not known. */
+  oldest_seconds: Schema.NullOr(Schema.Finite)
+})
+
+export const MessageRulesList = Schema.Struct({
+  /** The node that answers. */
+  node: Schema.String,
+  rules: Schema.Array(ListedMessageRule),
+  missing
+})
+
+export const SetAsideResult = Schema.Struct({
+  id: Schema.String,
+  at: Schema.Finite,
+  reason: Schema.String,
+  topic: Schema.String,
+  client_id: Schema.String,
+  result: Schema.Unknown
+})
+
+export const SetAsideList = Schema.Struct({
+  results: Schema.Array(SetAsideResult),
+  total: Schema.Int
+})
+
+export const SetAsideCount = Schema.Struct({ results: Schema.Int })
+
+export type ListedMessageRule = typeof ListedMessageRule.Type
+export type MessageRulesList = typeof MessageRulesList.Type
+export type SetAsideList = typeof SetAsideList.Type
+export type SetAsideCount = typeof SetAsideCount.Type
+
+const name = { params: { name: Schema.String } }
+
+export class MessageRulesApi extends HttpApiGroup.make("messageRules").add(
+  HttpApiEndpoint.get("list", "/", { success: MessageRulesList }).annotateMerge(
+    about("List the message rules", "Answers with the state of each rule and what became of its results.")
+  ),
+  HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedMessageRule, error: NotFound }).annotateMerge(
+    about("Show a message rule", "Answers with the same fields as the list.")
+  ),
+  HttpApiEndpoint.get("setAside", "/:name/set-aside", { ...name, success: SetAsideList, error: NotFound })
+    .annotateMerge(
+      about(
+        "List the refused results of a rule",
+        "Answers with the results that the sink refuses for good, at most 1,000."
+      )
+    ),
+  HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: SetAsideCount, error: NotFound })
+    .annotateMerge(
+      about("Try the refused results of a rule again", "Use it when the cause is mended. Answers with their number.")
+    ),
+  HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: SetAsideCount, error: NotFound })
+    .annotateMerge(about("Delete the refused results of a rule", "They are lost. Answers with their number."))
+).prefix("/api/v1/message-rules").annotateMerge(
+  about("Message rules", "SQL that picks messages and events, and writes the results elsewhere.")
+) {}

@@ -1,0 +1,104 @@
+// The part of the management API that publishes messages. Api.ts includes it. publishRequest.ts reads the requests and
+// writes the answers, because the general code would cost more than the publishing itself.
+// Invariant: a message over HTTP means the same as a PUBLISH of an MQTT client.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
+import { AllowedRoles, type CallerRole } from "./Caller.ts"
+
+const Pair = Schema.Tuple([Schema.String, Schema.String])
+
+/** The properties of MQTT 5 that travel with a message. */
+export const MessageProperties = Schema.Struct({
+  content_type: Schema.optional(Schema.String),
+  response_topic: Schema.optional(Schema.String),
+  /** In base64. */
+  correlation_data: Schema.optional(Schema.String),
+  /** In seconds. */
+  message_expiry_interval: Schema.optional(Schema.Int),
+  /** Pairs of name and value, or an object. */
+  user_properties: Schema.optional(
+    Schema.Union([Schema.Array(Pair), Schema.Record(Schema.String, Schema.String)])
+  ),
+  /** 1 if the payload is text in UTF-8. */
+  payload_format_indicator: Schema.optional(Schema.Literals([0, 1]))
+})
+
+export const NewMessage = Schema.Struct({
+  topic: Schema.String,
+  payload: Schema.String,
+  /** "text" if missing. */
+  payload_encoding: Schema.optional(Schema.Literals(["text", "base64"])),
+  /** 0 if missing. */
+  qos: Schema.optional(Schema.Literals([0, 1, 2])),
+  retain: Schema.optional(Schema.Boolean),
+  properties: Schema.optional(MessageProperties)
+})
+
+/** The result of one message. */
+export const PublishedMessage = Schema.Struct({
+  /** The name of the reason code of MQTT 5, such as "Success" or "Not Authorized". */
+  reason: Schema.String,
+  reason_code: Schema.Int,
+  /** The sessions of this node and the other nodes that got the message. */
+  receivers: Schema.Int
+})
+
+/** The result of a list. The answer to a list that was refused in part has it too. */
+export const PublishedList = Schema.Struct({ receivers: Schema.Int, results: Schema.Array(PublishedMessage) })
+
+const refusal = {
+  message: Schema.String,
+  reason: Schema.String,
+  reason_code: Schema.Int,
+  results: Schema.optional(Schema.Array(PublishedMessage))
+}
+
+/** A message is not valid. Then no message of the request was published. */
+export class MessageInvalid
+  extends Schema.TaggedError<MessageInvalid>()("MessageInvalid", refusal, { httpApiStatus: 400 }) {}
+
+/** The access rules refuse a message. */
+export class MessageDenied
+  extends Schema.TaggedError<MessageDenied>()("MessageDenied", refusal, { httpApiStatus: 403 }) {}
+
+/** The user publishes faster than its limit. */
+export class TooFast extends Schema.TaggedError<TooFast>()("TooFast", refusal, { httpApiStatus: 429 }) {}
+
+/** The store fails or is full. */
+export class NotStored extends Schema.TaggedError<NotStored>()("NotStored", refusal, { httpApiStatus: 503 }) {}
+
+export type NewMessage = typeof NewMessage.Type
+export type PublishedMessage = typeof PublishedMessage.Type
+export type PublishedList = typeof PublishedList.Type
+
+/** The roles that may publish. The rules of each caller say where. */
+export const publishers: ReadonlyArray<CallerRole> = ["administrator", "publisher", "user"]
+
+export const subscribers: ReadonlyArray<CallerRole> = ["administrator", "user"]
+
+export class MessagesApi extends HttpApiGroup.make("messages").add(
+  HttpApiEndpoint.post("publish", "/publish", {
+    payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
+    success: Schema.Union([PublishedMessage, PublishedList]),
+    error: [MessageInvalid, MessageDenied, TooFast, NotStored]
+  }).annotate(AllowedRoles, publishers).annotateMerge(
+    about(
+      "Publish one message or a list",
+      "The broker treats a message like a PUBLISH of an MQTT client with the rights of the caller. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published."
+    )
+  ),
+  HttpApiEndpoint.get("receive", "/messages", {
+    query: {
+      topic: Schema.Union([Schema.String, Schema.Array(Schema.String)]),
+      retained: Schema.optional(Schema.Literals(["true", "false"]))
+    },
+    success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
+    error: [MessageInvalid, MessageDenied, NotStored]
+  }).annotate(AllowedRoles, subscribers).annotateMerge(
+    about(
+      "Receive messages as a stream",
+      "Subscribes to each topic filter with the rights of the caller and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream."
+    )
+  )
+).prefix("/api/v1").annotateMerge(about("Messages", "Publishes and receives messages.")) {}

@@ -1,0 +1,36 @@
+// The part of the management API for the metrics of one process. The first worker of a node asks the others for theirs
+// here. Prometheus reads /metrics instead (web/metrics/). Api.ts includes this file.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import { about } from "./about.ts"
+
+const Family = Schema.Struct({
+  name: Schema.String,
+  type: Schema.Literals(["counter", "gauge", "histogram"]),
+  help: Schema.String,
+  /** How the values of several workers become those of their node. */
+  across: Schema.Literals(["sum", "same", "each"]),
+  samples: Schema.Array(Schema.Struct({
+    labels: Schema.Record(Schema.String, Schema.String),
+    /** For a histogram, the sum of all its values. */
+    value: Schema.Finite,
+    /** Only in a histogram: the number of values in each bucket. */
+    buckets: Schema.optional(Schema.Array(Schema.Finite))
+  }))
+})
+
+export const ProcessMetrics = Schema.Struct({
+  /** When the process started, in ms since 1970. */
+  started_at: Schema.Finite,
+  families: Schema.Array(Family)
+})
+export type ProcessMetrics = typeof ProcessMetrics.Type
+
+export class MetricsApi extends HttpApiGroup.make("metrics").add(
+  HttpApiEndpoint.get("metrics", "/", { success: ProcessMetrics }).annotateMerge(
+    about(
+      "Read the metrics as JSON",
+      "Has the metrics of one process. Prometheus reads /metrics, which adds up all workers of the node."
+    )
+  )
+).prefix("/api/v1/metrics").annotateMerge(about("Metrics", "Counters, times and limits of the node.")) {}

@@ -1,0 +1,78 @@
+// The format of all long lists in the management API, and the query parameters that they share. An answer has the
+// entries of one page, the number of all entries that match, and `next`: the value of `after` for the next page.
+// Invariant: an entry that is there all the time is on exactly one page, whatever comes and goes in between.
+import { Schema } from "effect"
+import { missing } from "./allNodes/missing.ts"
+
+export const defaultLimit = 1_000
+export const maximumLimit = 10_000
+
+/** The query parameters of every list. `sort` and the filters differ. */
+export const pageQuery = {
+  /** 1,000 by default and at most 10,000. */
+  limit: Schema.optional(Schema.FiniteFromString),
+  /** `next` of the page before. It is only valid with the same `sort` and `order`. */
+  after: Schema.optional(Schema.String),
+  order: Schema.optional(Schema.Literals(["asc", "desc"])),
+  /** Only entries whose name begins with this text, or contains it. Capital letters matter. */
+  prefix: Schema.optional(Schema.String),
+  search: Schema.optional(Schema.String)
+}
+
+/** For the descriptions of the endpoints. */
+export const paging =
+  "prefix and search find entries by their names. limit is 1,000 by default and at most 10,000. next in the answer is the value of after for the next page."
+
+/** The fields of every page beside its entries. */
+export const pageFields = {
+  /** How many entries match. */
+  total: Schema.Int,
+  /** Null on the last page. */
+  next: Schema.optional(Schema.NullOr(Schema.String)),
+  missing
+}
+
+/** Each row names its node if several nodes answer together. */
+export const nodeField = { node: Schema.optional(Schema.String) }
+
+export interface PageRequest {
+  readonly limit?: number | undefined
+  readonly after?: string | undefined
+  readonly order?: "asc" | "desc" | undefined
+  readonly prefix?: string | undefined
+  readonly search?: string | undefined
+}
+
+export interface Page<Row> {
+  readonly total: number
+  readonly next: string | null
+  readonly rows: ReadonlyArray<Row>
+  /** The position of each row, so that pages of several nodes can become one. */
+  readonly positions: ReadonlyArray<Position>
+}
+
+/** The position of an entry in a sorted list. `name` decides between entries with the same key. */
+export interface Position {
+  readonly key: string | number
+  readonly name: string
+}
+
+export const comparePositions = (one: Position, other: Position): number =>
+  one.key < other.key ? -1 : one.key > other.key ? 1 : one.name < other.name ? -1 : one.name > other.name ? 1 : 0
+
+export const writeCursor = ({ key, name }: Position): string =>
+  Buffer.from(JSON.stringify(key === name ? [name] : [name, key])).toString("base64url")
+
+/** Returns undefined if the text is no cursor. */
+export const readCursor = (text: string): Position | undefined => {
+  try {
+    const [name, key = name]: ReadonlyArray<unknown> = JSON.parse(Buffer.from(text, "base64url").toString())
+    if (typeof name !== "string" || (typeof key !== "string" && typeof key !== "number")) return undefined
+    return { key, name }
+  } catch {
+    return undefined
+  }
+}
+
+export const withinLimit = (asked: number | undefined, otherwise = defaultLimit): number =>
+  Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))

@@ -1,0 +1,20 @@
+// Implements the requests of pluginsApi.ts. Each calls one function of AdminNode.
+import { Effect } from "effect"
+import { HttpApiBuilder } from "effect/http-api"
+import type { AdminNode } from "./AdminNode.ts"
+import { Api, NotFound, type Refused } from "./Api.ts"
+
+export const pluginsHandlers = ({ name: node, plugins }: AdminNode) => {
+  const known = (name: string, change: Effect.Effect<boolean, Refused>): Effect.Effect<void, NotFound | Refused> =>
+    Effect.filterOrFail(
+      change,
+      (found) => found,
+      () => new NotFound({ message: `plugins.directory has no plugin ${name}` })
+    ).pipe(Effect.asVoid)
+  return HttpApiBuilder.group(Api, "plugins", (handlers) =>
+    Effect.succeed(handlers.handleAll({
+      list: () => Effect.sync(() => ({ node, plugins: plugins.list() })),
+      load: ({ params: { name } }) => known(name, plugins.load(name)),
+      unload: ({ params: { name } }) => known(name, plugins.unload(name))
+    })))
+}

@@ -1,0 +1,104 @@
+// Reads the messages of a request from JSON. Written by hand, because a list may have thousands of messages and an event
+// loop that reads them must not stop for long. The schema NewMessage in messagesApi.ts describes the same form.
+// Invariant: a fault names the field and what it has to be.
+import { Buffer } from "node:buffer"
+import type { PublishProperties, QoS, UserProperties } from "../mqtt/Packet.ts"
+
+/** A message as the caller has given it. Its topic and properties are not checked yet. */
+export interface GivenMessage {
+  readonly topic: string
+  readonly payload: Uint8Array
+  readonly qos: QoS
+  readonly retain: boolean
+  readonly properties: PublishProperties | null
+}
+
+/** A field is missing or has a wrong type. */
+export class FieldInvalid extends Error {
+  override readonly name = "FieldInvalid"
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+const isObject = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value)
+
+const fields: ReadonlySet<string> = new Set(["topic", "payload", "payload_encoding", "qos", "retain", "properties"])
+
+/** `name` is the place of the message in the request, such as "messages[3]". Throws FieldInvalid. */
+export const readMessage = (given: unknown, name = "the message"): GivenMessage => {
+  const invalid = (field: string, expected: string) => new FieldInvalid(`${field} of ${name} has to be ${expected}`)
+  if (!isObject(given)) throw new FieldInvalid(`${name} has to be an object with topic and payload`)
+  for (const field of Object.keys(given)) {
+    if (fields.has(field)) continue
+    throw new FieldInvalid(`${name} has the unknown field ${JSON.stringify(field.slice(0, 100))}`)
+  }
+  const { payload, payload_encoding: encoding = "text", properties, qos = 0, retain = false, topic } = given
+  if (typeof topic !== "string") throw invalid("topic", "a text")
+  if (typeof payload !== "string") throw invalid("payload", "a text")
+  if (encoding !== "text" && encoding !== "base64") throw invalid("payload_encoding", `"text" or "base64"`)
+  if (qos !== 0 && qos !== 1 && qos !== 2) throw invalid("qos", "0, 1 or 2")
+  if (typeof retain !== "boolean") throw invalid("retain", "true or false")
+  const bytes = encoding === "text" ? Buffer.from(payload) : bytesOf(payload)
+  if (bytes === undefined) throw invalid("payload", "valid base64")
+  return { topic, payload: bytes, qos, retain, properties: propertiesOf(properties, invalid) }
+}
+
+const base64 = /^[\w+/-]*={0,2}$/
+
+/** Returns undefined if the text is not base64. Accepts the form for URLs too. */
+export const bytesOf = (text: string): Buffer | undefined => base64.test(text) ? Buffer.from(text, "base64") : undefined
+
+const propertiesOf = (
+  given: unknown,
+  invalid: (field: string, expected: string) => FieldInvalid
+): PublishProperties | null => {
+  if (given === undefined || given === null) return null
+  if (!isObject(given)) throw invalid("properties", "an object")
+  const found: { -readonly [K in keyof PublishProperties]: PublishProperties[K] } = {}
+  const text = (field: string, value: unknown): string => {
+    if (typeof value !== "string") throw invalid(field, "a text")
+    return value
+  }
+  for (const [field, value] of Object.entries(given)) {
+    if (value === undefined || value === null) continue
+    switch (field) {
+      case "content_type":
+        found.contentType = text(field, value)
+        break
+      case "response_topic":
+        found.responseTopic = text(field, value)
+        break
+      case "correlation_data":
+        found.correlationData = bytesOf(text(field, value))
+        if (found.correlationData === undefined) throw invalid(field, "valid base64")
+        break
+      case "message_expiry_interval":
+        if (typeof value !== "number" || !Number.isInteger(value) || value < 0 || value > 0xffff_ffff) {
+          throw invalid(field, "a whole number of seconds")
+        }
+        found.messageExpiryInterval = value
+        break
+      case "payload_format_indicator":
+        if (value !== 0 && value !== 1) throw invalid(field, "0 or 1")
+        found.payloadFormatIndicator = value
+        break
+      case "user_properties":
+        found.userProperties = pairsOf(value, () => invalid(field, "pairs of texts, or an object with texts"))
+        break
+      default:
+        throw invalid("properties", `without ${JSON.stringify(field.slice(0, 100))}, which is no property of a message`)
+    }
+  }
+  return found
+}
+
+const pairsOf = (given: unknown, invalid: () => FieldInvalid): UserProperties => {
+  const pairs: ReadonlyArray<unknown> = Array.isArray(given) ? given : isObject(given) ? Object.entries(given) : [null]
+  return pairs.map((pair) => {
+    if (!Array.isArray(pair) || pair.length !== 2) throw invalid()
+    const [name, value]: ReadonlyArray<unknown> = pair
+    if (typeof name !== "string" || typeof value !== "string") throw invalid()
+    return [name, value]
+  })
+}

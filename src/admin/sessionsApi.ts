@@ -1,0 +1,126 @@
+// The part of the management API for sessions and their subscriptions. Api.ts includes it.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
+import { ClientDetails, ClientSubscription } from "./clientsApi.ts"
+import { Invalid, NotFound, Refused } from "./faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "./pages.ts"
+
+export const ListedSession = Schema.Struct({
+  ...nodeField,
+  client_id: Schema.String,
+  user_name: Schema.NullOr(Schema.String),
+  connected: Schema.Boolean,
+  /** True if the session is on disk. */
+  stored: Schema.Boolean,
+  /** How long the session outlives the connection. Null: for ever. */
+  expiry_seconds: Schema.NullOr(Schema.Finite),
+  /** When the session ends if the client stays away. Null while it is connected, and for a session without end. */
+  expires_at: Schema.NullOr(Schema.Finite),
+  subscriptions: Schema.Int,
+  /** Messages in the client's queue, and messages that it has not acknowledged yet. */
+  owed: Schema.Int
+})
+
+export const SessionsPage = Schema.Struct({ ...pageFields, sessions: Schema.Array(ListedSession) })
+
+export const sessionsSorts = ["client_id", "owed", "expires_at"] as const
+
+export const SessionsQuery = Schema.Struct({
+  ...pageQuery,
+  sort: Schema.optional(Schema.Literals(sessionsSorts)),
+  user_name: Schema.optional(Schema.String),
+  /** "false" for the sessions of clients that are away. */
+  connected: Schema.optional(Schema.Literals(["true", "false"]))
+})
+
+export const ListedSubscription = Schema.Struct({
+  ...nodeField,
+  client_id: Schema.String,
+  ...ClientSubscription.fields
+})
+
+export const SubscriptionsPage = Schema.Struct({ ...pageFields, subscriptions: Schema.Array(ListedSubscription) })
+
+export const subscriptionsSorts = ["client_id", "topic_filter"] as const
+
+export const SubscriptionsQuery = Schema.Struct({
+  ...pageQuery,
+  sort: Schema.optional(Schema.Literals(subscriptionsSorts)),
+  client_id: Schema.optional(Schema.String),
+  /** The whole filter. `prefix` and `search` find parts of it. */
+  topic_filter: Schema.optional(Schema.String),
+  qos: Schema.optional(Schema.FiniteFromString),
+  /** The name of a shared group, as in $share/NAME/topic. */
+  group: Schema.optional(Schema.String)
+})
+
+export const NewSubscription = Schema.Struct({
+  client_id: Schema.String,
+  topic_filter: Schema.String,
+  qos: Schema.optional(Schema.Literals([0, 1, 2])),
+  no_local: Schema.optional(Schema.Boolean),
+  retain_as_published: Schema.optional(Schema.Boolean),
+  /** Retained messages: 0 sends them, 1 only if the subscription did not exist, 2 never. */
+  retain_handling: Schema.optional(Schema.Literals([0, 1, 2])),
+  identifier: Schema.optional(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 268_435_455 })))
+})
+
+export type ListedSession = typeof ListedSession.Type
+export type SessionsPage = typeof SessionsPage.Type
+export type SessionsQuery = typeof SessionsQuery.Type
+export type ListedSubscription = typeof ListedSubscription.Type
+export type SubscriptionsPage = typeof SubscriptionsPage.Type
+export type SubscriptionsQuery = typeof SubscriptionsQuery.Type
+export type NewSubscription = typeof NewSubscription.Type
+
+const params = { clientId: Schema.String }
+
+export class SessionsApi extends HttpApiGroup.make("sessions").add(
+  HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: Invalid })
+    .annotateMerge(
+      about("List the sessions", `connected=false lists the sessions of clients that are away. ${paging}`)
+    ),
+  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).annotateMerge(
+    about("Show a session", "Gives the same answer as /api/v1/clients/ID.")
+  ),
+  HttpApiEndpoint.delete("end", "/:clientId", {
+    params,
+    success: HttpApiSchema.NoContent,
+    error: [NotFound, Refused]
+  }).annotateMerge(
+    about(
+      "End a session",
+      "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published."
+    )
+  )
+).prefix("/api/v1/sessions").annotateMerge(
+  about("Sessions", "The sessions of this node. A session may outlive the connection of its client.")
+) {}
+
+export class SubscriptionsApi extends HttpApiGroup.make("subscriptions").add(
+  HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid })
+    .annotateMerge(
+      about(
+        "List the subscriptions",
+        `Filters by client, topic filter, QoS and shared group. prefix and search apply to the topic filter. ${paging}`
+      )
+    ),
+  HttpApiEndpoint.post("add", "/", {
+    payload: NewSubscription,
+    success: ListedSubscription,
+    error: [NotFound, Refused]
+  }).annotateMerge(
+    about(
+      "Subscribe a client",
+      "Adds a subscription as if the client had sent it. The access rules of the client do not apply at first. They apply when the client connects again or the rules change. The filter includes the mount point of the client."
+    )
+  ),
+  HttpApiEndpoint.delete("remove", "/", {
+    query: { client_id: Schema.String, topic_filter: Schema.String },
+    success: HttpApiSchema.NoContent,
+    error: [NotFound, Refused]
+  }).annotateMerge(about("Unsubscribe a client", "Removes a subscription as if the client had sent UNSUBSCRIBE."))
+).prefix("/api/v1/subscriptions").annotateMerge(
+  about("Subscriptions", "The subscriptions of the sessions on this node.")
+) {}

@@ -1,0 +1,38 @@
+// Implements the requests of sessionsApi.ts. Each calls one function of AdminNode.
+import { Effect } from "effect"
+import { HttpApiBuilder } from "effect/http-api"
+import type { AdminNode } from "./AdminNode.ts"
+import { Api, NotFound } from "./Api.ts"
+import { pageAnswer } from "./pageAnswer.ts"
+
+const found = <A, E>(answer: Effect.Effect<A | undefined, E>, message: string): Effect.Effect<A, E | NotFound> =>
+  Effect.flatMap(
+    answer,
+    (value) => value === undefined ? Effect.fail(new NotFound({ message })) : Effect.succeed(value)
+  )
+
+export const sessionsHandlers = (node: AdminNode) =>
+  HttpApiBuilder.group(Api, "sessions", (handlers) =>
+    Effect.succeed(handlers.handleAll({
+      list: ({ query }) =>
+        Effect.flatMap(node.sessions.list(query), (page) => pageAnswer(node.inSlices, "sessions", page)),
+      show: ({ params: { clientId } }) => found(node.clients.show(clientId), noSession(clientId)),
+      end: ({ params: { clientId } }) => Effect.asVoid(found(node.sessions.end(clientId), noSession(clientId)))
+    })))
+
+export const subscriptionsHandlers = (node: AdminNode) =>
+  HttpApiBuilder.group(Api, "subscriptions", (handlers) =>
+    Effect.succeed(handlers.handleAll({
+      list: ({ query }) =>
+        Effect.flatMap(node.subscriptions.list(query), (page) => pageAnswer(node.inSlices, "subscriptions", page)),
+      add: ({ payload }) => found(node.subscriptions.add(payload), noSession(payload.client_id)),
+      remove: ({ query: { client_id, topic_filter } }) =>
+        Effect.asVoid(
+          found(
+            node.subscriptions.remove(client_id, topic_filter),
+            `client ${client_id} has no subscription ${topic_filter}`
+          )
+        )
+    })))
+
+const noSession = (clientId: string): string => `client ${clientId} has no session on this node`

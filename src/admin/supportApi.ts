@@ -1,0 +1,72 @@
+// The part of the management API for finding faults: the log level, the settings in force, and the diagnostics for bug
+// reports. Api.ts includes it.
+// Invariant: no answer contains a secret.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import { logLevels } from "../config/sections/log.ts"
+import { about } from "./about.ts"
+
+export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
+
+export const ListedSetting = Schema.Struct({
+  key: Schema.String,
+  /** As in the file: durations and sizes are texts. A secret is "********". */
+  value: Schema.Json,
+  /** "emqttd.toml:12", "EMQTTD_NODE__NAME", "--port" or "default". */
+  origin: Schema.String
+})
+export type ListedSetting = typeof ListedSetting.Type
+
+/** What a bug report needs. */
+export const Diagnostics = Schema.Struct({
+  contains: Schema.Array(Schema.String),
+  left_out: Schema.Array(Schema.String),
+  /** Each worker is a node. */
+  nodes: Schema.Array(Schema.Struct({
+    at: Schema.Finite,
+    version: Schema.String,
+    runtime: Schema.String,
+    system: Schema.Json,
+    status: Schema.Json,
+    counters: Schema.Json,
+    tree: Schema.Json,
+    /** Null outside of a cluster. */
+    cluster: Schema.Json,
+    settings: Schema.Array(ListedSetting),
+    log: Schema.Array(Schema.Struct({
+      at: Schema.Finite,
+      level: Schema.String,
+      message: Schema.String,
+      fields: Schema.Json
+    }))
+  }))
+})
+export type Diagnostics = typeof Diagnostics.Type
+
+export class SupportApi extends HttpApiGroup.make("support").add(
+  HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }).annotateMerge(
+    about("Show the log level", "The least important level that the node writes into its log.")
+  ),
+  HttpApiEndpoint.put("changeLogLevel", "/log/level", { payload: LogLevelSetting, success: LogLevelSetting })
+    .annotateMerge(
+      about(
+        "Change the log level",
+        "Takes effect at once, until the node restarts or reads its settings again."
+      )
+    ),
+  HttpApiEndpoint.get("settings", "/settings", { success: Schema.Array(ListedSetting) }).annotateMerge(
+    about(
+      "List the settings in force",
+      "Answers with every setting of the running node, and where it is set: file and line, environment variable, flag or default. Secrets are hidden."
+    )
+  ),
+  HttpApiEndpoint.get("diagnostics", "/diagnostics", {
+    query: { names: Schema.optional(Schema.Literals(["true", "false"])) },
+    success: Diagnostics
+  }).annotateMerge(
+    about(
+      "Collect what a bug report needs",
+      "Answers with version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true."
+    )
+  )
+).prefix("/api/v1").annotateMerge(about("Support", "Log level, settings and diagnostics.")) {}

@@ -1,0 +1,47 @@
+// Makes the function that reads the sources of `[authorization]`, at the start and at each reload. Rules with a fault
+// are never in force. When new rules come into force, the connections that the former ones hold are closed.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Clock, Effect, Exit, Scope } from "effect"
+import type { Authorization } from "../../access/rules/Authorization.ts"
+import type { SourceParts } from "../../access/rules/HttpRules.ts"
+import { loadRules, type RulesInvalid } from "../../access/rules/loadRules.ts"
+import { forEachDatabase } from "../../config/sections/databases.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { Counters } from "../../metrics/Counters.ts"
+import { EventLog, type LogSink } from "../../metrics/EventLog.ts"
+
+export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
+
+export const makeRulesReader = (parts: Omit<SourceParts, "fork">): Effect.Effect<ReadRules, never, Scope.Scope> =>
+  Effect.gen(function* () {
+    const run = Effect.runForkWith(yield* Effect.context<never>())
+    const fork = (effect: Effect.Effect<void>) => {
+      const fiber = run(effect)
+      return () => fiber.interruptUnsafe()
+    }
+    const known = forEachDatabase(() => new WeakMap())
+    let inForce = Scope.makeUnsafe()
+    yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
+    return (settings) =>
+      Effect.suspend(() => {
+        const next = Scope.makeUnsafe()
+        return loadRules(settings, { ...parts, fork }, known).pipe(
+          Effect.provide(NodeFileSystem.layer),
+          Scope.provide(next),
+          Effect.onExit((exit) => {
+            const former = Exit.isSuccess(exit) ? inForce : next
+            if (Exit.isSuccess(exit)) inForce = next
+            return Scope.close(former, Exit.void)
+          })
+        )
+      })
+  })
+
+/** For commands that evaluate rules without a running node. `sink` gets the warnings about the rules. */
+export const makeRulesReaderWith = (sink: LogSink): Effect.Effect<ReadRules, never, Scope.Scope> =>
+  Effect.flatMap(Clock.Clock, (clock) => {
+    const now = () => clock.currentTimeMillisUnsafe()
+    return makeRulesReader({ log: new EventLog(sink, now, 1_000), counters: new Counters(), now })
+  })
+
+export const makeRulesReaderAlone: Effect.Effect<ReadRules, never, Scope.Scope> = makeRulesReaderWith(() => {})

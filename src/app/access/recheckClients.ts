@@ -1,0 +1,104 @@
+// Checks connected clients again after a reload and whenever access rules are added or removed. Each session checks its
+// own subscriptions in its own turn. Clients that are still allowed notice nothing. The clients are checked in batches,
+// with a pause after each, so a large broker keeps serving.
+import { Effect, Queue } from "effect"
+import { chainFor } from "../../access/authentication/Authentication.ts"
+import { offersScram } from "../../access/scram/Scram.ts"
+import type { UserDatabase } from "../../access/users/UserDatabase.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Connection } from "../../connection/Connection.ts"
+import type { Listener } from "../../listener/Listener.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { ChildSpec } from "../../otp/ChildSpec.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import { applyChangedRules } from "../../session/access/applyRules.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+
+export interface CheckedBroker {
+  readonly services: Pick<ConnectionServices, "authentication" | "counters" | "log" | "rules" | "scheduler">
+  readonly sessions: Sessions
+  readonly listeners: Pick<Listeners, "open">
+  readonly builtIn: { readonly users: Pick<UserDatabase, "find"> }
+}
+
+const atATime = 256
+
+/**
+ * Returns why the client would be refused now, as far as that can be said without its password. Undefined means that it
+ * may stay.
+ */
+const reasonToDisconnect = (
+  { builtIn, services }: CheckedBroker,
+  settings: Settings,
+  listener: Listener,
+  { socket, subject }: Connection
+): string | undefined => {
+  const { address = "", by, certificateName, clientId, listener: name = "", superuser, userName } = subject
+  if (!listener.admits(address)) return "its listener does not allow its address any more"
+  // SCRAM is no authenticator of the chain. It uses the same users as the authenticator "users".
+  if (by?.startsWith("SCRAM-") === true) {
+    if (!offersScram(settings, name)) return "its listener does not offer SCRAM any more"
+    const { key } = settings.auth_users
+    const user = builtIn.users.find((key === "client_id" ? clientId : userName) ?? "")
+    if (user === undefined) return "there is no such user any more"
+    return superuser && !user.superuser ? "it is no superuser any more" : undefined
+  }
+  const certificateSubject = socket.peerCertificate?.distinguishedName
+  const who = { clientId, userName, address, certificateName, certificateSubject, listener: name, superuser }
+  if (by === undefined || chainFor(services.authentication, name).stillAllows(by, who)) return undefined
+  return `${by} does not allow it any more`
+}
+
+export const recheckClients = Effect.fn("recheckClients")(function* (
+  broker: CheckedBroker,
+  settings: Settings
+): Effect.fn.Return<void> {
+  const { authentication, authorization } = settings
+  const { services, sessions } = broker
+  const check = (listener: Listener, connection: Connection): void => {
+    // The client is not authenticated yet. The chain in force will judge it, or will check its answer again
+    // (ConnectAttempt.ts).
+    if (!connection.connected && connection.subject.by === undefined) return
+    const { clientId } = connection
+    const reason = authentication.whenRevoked === "keep"
+      ? undefined
+      : reasonToDisconnect(broker, settings, listener, connection)
+    if (reason !== undefined) {
+      services.counters.connections_revoked_total++
+      services.log.warning("client disconnected: not allowed any more", {
+        client_id: clientId,
+        user_name: connection.subject.userName,
+        reason
+      })
+      const told = "not allowed any more"
+      const detail = `${told}: ${reason}`
+      return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: told, detail })
+    }
+    // The session may be attached already while the CONNACK still waits for the store.
+    const session = sessions.get(clientId)
+    session?.command({ _tag: "Step", run: () => applyChangedRules(session, authorization.whenRevoked) })
+  }
+  for (const listener of broker.listeners.open) {
+    const connections = [...listener.connections]
+    for (let at = 0; at < connections.length; at += atATime) {
+      for (const connection of connections.slice(at, at + atATime)) check(listener, connection)
+      yield* Effect.sleep(0)
+    }
+  }
+})
+
+/**
+ * A child of the supervision tree. If several changes come at once, the clients are checked once, after the last
+ * change.
+ */
+export const clientRecheck = (broker: CheckedBroker, settings: () => Settings): ChildSpec => {
+  const changes = Effect.runSync(Queue.sliding<true>(1))
+  broker.services.rules.replaced = () => void Queue.offerUnsafe(changes, true)
+  return {
+    id: "rejudging",
+    kind: "worker",
+    restart: "permanent",
+    start: Effect.forever(Effect.andThen(Queue.take(changes), Effect.suspend(() => recheckClients(broker, settings()))))
+  }
+}

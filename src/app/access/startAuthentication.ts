@@ -1,0 +1,138 @@
+// Makes the authentication chains from the settings, at the start and at each reload. New chains replace the former
+// ones at once. A chain with a fault is never used. The connections and files of a former chain are closed when no
+// client waits for its answer any more.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Effect, Exit, Scope } from "effect"
+import { Authentication, type AuthenticationInForce } from "../../access/authentication/Authentication.ts"
+import type { Authenticator } from "../../access/authentication/Authenticator.ts"
+import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
+import {
+  type AuthenticationInvalid,
+  type AuthenticatorParts,
+  makeAllAuthenticators,
+  unknownClientReason
+} from "../../access/authentication/makeAuthenticators.ts"
+import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+
+export interface ReloadableAuthentication {
+  readonly inForce: AuthenticationInForce
+  /** Clears the answers that the chains remember, because users have changed. */
+  readonly forget: () => void
+  /** If the new settings have a fault, the former chain stays in force. */
+  readonly reload: (settings: Settings) => Effect.Effect<void, AuthenticationInvalid>
+}
+
+interface Made {
+  readonly chain: Authentication
+  readonly byListener: ReadonlyMap<string, Authentication>
+  /** The names of all listeners in the settings that this was made from. */
+  readonly listeners: ReadonlySet<string>
+  /** The settings of listeners that have no authenticators of their own. */
+  readonly commonSettings: string
+  readonly close: Effect.Effect<void>
+}
+
+export const startAuthentication = Effect.fn("startAuthentication")(function* (
+  settings: Settings,
+  given: Omit<AuthenticatorParts, "passwords">
+): Effect.fn.Return<ReloadableAuthentication, AuthenticationInvalid, Scope.Scope> {
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  const fork = (effect: Effect.Effect<void>): () => void => {
+    const fiber = run(effect)
+    return () => fiber.interruptUnsafe()
+  }
+  const passwords = new PasswordChecks(settings.authentication, given.counters)
+  const guard = new FailureGuard(settings.authentication)
+  const load = { waiting: 0 }
+  const parts: AuthenticatorParts = { ...given, passwords }
+  const make = Effect.fnUntraced(function* (from: Settings): Effect.fn.Return<Made, AuthenticationInvalid> {
+    const scope = yield* Scope.make()
+    const close = Scope.close(scope, Exit.void)
+    const { byListener, common } = yield* makeAllAuthenticators(from, parts).pipe(
+      Effect.provideService(Scope.Scope, scope),
+      Effect.provide(NodeFileSystem.layer),
+      Effect.onError(() => close)
+    )
+    const { counters, log, now } = parts
+    const makeChain = (authenticators: ReadonlyArray<Authenticator>, listener?: string) =>
+      new Authentication(authenticators, {
+        ...from.authentication,
+        unknownClientReason: unknownClientReason(from, listener),
+        counters,
+        log,
+        now,
+        guard,
+        load,
+        fork
+      })
+    return {
+      chain: makeChain(common),
+      byListener: new Map([...byListener].map(([name, authenticators]) => [name, makeChain(authenticators, name)])),
+      listeners: new Set(from.listeners.map(({ name }) => name)),
+      commonSettings: commonSettingsOf(from),
+      close
+    }
+  })
+  let made = yield* make(settings)
+  const inForce: AuthenticationInForce = { chain: made.chain, byListener: made.byListener }
+  /**
+   * If a reload adds listeners and their authenticators cannot be made, the new listeners refuse everybody. The
+   * authenticators that stay in force were not meant for them.
+   */
+  const refuseOnNewListeners = (next: Settings): void => {
+    const isOther = commonSettingsOf(next) !== made.commonSettings
+    const added = next.listeners.filter(({ authentication, name }) =>
+      (isOther || authentication.length > 0) && !made.listeners.has(name)
+    )
+    if (added.length === 0) return
+    const { counters, log, now } = parts
+    const options = {
+      ...next.authentication,
+      unknownClientReason: unknownClientReason(next),
+      counters,
+      log,
+      now,
+      guard,
+      fork
+    }
+    const closed = added.map(({ name }) => [name, new Authentication([closedAuthenticator(name)], options)] as const)
+    inForce.byListener = new Map([...made.byListener, ...closed])
+  }
+  yield* Effect.addFinalizer(() => made.close)
+  return {
+    inForce,
+    forget: () => {
+      for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()
+    },
+    reload: (next) =>
+      make(next).pipe(
+        Effect.tapError(() => Effect.sync(() => refuseOnNewListeners(next))),
+        Effect.flatMap((fresh) => {
+          const former = made
+          made = fresh
+          inForce.chain = fresh.chain
+          inForce.byListener = fresh.byListener
+          const chains = [former.chain, ...former.byListener.values()]
+          let left = chains.length
+          for (const chain of chains) chain.retire(() => --left === 0 && void fork(former.close))
+          guard.change(next.authentication)
+          return passwords.change(next.authentication)
+        })
+      )
+  }
+})
+
+const commonSettingsOf = ({ access, authentication }: Settings): string =>
+  JSON.stringify([authentication.links, access.anonymous])
+
+const closedAuthenticator = (listener: string): Authenticator => ({
+  name: `listeners.${listener}.authentication`,
+  cacheable: false,
+  check: () => ({
+    _tag: "Deny",
+    reasonCode: ReasonCode.ServerUnavailable,
+    reason: `the authentication of listener ${listener} is not in force: the log of the last reload says why`
+  })
+})

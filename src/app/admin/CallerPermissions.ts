@@ -1,0 +1,44 @@
+// Keeps the permissions of callers of the HTTP API between their requests, because each holds answers of the access
+// rules that would otherwise be fetched again for every request.
+// Invariants: two requests at the same time never share permissions. The number of kept ones is limited.
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+
+const keptAtMost = 1_000
+
+export class CallerPermissions {
+  private readonly services: Pick<SessionServices, "rules" | "settings">
+  private readonly idle = new Map<string, Permissions>()
+
+  constructor(services: Pick<SessionServices, "rules" | "settings">) {
+    this.services = services
+  }
+
+  take(subject: Subject): Permissions {
+    const key = keyOf(subject)
+    const kept = key === undefined ? undefined : this.idle.get(key)
+    if (key !== undefined && kept !== undefined) {
+      this.idle.delete(key)
+      return kept
+    }
+    const { rules, settings } = this.services
+    return new Permissions(rules, subject, settings.authorization.cacheSize)
+  }
+
+  giveBack(subject: Subject, permissions: Permissions): void {
+    const key = keyOf(subject)
+    if (key === undefined) return
+    if (this.idle.size >= keptAtMost) {
+      for (const oldest of this.idle.keys()) {
+        this.idle.delete(oldest)
+        break
+      }
+    }
+    this.idle.set(key, permissions)
+  }
+}
+
+/** Undefined if making the permissions again costs nothing, or if the caller has rules of its own. */
+const keyOf = ({ address, by, clientId, listener, rules, superuser, userName }: Subject): string | undefined =>
+  superuser || rules !== undefined ? undefined : JSON.stringify([clientId, userName, address, listener, by])

@@ -1,0 +1,102 @@
+// Limits how fast callers publish over HTTP. An MQTT user has the rates of `[limits]`, for all its requests together as
+// for one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have none.
+// Invariant: the number of callers whose rate is remembered is limited.
+import type { CallerFacts } from "../../admin/Caller.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { TokenBucket } from "../../connection/TokenBucket.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+
+const rememberedAtMost = 10_000
+
+/** A limit that a caller is above. */
+export interface Excess {
+  readonly setting: string
+  /** The time until the caller may publish again. */
+  readonly waitMillis: number
+}
+
+interface Buckets {
+  readonly messages: TokenBucket
+  readonly bytes: TokenBucket
+}
+
+export interface RateParts {
+  readonly counters: Pick<Counters, "messages_rate_refused_total" | "messages_refused_total" | "quota_exceeded_total">
+  readonly log: Pick<EventLog, "about">
+}
+
+/** 0 = no limit. */
+interface Rates {
+  readonly messageRate: number
+  readonly messageBurst: number
+  readonly byteRate: number
+  readonly byteBurst: number
+}
+
+const ratesOf = ({ isKey, role }: CallerFacts, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
+  role === "user"
+    ? limits
+    : { messageRate: isKey === true ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
+
+export class CallerRates {
+  private readonly parts: RateParts
+  private readonly byCaller = new Map<string, Buckets>()
+
+  constructor(parts: RateParts) {
+    this.parts = parts
+  }
+
+  /** Returns undefined if the caller may publish these messages. Then they count. */
+  excessOf(
+    caller: CallerFacts,
+    settings: Pick<Settings, "http" | "limits">,
+    messages: number,
+    bytes: number,
+    now: number
+  ): Excess | undefined {
+    const rates = ratesOf(caller, settings)
+    if (rates.messageRate === 0 && rates.byteRate === 0) return undefined
+    const buckets = this.bucketsOf(caller, rates, now)
+    const messagesWait = buckets.messages.waitMillis(now)
+    const waitMillis = Math.max(messagesWait, buckets.bytes.waitMillis(now))
+    if (waitMillis === 0) {
+      buckets.messages.take(messages, now)
+      buckets.bytes.take(bytes, now)
+      return undefined
+    }
+    const { counters, log } = this.parts
+    counters.messages_rate_refused_total += messages
+    counters.messages_refused_total += messages
+    counters.quota_exceeded_total += messages
+    const setting = caller.role !== "user"
+      ? "http.max_publish_rate"
+      : waitMillis === messagesWait
+      ? "limits.message_rate"
+      : "limits.byte_rate"
+    log.about(caller.name, "warning", "messages over HTTP refused: too fast", { caller: caller.name, limit: setting })
+    return { setting, waitMillis }
+  }
+
+  private bucketsOf({ isKey, subject }: CallerFacts, rates: Rates, now: number): Buckets {
+    const messageRate = rates.messageRate || Infinity
+    const byteRate = rates.byteRate || Infinity
+    const caller = `${isKey === true ? "key" : "user"} ${subject.clientId}`
+    const known = this.byCaller.get(caller)
+    this.byCaller.delete(caller)
+    const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
+      known.bytes.sets(byteRate, rates.byteBurst)
+    const buckets = isValid ? known : {
+      messages: new TokenBucket(messageRate, rates.messageBurst, now),
+      bytes: new TokenBucket(byteRate, rates.byteBurst, now)
+    }
+    if (this.byCaller.size >= rememberedAtMost) {
+      for (const longestInactive of this.byCaller.keys()) {
+        this.byCaller.delete(longestInactive)
+        break
+      }
+    }
+    this.byCaller.set(caller, buckets)
+    return buckets
+  }
+}

@@ -1,0 +1,219 @@
+// What the management API tells about clients. It reads plain values of the sessions and their connections.
+// Invariant: reading changes nothing, not even parts of a session that are made when they are first needed.
+import { Effect } from "effect"
+import { AddressRange } from "../../access/rules/AddressRange.ts"
+import type { AdminClients } from "../../admin/AdminNode.ts"
+import type {
+  Client,
+  ClientConnected,
+  ClientDetails,
+  ClientsQuery,
+  ClientSubscription,
+  ClientWill,
+  WaitingMessage
+} from "../../admin/clientsApi.ts"
+import type { ClientEvent } from "../../admin/eventsApi.ts"
+import { Invalid } from "../../admin/faults.ts"
+import type { InSlices } from "../../admin/pageAnswer.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { SteadyClock } from "../../otp/SteadyClock.ts"
+import type { Subscription } from "../../router/Subscription.ts"
+import type { ClientConnection } from "../../session/ClientConnection.ts"
+import { ExchangeState } from "../../session/outgoing/InflightWindow.ts"
+import type { Outgoing } from "../../session/outgoing/Outgoing.ts"
+import type { Session } from "../../session/Session.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { LastWill } from "../../session/will/LastWill.ts"
+import { FirstRows } from "./pages/FirstRows.ts"
+import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+
+export interface AdminSessionsParts {
+  readonly sessions: Sessions
+  readonly clock: SteadyClock
+  readonly inSlices: InSlices
+  readonly events: (clientId: string) => ReadonlyArray<ClientEvent>
+}
+
+const subscriptionsShown = 1_000
+const messagesShown = 100
+
+export const adminClients = ({ clock, events, inSlices, sessions }: AdminSessionsParts): AdminClients => ({
+  list: (query) =>
+    Effect.gen(function* () {
+      yield* checkCursor(query)
+      const matches = yield* clientFilter(query)
+      const { sort } = query
+      return yield* inSlices(() =>
+        makePage(query, {
+          entries: connectedOf(sessions),
+          nameOf: ({ session }) => session.clientId,
+          keyOf: sort === "owed"
+            ? ({ session }) => session.owed
+            : sort === "connected_at"
+            ? ({ client }) => clock.toSystemTime(client.connectedAt)
+            : undefined,
+          matches: ({ client }) => matches(client),
+          rowOf: (connected) => clientRow(connected, clock)
+        })
+      )
+    }),
+  show: (clientId) =>
+    Effect.gen(function* () {
+      const subscriptions = yield* inSlices(() => {
+        const all = sessions.get(clientId)?.subscriptions
+        return makePage({ limit: subscriptionsShown }, {
+          entries: all ? atMost(all.size, all.values()) : [],
+          nameOf: ({ topicFilter }) => topicFilter,
+          matches: () => true,
+          rowOf: subscriptionRow
+        })
+      })
+      const session = sessions.get(clientId)
+      if (session === undefined || session.isFinished) return undefined
+      return { ...detailsOf(session, subscriptions.rows, clock), events: events(clientId) }
+    })
+})
+
+interface Connected {
+  readonly session: Session
+  readonly client: ClientConnection
+}
+
+function* connectedOf(sessions: Sessions): Iterable<Connected | undefined> {
+  for (const session of atMost(sessions.size, sessions.all())) {
+    const { client } = session
+    yield client === null || !client.accepting ? undefined : { session, client }
+  }
+}
+
+const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnection) => boolean, Invalid> => {
+  const { address, listener, protocol, user_name } = query
+  const range = address === undefined ? undefined : AddressRange.parse(address)
+  if (address !== undefined && range === undefined) {
+    return Effect.fail(
+      new Invalid({
+        message: `address: expected an IP address or a network, as in 10.0.0.0/8, not ${JSON.stringify(address)}`
+      })
+    )
+  }
+  return Effect.succeed(({ subject, version }) =>
+    (user_name === undefined || subject.userName === user_name) &&
+    (listener === undefined || subject.listener === listener) &&
+    (protocol === undefined || version === protocol) &&
+    (range === undefined || (subject.address !== undefined && range.contains(subject.address)))
+  )
+}
+
+/** Null stands for "never" and "for ever". */
+export const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
+
+const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client => ({
+  client_id: session.clientId,
+  user_name: client.subject.userName ?? null,
+  peer: client.peer,
+  listener: client.subject.listener ?? "",
+  protocol: client.version,
+  subscriptions: session.subscriptions?.size ?? 0,
+  owed: session.owed,
+  connected_at: clock.toSystemTime(client.connectedAt),
+  keep_alive_seconds: client.keepAliveSeconds,
+  clean_start: client.cleanStart,
+  expiry_seconds: secondsOf(session.expiryMillis)
+})
+
+export const subscriptionRow = (subscription: Subscription): ClientSubscription => ({
+  topic_filter: subscription.topicFilter,
+  qos: subscription.qos,
+  no_local: subscription.noLocal,
+  retain_as_published: subscription.retainAsPublished,
+  retain_handling: subscription.retainHandling,
+  identifier: subscription.subscriptionIdentifier
+})
+
+const connectionOf = (client: ClientConnection, clock: SteadyClock): ClientConnected => ({
+  peer: client.peer,
+  listener: client.subject.listener ?? "",
+  protocol: client.version,
+  connected_at: clock.toSystemTime(client.connectedAt),
+  keep_alive_seconds: client.keepAliveSeconds,
+  clean_start: client.cleanStart,
+  mountpoint: client.mountpoint,
+  certificate_name: client.subject.certificateName ?? null,
+  superuser: client.subject.superuser,
+  receive_maximum: client.receiveMaximum,
+  maximum_packet_size: client.maximumPacketSize
+})
+
+const detailsOf = (
+  session: Session,
+  subscriptions: ReadonlyArray<ClientSubscription>,
+  clock: SteadyClock
+): Omit<ClientDetails, "events"> => {
+  const { client, clientId, details, durable, expiryMillis, owed, userName } = session
+  const { expiresAt, outgoing, stored, will } = details
+  return {
+    client_id: clientId,
+    connected: client !== null && client.accepting,
+    user_name: userName ?? null,
+    connection: client === null || !client.accepting ? null : connectionOf(client, clock),
+    session: {
+      expiry_seconds: secondsOf(expiryMillis),
+      expires_at: expiresAt === Infinity ? null : clock.toSystemTime(expiresAt),
+      stored: durable !== null,
+      subscriptions: session.subscriptions?.size ?? 0,
+      owed
+    },
+    subscriptions,
+    queue: {
+      in_memory: outgoing?.queue.size ?? 0,
+      bytes: outgoing?.queue.bytes ?? 0,
+      on_disk: outgoing === null ? stored : outgoing.owed - outgoing.queue.size - outgoing.inflight.size,
+      messages: outgoing?.queue.first(messagesShown).map(({ message }) => waiting(message, clock)) ?? []
+    },
+    in_flight: { total: outgoing?.inflight.size ?? 0, messages: outgoing === null ? [] : inFlight(outgoing, clock) },
+    will: willOf(will, clock)
+  }
+}
+
+const waiting = ({ payloadLength, qos, receivedAt, topic }: Message, clock: SteadyClock): WaitingMessage => ({
+  topic,
+  qos,
+  payload_bytes: payloadLength,
+  received_at: clock.toSystemTime(receivedAt)
+})
+
+type InFlight = ClientDetails["in_flight"]["messages"][number]
+
+const awaits = {
+  [ExchangeState.Free]: "PUBACK",
+  [ExchangeState.AwaitingPuback]: "PUBACK",
+  [ExchangeState.AwaitingPubrec]: "PUBREC",
+  [ExchangeState.AwaitingPubcomp]: "PUBCOMP"
+} as const
+
+const inFlight = ({ inflight }: Outgoing, clock: SteadyClock): ReadonlyArray<InFlight> => {
+  const oldest = new FirstRows<InFlight>(messagesShown)
+  for (const { message, order, packetIdentifier, state } of inflight.unordered()) {
+    const position = { key: order, name: "" }
+    if (!oldest.accepts(position)) continue
+    oldest.add(position, {
+      packet_identifier: packetIdentifier,
+      awaits: awaits[state],
+      message: message === null ? null : waiting(message, clock)
+    })
+  }
+  return oldest.takeAll()
+}
+
+const willOf = (will: LastWill | null, clock: SteadyClock): ClientWill | null => {
+  const content = will?.content
+  if (will === null || content === undefined) return null
+  return {
+    topic: content.topic,
+    qos: content.qos,
+    retain: content.retain,
+    payload_bytes: content.payload.length,
+    delay_seconds: content.delayIntervalSeconds,
+    due_at: will.dueAt === Infinity ? null : clock.toSystemTime(will.dueAt)
+  }
+}

@@ -1,0 +1,76 @@
+// Answers the requests of the management API about message rules.
+import { Effect } from "effect"
+import type { AdminMessageRules } from "../../admin/AdminMessageRules.ts"
+import type { ListedMessageRule } from "../../admin/messageRulesApi.ts"
+import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { RunningMessageRules } from "../startMessageRules.ts"
+import { logChange } from "./logChange.ts"
+
+/** The answer must not become too long. */
+const mostListed = 1_000
+
+interface Parts {
+  readonly messageRules: Pick<RunningMessageRules, "current">
+  readonly log: EventLog
+}
+
+export const adminMessageRules = ({ log, messageRules }: Parts): AdminMessageRules => {
+  const change = (what: string, name: string, run: () => number | undefined) =>
+    Effect.gen(function* () {
+      const results = run()
+      if (results !== undefined) yield* logChange(log, what, { rule: name, results })
+      return results
+    })
+  return {
+    list: Effect.suspend(() =>
+      Effect.map(
+        messageRules.current?.readWaiting ?? Effect.void,
+        () => (messageRules.current?.list() ?? []).map(rowOf)
+      )
+    ),
+    setAside: (name) => {
+      const refused = messageRules.current?.setAsideOf(name)
+      return refused === undefined ? undefined : {
+        total: refused.length,
+        results: refused.slice(0, mostListed).map(({ at, reason, result }) => ({
+          id: result.id,
+          at,
+          reason,
+          topic: result.topic,
+          client_id: result.clientId,
+          result: result.fields
+        }))
+      }
+    },
+    retry: (name) =>
+      change(
+        "refused results of a message rule tried again by the administrator",
+        name,
+        () => messageRules.current?.retry(name)
+      ),
+    discard: (name) =>
+      change(
+        "refused results of a message rule deleted by the administrator",
+        name,
+        () => messageRules.current?.discard(name)
+      )
+  }
+}
+
+const rowOf = (rule: RuleStatus): ListedMessageRule => ({
+  name: rule.name,
+  state: rule.state,
+  reason: rule.reason,
+  sink: rule.sink,
+  matched: rule.matched,
+  written: rule.written,
+  retried: rule.retried,
+  set_aside: rule.setAside,
+  without_result: rule.withoutResult,
+  left_out: rule.leftOut,
+  dropped: rule.dropped,
+  stored: rule.stored,
+  stored_bytes: rule.storedBytes,
+  oldest_seconds: rule.oldestMillis === undefined ? null : rule.oldestMillis / 1000
+})

@@ -1,0 +1,205 @@
+// Answers the management API from the parts of the broker. It changes a part only by messages, as all other parts do.
+import packageJson from "../../../package.json" with { type: "json" }
+import { Effect } from "effect"
+import type { RulesInvalid } from "../../access/rules/loadRules.ts"
+import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"
+import type { ListenerStatus, Reloaded } from "../../admin/Api.ts"
+import type { LoginLink } from "../../admin/dashboardApi.ts"
+import type { Refused } from "../../admin/faults.ts"
+import type { Connection } from "../../connection/Connection.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import type { Overload } from "../../listener/Overload.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { TreeNode } from "../../otp/ChildSpec.ts"
+import { memoryLimit } from "../../platform/memoryLimit.ts"
+import { runtimeName } from "../../platform/runtimeName.ts"
+import { inSlices, type Work } from "../../otp/inSlices.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
+import { adminBans } from "./adminBans.ts"
+import type { HttpAddress } from "../http/HttpListeners.ts"
+import { localUrl } from "../http/localUrl.ts"
+import { adminBridges } from "./adminBridges.ts"
+import { adminMessageRules } from "./adminMessageRules.ts"
+import { adminPlugins } from "./adminPlugins.ts"
+import { adminClients } from "./adminClients.ts"
+import { adminEvents } from "./adminEvents.ts"
+import { adminKeys } from "./adminKeys.ts"
+import { adminMessages } from "./adminMessages.ts"
+import { adminRetained } from "./adminRetained.ts"
+import { adminTopics } from "./adminTopics.ts"
+import { adminRules } from "./adminRules.ts"
+import { adminSupport, type SupportedBroker } from "./adminSupport.ts"
+import { adminTrace } from "./adminTrace.ts"
+import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
+import type { OpenStreams } from "./adminStreams.ts"
+import { adminUsers } from "./adminUsers.ts"
+import { logChange } from "./logChange.ts"
+
+/** The part of the broker that an administrator sees. */
+export interface AdministeredBroker extends MeasuredBroker, SupportedBroker {
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  readonly listeners: Listeners
+  readonly overload: Overload
+  readonly builtIn: BuiltInAccess
+  readonly streams: OpenStreams
+  readonly cluster: AdminCluster | undefined
+  readonly isClosing: boolean
+  /** The program that started the broker sets this, because it knows where the settings come from. */
+  readonly reloadSettings: Effect.Effect<Reloaded, Refused>
+  readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
+  readonly tree: (limit: number) => TreeNode
+  readonly httpAddresses: ReadonlyArray<HttpAddress>
+  readonly loginLink: Effect.Effect<LoginLink, Refused>
+}
+
+export const adminNode = (broker: AdministeredBroker): AdminNode => {
+  const { bans, counters, log, retainer, router, scheduler, settings } = broker.services
+  const startedAt = scheduler.refresh()
+  const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
+  const events = adminEvents(broker.services)
+  const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
+
+  const listeners = (): ReadonlyArray<ListenerStatus> =>
+    broker.listeners.list().map(({ maxConnections, status, ...rest }) => ({
+      ...rest,
+      state: status,
+      max_connections: maxConnections
+    }))
+
+  /** Returns the reasons why a load balancer or process supervisor should not count on this node. */
+  const healthProblems = (): ReadonlyArray<string> => [
+    ...(broker.isClosing ? ["the node is shutting down"] : []),
+    ...broker.tree(0).children
+      .filter(({ restart, status }) => restart === "permanent" && status !== "running")
+      .map(({ name, status }) => `${name} is ${status}`)
+  ]
+
+  const node: AdminNode = {
+    cluster: broker.cluster === undefined ? undefined : withAuthors(broker.cluster, log),
+    status: () => {
+      const reasons = healthProblems()
+      return {
+        version: packageJson.version,
+        node: settings.node.name,
+        runtime: runtimeName,
+        process: process.pid,
+        uptime_seconds: Math.max(0, Math.floor((scheduler.refresh() - startedAt) / 1000)),
+        health: { ok: reasons.length === 0, reasons },
+        connections: broker.listeners.connections,
+        sessions: broker.sessions.size,
+        subscriptions: router.subscriptionCount,
+        retained: { messages: retainer.count, bytes: retainer.payloadBytes },
+        memory: { resident_bytes: process.memoryUsage.rss(), limit_bytes: memoryLimit() },
+        handshakes: broker.overload.handshakes.size,
+        event_loop_lag_ms: Math.round(broker.overload.eventLoopLagMillis),
+        overload: broker.overload.marks.map((mark) => ({ ...mark, since: scheduler.clock.toSystemTime(mark.since) })),
+        store: {
+          failure: broker.services.journal.failing?.message ?? "",
+          pending_bytes: broker.services.journal.pendingBytes
+        },
+        listeners: listeners()
+      }
+    },
+    users: adminUsers({
+      users: broker.builtIn.users,
+      scram: () => broker.builtIn.scram.settings,
+      journal: broker.services.journal,
+      log: broker.services.log,
+      disconnectUser: (name) => disconnectUser(broker, name)
+    }),
+    rules: adminRules(broker.builtIn.rules, broker.services.rules, broker.services, broker.reloadRules()),
+    keys: adminKeys({
+      ...broker.services,
+      keys: broker.builtIn.keys,
+      url: () => localUrl(broker.httpAddresses, broker.currentSettings.http)
+    }),
+    messages: adminMessages(broker),
+    tree: (limit) => broker.tree(limit),
+    counters: () => ({ ...counters.snapshot() }),
+    metrics: processMetrics(broker).read,
+    reload: Effect.suspend(() =>
+      Effect.andThen(logChange(log, "reload of the settings requested", {}), broker.reloadSettings)
+    ),
+    listeners,
+    startListener: (name) =>
+      Effect.tap(
+        broker.listeners.start(name),
+        (opened) => opened ? logChange(log, "listener started by the administrator", { listener: name }) : Effect.void
+      ),
+    stopListener: (name) =>
+      Effect.tap(
+        broker.listeners.stop(name),
+        (closed) => closed ? logChange(log, "listener stopped by the administrator", { listener: name }) : Effect.void
+      ),
+    messageRules: adminMessageRules({ messageRules: broker.messageRules, log }),
+    bridges: adminBridges({
+      bridges: broker.bridges,
+      register: broker.sessions.bridges,
+      clock: scheduler.clock,
+      journal: broker.services.journal,
+      log,
+      settings: () => broker.currentSettings,
+      nodes: broker.cluster?.nodes
+    }),
+    plugins: adminPlugins(broker.plugins, log),
+    inSlices: slices,
+    clients: adminClients(parts),
+    sessions: adminSessions(parts),
+    subscriptions: adminSubscriptions(parts),
+    topics: adminTopics(parts),
+    retained: adminRetained(broker.services, slices),
+    name: settings.node.name,
+    makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
+    trace: adminTrace(broker.services),
+    ...events,
+    support: adminSupport(broker, () => node),
+    ...adminBans(bans, broker.services.journal, Date.now),
+    kick: (clientId) =>
+      Effect.suspend(() => {
+        const isThere = disconnectClients(broker, (connection) => connection.clientId === clientId) > 0
+        if (!isThere) return Effect.succeed(false)
+        return Effect.as(logChange(log, "client disconnected by the administrator", { client_id: clientId }), true)
+      })
+  }
+  return node
+}
+
+/** Writes a line for each change of the cluster that an administrator asks for. */
+const withAuthors = (cluster: AdminCluster, log: EventLog): AdminCluster => ({
+  ...cluster,
+  join: (address) => Effect.andThen(logChange(log, "cluster: asked to join", { address }), cluster.join(address)),
+  leave: (notTo) => Effect.andThen(logChange(log, "cluster: asked to leave", {}), cluster.leave(notTo)),
+  remove: (name) =>
+    Effect.andThen(logChange(log, "cluster: asked to remove a member", { node: name }), cluster.remove(name))
+})
+
+/** Returns how many clients were disconnected. */
+const disconnectClients = (broker: AdministeredBroker, concerns: (connection: Connection) => boolean): number => {
+  let count = 0
+  for (const connection of admitted(broker)) {
+    if (!concerns(connection)) continue
+    count++
+    const reason = "disconnected by the administrator"
+    connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
+  }
+  return count
+}
+
+const disconnectUser = (broker: AdministeredBroker, name: string): number => {
+  const byClientId = broker.builtIn.settings().auth_users.key === "client_id"
+  return disconnectClients(broker, ({ clientId, subject }) => (byClientId ? clientId : subject.userName) === name)
+}
+
+/** Includes clients whose CONNACK still waits for the store. */
+function* admitted(broker: AdministeredBroker): Iterable<Connection> {
+  for (const { connections } of broker.listeners.open) {
+    for (const connection of connections) {
+      if (connection.connected || connection.subject.by !== undefined) yield connection
+    }
+  }
+}

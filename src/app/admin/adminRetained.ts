@@ -1,0 +1,182 @@
+// What the management API does with retained messages. To delete one, it publishes an empty retained message, so the
+// store and the other nodes learn of it in the usual way. The answer comes when that is on disk.
+// Invariant: a request deletes no message that came after it.
+import { Effect } from "effect"
+import type { AdminRetained } from "../../admin/AdminNode.ts"
+import { Invalid, Refused } from "../../admin/faults.ts"
+import type { InSlices } from "../../admin/pageAnswer.ts"
+import type { ListedRetained, RetainedFilter } from "../../admin/retainedApi.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { publishAcknowledged } from "../../publish/publishAcknowledged.ts"
+import { PublishQueue } from "../../publish/PublishQueue.ts"
+import { Answer, brokerSource } from "../../publish/Source.ts"
+import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
+import { logChange } from "./logChange.ts"
+import { checkCursor, makePage } from "./pages/makePage.ts"
+
+/** So many messages are deleted at a time. Their changes reach the disk before the next ones follow. */
+const deletedAtOnce = 200
+const shownBytes = 1024 * 1024
+/** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */
+const nodesPerStep = 10
+
+export const adminRetained = (services: ConnectionServices, inSlices: InSlices): AdminRetained => {
+  const { log, retainer, scheduler } = services
+  const { clock } = scheduler
+
+  const rowOf = (message: Message): ListedRetained => {
+    const expiresAt = retainer.expiryOf(message)
+    return {
+      topic: message.topic,
+      qos: message.qos,
+      payload_bytes: message.payloadLength,
+      publisher: message.publisher,
+      received_at: clock.toSystemTime(message.receivedAt),
+      expires_at: expiresAt === 0 ? null : clock.toSystemTime(expiresAt)
+    }
+  }
+
+  const matching = (filter: RetainedFilter) => {
+    const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
+    const now = scheduler.refresh()
+    return (message: Message): boolean => {
+      const seconds = (now - message.receivedAt) / 1000
+      return message.payloadLength >= min_bytes && message.payloadLength <= max_bytes &&
+        (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
+        (qos === undefined || message.qos === qos)
+    }
+  }
+
+  const remove = (topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
+    Effect.callback<void, Refused>((resume) => {
+      const queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, topics.length)
+      let waiting = topics.length
+      let refused = 0
+      for (const topic of topics) {
+        const message = Message.make({
+          topic: services.topics.of(topic),
+          payload: new Uint8Array(0),
+          qos: 1,
+          retain: true,
+          publisher: "",
+          properties: null,
+          now: scheduler.now
+        })
+        publishAcknowledged(services, queue, message, ({ reasonCode }) => {
+          if (reasonCode >= 0x80) refused++
+          if (--waiting > 0) return
+          resume(
+            refused === 0 ? Effect.void : Effect.fail(
+              new Refused({
+                message: `${refused} messages were not deleted: the store or the retainer takes no changes`
+              })
+            )
+          )
+        })
+      }
+      // The answer comes inside another turn. The caller must continue in its own.
+    }).pipe(Effect.ensuring(Effect.yieldNow))
+
+  return {
+    list: (query) =>
+      Effect.gen(function* () {
+        yield* checkCursor(query)
+        const filter = yield* checkFilter(query.filter)
+        const { sort } = query
+        return yield* inSlices(() =>
+          makePage(query, {
+            entries: messagesOf(retainer.cursor(filter)),
+            nameOf: ({ topic }) => topic,
+            keyOf: sort === "payload_bytes"
+              ? ({ payloadLength }) => payloadLength
+              : sort === "received_at"
+              ? ({ receivedAt }) => clock.toSystemTime(receivedAt)
+              : undefined,
+            matches: matching(query),
+            rowOf
+          })
+        )
+      }),
+    show: (topic) => {
+      const message = retainer.get(topic)
+      if (message === undefined) return undefined
+      const whole = message.payload
+      let end = Math.min(whole.length, shownBytes)
+      // Text must not end within a character.
+      while (end < whole.length && ((whole[end] ?? 0) & 0xc0) === 0x80) end--
+      const payload = whole.subarray(0, end)
+      const isText = isValidUtf8(payload, 0, payload.length)
+      return {
+        ...rowOf(message),
+        payload: payload.toString(isText ? "utf8" : "base64"),
+        payload_encoding: isText ? "text" : "base64",
+        truncated: end < whole.length
+      }
+    },
+    remove: (topic) =>
+      Effect.gen(function* () {
+        if (retainer.get(topic) === undefined) return false
+        yield* remove([topic])
+        yield* logChange(log, "retained message deleted by the administrator", { topic })
+        return true
+      }),
+    removeAll: (query, confirm) =>
+      Effect.gen(function* () {
+        const filter = yield* checkFilter(query.filter)
+        if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
+        const matches = matching(query)
+        // Both cursors see the same messages, and none that come later.
+        const counted = retainer.cursor(filter)
+        const deleting = retainer.cursor(filter)
+        const count = yield* inSlices(() => countOf(counted, matches))
+        if (confirm === undefined) return { matching: count, deleted: 0 }
+        if (confirm !== count) {
+          return yield* new Refused({
+            message: `${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`
+          })
+        }
+        let deleted = 0
+        while (!deleting.done) {
+          const found = yield* inSlices(() => nextMessages(deleting, matches))
+          // A message that has replaced a counted one stays.
+          const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
+          if (topics.length > 0) yield* remove(topics)
+          deleted += topics.length
+        }
+        yield* logChange(log, "retained messages deleted by the administrator", { filter, messages: deleted })
+        return { matching: count, deleted }
+      })
+  }
+}
+
+const checkFilter = (filter = "#"): Effect.Effect<string, Invalid> =>
+  validateTopicFilter(filter)
+    ? Effect.succeed(filter)
+    : Effect.fail(new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` }))
+
+function* messagesOf(cursor: RetainedCursor): Iterable<Message | undefined> {
+  while (!cursor.done) yield cursor.next(nodesPerStep)
+}
+
+function* countOf(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<number> {
+  let count = 0
+  for (const message of messagesOf(cursor)) {
+    yield 1
+    if (message !== undefined && matches(message)) count++
+  }
+  return count
+}
+
+function* nextMessages(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<ReadonlyArray<Message>> {
+  const found: Array<Message> = []
+  while (!cursor.done && found.length < deletedAtOnce) {
+    yield 1
+    const message = cursor.next(nodesPerStep)
+    if (message !== undefined && matches(message)) found.push(message)
+  }
+  return found
+}

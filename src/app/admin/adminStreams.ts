@@ -1,0 +1,230 @@
+// Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
+// caller and the limits of the caller's zone.
+// Invariant: after each change of the rules they are asked again before another message leaves.
+import { setImmediate } from "node:timers"
+import { awaited } from "../../access/rules/AskedRules.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Decision } from "../../access/rules/Rule.ts"
+import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import type { AdminMessages, MessageFault, OpenStream, StreamEntry } from "../../admin/AdminNode.ts"
+import type { CallerFacts } from "../../admin/Caller.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import type { Subscription } from "../../router/Subscriber.ts"
+import { mountedFilter } from "../../session/mountpoint.ts"
+import { judgeSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
+import { MessageStream } from "./MessageStream.ts"
+import { type PublishingBroker, settingsFor } from "./settingsFor.ts"
+
+/** The open streams. The broker ends them when it stops. */
+export type OpenStreams = Set<{ readonly end: (reason: string) => void }>
+
+export interface StreamingBroker extends PublishingBroker {
+  readonly streams: OpenStreams
+}
+
+/** A part of a stream has at most this many entries, and about this many bytes. */
+const entriesAtOnce = 256
+const bytesAtOnce = 65_536
+
+const refused = (reasonCode: number, message: string): { readonly fault: MessageFault } => ({
+  fault: { reasonCode, message }
+})
+
+export const openStreams = (broker: StreamingBroker): AdminMessages["subscribe"] => {
+  const { counters, log } = broker.services
+  let opening = 0
+  return async (request, caller) => {
+    const { maxStreams } = broker.builtIn.settings().http
+    if (broker.streams.size + opening >= maxStreams) {
+      counters.event_streams_refused_total++
+      log.about("event streams", "warning", "event stream refused: too many", { limit: "http.max_streams", maxStreams })
+      return refused(ReasonCode.ServerBusy, `there are ${maxStreams} streams already (http.max_streams)`)
+    }
+    opening++
+    try {
+      const reader = new StreamReader(broker, caller, request.filters)
+      const fault = await reader.subscribe(request.retained)
+      if (fault !== undefined) return fault
+      counters.event_streams_opened_total++
+      return reader
+    } finally {
+      opening--
+    }
+  }
+}
+
+class StreamReader implements OpenStream {
+  private readonly broker: StreamingBroker
+  private readonly caller: CallerFacts
+  private readonly filters: ReadonlyArray<string>
+  private readonly permissions: Permissions
+  private stream: MessageStream | undefined
+  private checkedRules: object | undefined
+
+  constructor(broker: StreamingBroker, caller: CallerFacts, filters: ReadonlyArray<string>) {
+    this.broker = broker
+    this.caller = caller
+    this.filters = filters
+    const { rules, settings } = broker.services
+    this.permissions = new Permissions(rules, caller.subject, settings.authorization.cacheSize)
+  }
+
+  /** Returns the fault if the caller may not subscribe. */
+  async subscribe(withRetained: boolean): Promise<{ readonly fault: MessageFault } | undefined> {
+    const { broker, caller: { mountpoint, subject }, filters } = this
+    const { counters, log, retainer, router, scheduler } = broker.services
+    const settings = settingsFor(broker, this.caller)
+    const decisions = await this.decisions()
+    const subscriptions: Array<Subscription> = []
+    for (const [index, filter] of filters.entries()) {
+      const decision = decisions[index]
+      const denied = decision?.allowed === true ? {} : { denied: true } as const
+      const topicFilter = mountedFilter(settings, mountpoint, filter)
+      const judged = judgeSubscription(
+        settings,
+        { topicFilter, qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0, ...denied },
+        0
+      )
+      if (typeof judged !== "number") {
+        subscriptions.push(judged)
+        continue
+      }
+      if (judged === ReasonCode.NotAuthorized) {
+        counters.subscriptions_denied_total++
+        const { clientId: client_id, userName: user_name } = subject
+        log.warning("subscription denied", { client_id, user_name, topic_filter: filter, by: decision?.by })
+      }
+      return refused(judged, `${reasonName(judged)}: ${filter.slice(0, 200)}`)
+    }
+    const stream = new MessageStream({
+      clientId: subject.clientId,
+      subscriptions,
+      maxBytes: () => broker.builtIn.settings().http.streamBuffer,
+      now: () => scheduler.now,
+      onDropped: () => counters.event_streams_messages_dropped_total++
+    })
+    stream.mayRead = this.judgeOf(decisions)
+    router.others.set(stream, subscriptions)
+    this.stream = stream
+    const isSubscribed = await new Promise<boolean>((resolve) => {
+      const isTaken = router.subscribe(stream, subscriptions, (existed) => {
+        for (const { filter, group } of withRetained ? subscriptions : []) {
+          if (group === undefined) stream.addRetained(retainer.cursor(filter))
+        }
+        resolve(existed !== undefined)
+      })
+      if (!isTaken) resolve(false)
+    })
+    if (!isSubscribed) {
+      this.close()
+      return refused(ReasonCode.ServerBusy, "the router is too busy (router.mailbox_capacity)")
+    }
+    broker.streams.add(stream)
+    return undefined
+  }
+
+  async read(millis: number): Promise<ReadonlyArray<StreamEntry>> {
+    const { stream } = this
+    if (stream === undefined) return []
+    await this.check(stream)
+    const entries: Array<StreamEntry> = []
+    let bytes = 0
+    let hasWaited = false
+    while (entries.length < entriesAtOnce && bytes < bytesAtOnce) {
+      const next = stream.take()
+      if (next?._tag === "Message") {
+        bytes += next.message.end - next.message.start
+        entries.push(this.entryOf(next.message, next.isRetained))
+        continue
+      }
+      if (next?._tag === "Dropped" || next?._tag === "End") {
+        entries.push(next)
+        if (next._tag === "End") break
+        continue
+      }
+      if (entries.length > 0) break
+      if (next?._tag === "Pause") {
+        await new Promise((resolve) => setImmediate(resolve))
+        continue
+      }
+      if (hasWaited) break
+      hasWaited = true
+      await this.arrival(stream, millis)
+      await this.check(stream)
+    }
+    return entries
+  }
+
+  close(): void {
+    const { stream } = this
+    if (stream === undefined) return
+    this.stream = undefined
+    stream.endNow("closed")
+    this.broker.streams.delete(stream)
+    const { router } = this.broker.services
+    router.others.delete(stream)
+    router.removeSubscriber(stream, stream.subscriptions.map(({ topicFilter }) => topicFilter))
+  }
+
+  private arrival(stream: MessageStream, millis: number): Promise<void> {
+    const { scheduler, wheel } = this.broker.services
+    return new Promise((resolve) => {
+      const timer = wheel.schedule(scheduler.refresh() + millis, { onTimer: resolve })
+      stream.whenArrived(() => {
+        wheel.cancel(timer)
+        resolve()
+      })
+    })
+  }
+
+  /** Ends the stream if the caller may no longer read it. */
+  private async check(stream: MessageStream): Promise<void> {
+    if (this.checkedRules === this.broker.services.rules.authorization) return
+    const decisions = await this.decisions()
+    // A service that does not answer costs nobody a subscription.
+    const denied = decisions.findIndex(({ allowed, unanswered }) => !allowed && unanswered !== true)
+    if (denied >= 0) return stream.endNow(`not allowed any more to read ${this.filters[denied]}`)
+    stream.mayRead = this.judgeOf(decisions)
+  }
+
+  /** Asks the rules about all filters, if necessary several times, because a service may answer. */
+  private async decisions(): Promise<ReadonlyArray<Decision>> {
+    const { counters, rules } = this.broker.services
+    for (;;) {
+      this.checkedRules = rules.authorization
+      const decisions = this.filters.map((filter) => this.permissions.subscribe(filter, 0))
+      if (!decisions.includes(awaited)) {
+        this.permissions.settle()
+        return decisions
+      }
+      counters.rule_answers_awaited_total++
+      await new Promise<void>((resolve) => this.permissions.fetch(resolve))
+    }
+  }
+
+  /** Mosquitto's acl_file allows filters that are wider than what the client may read. Then each message is checked. */
+  private judgeOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
+    if (!decisions.some(({ filtered }) => filtered)) return null
+    return (topic) => {
+      const { allowed, filtered } = this.permissions.subscribe(unmountedTopic(this.caller.mountpoint, topic), 0)
+      return allowed && filtered !== true
+    }
+  }
+
+  private entryOf(message: Message, isRetained: boolean): StreamEntry {
+    const { clock, now } = this.broker.services.scheduler
+    const { expiresAt, payload, properties, qos, receivedAt, topic } = message
+    return {
+      _tag: "Message",
+      topic: unmountedTopic(this.caller.mountpoint, topic),
+      payload,
+      qos,
+      retain: isRetained,
+      time: Math.round(clock.toSystemTime(receivedAt)),
+      properties: properties === null || expiresAt === 0
+        ? properties
+        : { ...properties, messageExpiryInterval: Math.max(0, Math.ceil((expiresAt - now) / 1000)) }
+    }
+  }
+}

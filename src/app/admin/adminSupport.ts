@@ -1,0 +1,42 @@
+// Answers the requests of the management API that help to find faults: log level, settings in force.
+import { Effect } from "effect"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { AdminSupport } from "../../admin/AdminSupport.ts"
+import type { HostProgram } from "../../admin/HostProgram.ts"
+import { listSettings } from "../../config/listSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { Scheduler } from "../../otp/Scheduler.ts"
+import { diagnostics } from "./diagnostics.ts"
+import { logChange } from "./logChange.ts"
+
+export interface SupportedBroker {
+  readonly services: { readonly log: EventLog; readonly scheduler: Scheduler }
+  /** The settings of the start with what reloads have changed. */
+  readonly currentSettings: Settings
+  readonly program: HostProgram
+}
+
+type Shown = Pick<AdminNode, "cluster" | "counters" | "status" | "tree">
+
+/** `node` answers the other requests, whose answers are part of the diagnostics. */
+export const adminSupport = (broker: SupportedBroker, node: () => Shown): AdminSupport => {
+  const { log, scheduler: { clock } } = broker.services
+  const settings = () =>
+    listSettings(broker.currentSettings, broker.program.loaded()).map((setting) =>
+      setting.key === "log.level" && setting.value !== log.level
+        ? { ...setting, value: log.level, origin: "changed while the node runs" }
+        : setting
+    )
+  return {
+    logLevel: () => log.level,
+    changeLogLevel: (level) =>
+      Effect.gen(function* () {
+        yield* logChange(log, "log level changed", { from: log.level, to: level })
+        log.changeLevel(level)
+        broker.program.changeLogLevel(level)
+      }),
+    settings,
+    diagnostics: (withNames) => diagnostics({ ...node(), settings }, log.lastLines.all, clock.toSystemTime, withNames)
+  }
+}

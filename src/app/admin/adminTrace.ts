@@ -1,0 +1,24 @@
+// Starts live traces for the management API. The log names their authors, because a trace shows what clients do.
+import { Effect } from "effect"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { Refused } from "../../admin/faults.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import { mostTraces, Tracer } from "../../trace/Tracer.ts"
+import { logChange } from "./logChange.ts"
+
+export const adminTrace = (services: ConnectionServices): AdminNode["trace"] => {
+  const { arena, log, scheduler, wheel } = services
+  const tracer = new Tracer({ arena, history: log.history, wheel, scheduler })
+  return (wishes) =>
+    Effect.gen(function* () {
+      const stream = tracer.start(wishes)
+      if (stream === undefined) {
+        return yield* new Refused({
+          message: `there are ${mostTraces} traces on this node already. End one of them first.`
+        })
+      }
+      const { filter: { subject, value }, payload } = wishes
+      yield* logChange(log, "trace started", { subject, value, payload })
+      return stream
+    })
+}

@@ -1,0 +1,92 @@
+// Lets the management API ask the other nodes of the cluster, and answers their requests in the same way as those over
+// HTTP.
+// Invariant: an answer to another node concerns this node alone, so no request goes round.
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { type CallerFacts, roles } from "../../admin/Caller.ts"
+import type { OtherNodes } from "../../admin/OtherNodes.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import { nobodyKnown } from "../../access/rules/Rule.ts"
+import { type ApiRequests, mostAnswerBytes } from "../../cluster/requests/ApiRequests.ts"
+import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import { otherWorkers } from "../../config/workerSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
+
+/** The time limit for an answer of another node. */
+const patienceMillis = 2_000
+
+export const otherNodes = (
+  clusteredNode: Pick<ClusteredNode, "apiRequests" | "membership" | "state">,
+  settings: Pick<Settings, "node">
+): OtherNodes => {
+  const { apiRequests, membership } = clusteredNode
+  const { self, table } = membership
+  const ask: OtherNodes["ask"] = async (node, request) => {
+    const answer = await apiRequests.ask(node, request, patienceMillis)
+    return "reason" in answer ? { node, ...answer } : withStream(ask, node, answer)
+  }
+  return {
+    self,
+    ask,
+    workers: otherWorkers(settings),
+    members: () =>
+      clusteredNode.state === "left"
+        ? []
+        : [...table.members.values()].flatMap(({ name, status }) => name === self || status === "left" ? [] : [name])
+          .sort(),
+    isDead: (node) => membership.status(node) === "dead"
+  }
+}
+
+/** Answers the requests of other nodes from now on. The API is loaded with the first one. */
+export const answerOtherNodes = (apiRequests: ApiRequests, node: AdminNode): void => {
+  const streams = new SentStreams()
+  let loaded: Promise<ApiHandler> | undefined
+  apiRequests.answer = async (request, limitMillis) => {
+    loaded ??= import("../../admin/webHandler.ts").then(({ webHandler }) => webHandler(node, "refuse"))
+    const ofStream = streams.answer(request, limitMillis)
+    if (ofStream !== undefined) return ofStream
+    const response = await (await loaded)(webRequest(request), callerOf(request))
+    return isEventStream(response) ? streams.open(response) : answered(response, limitMillis)
+  }
+}
+
+const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Request =>
+  new Request(new URL(path, "http://localhost"), {
+    method,
+    headers: {
+      ...(contentType === "" ? {} : { "content-type": contentType }),
+      ...(accept === "" ? {} : { accept })
+    },
+    ...(body.length === 0 ? {} : { body: new Uint8Array(body) })
+  })
+
+/** The other node has checked the caller's credentials. Callers of other roles are answered by that node alone. */
+const callerOf = ({ caller, role }: ApiRequest): CallerFacts => ({
+  name: caller,
+  role: roles.find((one) => one === role) ?? "user",
+  subject: { ...nobodyKnown(caller), superuser: role === "administrator" },
+  mountpoint: ""
+})
+
+/** Reads the whole answer, until the other node no longer waits for it. Fails for one that is too long. */
+const answered = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiAnswer> => {
+  const chunks: Array<Uint8Array> = []
+  let bytes = 0
+  const reader = body?.getReader()
+  const timer = setTimeout(() => void reader?.cancel(), limitMillis)
+  try {
+    for (let read = await reader?.read(); read !== undefined && !read.done; read = await reader?.read()) {
+      bytes += read.value.length
+      if (bytes > mostAnswerBytes) {
+        await reader?.cancel()
+        throw new RangeError("the answer is too long")
+      }
+      chunks.push(read.value)
+    }
+  } finally {
+    clearTimeout(timer)
+  }
+  return { status, headers: [...headers], body: Buffer.concat(chunks) }
+}

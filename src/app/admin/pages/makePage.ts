@@ -1,0 +1,96 @@
+// Makes one page of a long list: it reads all entries once and keeps the first ones behind the cursor. It runs in slices
+// (otp/inSlices.ts), so entries may come and go in between.
+// Invariant: a page has each name once. An entry that is there all the time is counted once.
+import { Effect } from "effect"
+import { Invalid } from "../../../admin/faults.ts"
+import {
+  type Page,
+  type PageRequest,
+  type Position,
+  readCursor,
+  withinLimit,
+  writeCursor
+} from "../../../admin/pages.ts"
+import type { Work } from "../../../otp/inSlices.ts"
+import { FirstRows } from "./FirstRows.ts"
+import { NameSet } from "./NameSet.ts"
+
+export interface Listing<Entry, Row> {
+  /** Undefined is a step that found no entry. */
+  readonly entries: Iterable<Entry | undefined>
+  /** Each entry has another name. It decides between entries with the same key. */
+  readonly nameOf: (entry: Entry) => string
+  /** The text for `prefix` and `search`. By default this is the name. */
+  readonly searchedOf?: ((entry: Entry) => string) | undefined
+  /** The key by which the list is sorted. By default this is the name. */
+  readonly keyOf?: ((entry: Entry) => string | number) | undefined
+  readonly matches: (entry: Entry) => boolean
+  readonly rowOf: (entry: Entry) => Row
+  /** Several entries may have one name and make one row. Returns true for the one that counts in `total`. */
+  readonly counts?: ((entry: Entry) => boolean) | undefined
+}
+
+/** Fails if `after` is no cursor. */
+export const checkCursor = ({ after }: PageRequest): Effect.Effect<void, Invalid> =>
+  after === undefined || readCursor(after) !== undefined
+    ? Effect.void
+    : Effect.fail(new Invalid({ message: `after: expected "next" of the page before, not ${JSON.stringify(after)}` }))
+
+/** The costs of one step (otp/inSlices.ts). */
+const cost = { look: 1, keep: 8 }
+
+export function* makePage<Entry, Row>(request: PageRequest, listing: Listing<Entry, Row>): Work<Page<Row>> {
+  const { counts, entries, keyOf, matches, nameOf, rowOf, searchedOf = nameOf } = listing
+  const { order, prefix = "", search = "" } = request
+  const after = request.after === undefined ? undefined : readCursor(request.after)
+  const first = new FirstRows<Row>(withinLimit(request.limit), order)
+  const names = new NameSet()
+  let total = 0
+  let hasMore = false
+  for (const entry of entries) {
+    yield cost.look
+    if (entry === undefined) continue
+    const searched = searchedOf(entry)
+    if (!searched.startsWith(prefix) || !searched.includes(search) || !matches(entry)) continue
+    if (counts === undefined || counts(entry)) total++
+    const name = nameOf(entry)
+    const position: Position = { key: keyOf?.(entry) ?? name, name }
+    if (after !== undefined && !first.isBehind(position, after)) continue
+    // A client that has connected again in between is read twice.
+    if (names.has(name)) continue
+    if (!first.accepts(position)) {
+      hasMore = true
+      continue
+    }
+    const gone = first.add(position, rowOf(entry))
+    names.add(name)
+    if (gone !== undefined) {
+      hasMore = true
+      names.delete(gone.name)
+    }
+    yield cost.keep
+  }
+  const rows: Array<Row> = []
+  const positions: Array<Position> = []
+  let last: Position | undefined
+  for (let entry = first.takeLast(); entry !== undefined; entry = first.takeLast()) {
+    yield cost.keep
+    last ??= entry.position
+    rows.push(entry.row)
+    positions.push(entry.position)
+  }
+  const next = !hasMore || last === undefined ? null : writeCursor(last)
+  return { total, next, rows: rows.reverse(), positions: positions.reverse() }
+}
+
+/**
+ * Returns at most as many entries as the collection has at the start. A Map or Set returns entries that are added while
+ * it is read, so reading it could otherwise last for ever.
+ */
+export function* atMost<Entry>(count: number, entries: Iterable<Entry>): Iterable<Entry> {
+  let left = count
+  for (const entry of entries) {
+    if (left-- <= 0) return
+    yield entry
+  }
+}

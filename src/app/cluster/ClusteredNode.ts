@@ -1,0 +1,57 @@
+// The node as a member of its cluster, as the broker and its administrator see it. makeClusteredNode.ts makes it, only
+// where there is a cluster.
+import type { Effect } from "effect"
+import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"
+import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
+import type { Cluster } from "../../cluster/Cluster.ts"
+import type { HybridClock } from "../../cluster/HybridClock.ts"
+import type { Introductions } from "../../cluster/Introductions.ts"
+import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
+import type { ClusterFailed } from "./ClusterFailed.ts"
+import type { ClusterTransport } from "./makeClusterTransport.ts"
+import type { Target } from "../../cluster/links/Dialer.ts"
+import type { Links } from "../../cluster/links/Links.ts"
+import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
+import type { Takeover } from "../../cluster/sessions/Takeover.ts"
+import type { Membership } from "../../cluster/membership/Membership.ts"
+import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
+
+export interface ClusteredNode {
+  readonly cluster: Cluster
+  readonly links: Links
+  readonly membership: Membership
+  readonly transport: ClusterTransport
+  /** The router asks this for subscriptions on other nodes. */
+  readonly routes: ClusterRoutes
+  /** The versions and descriptions of the other nodes. */
+  readonly introductions: Introductions
+  /** Which node runs a bridge. */
+  readonly bridges: BridgePlaces
+  /** Makes the tokens under which nodes hold sessions and bridges. */
+  readonly tokens: HybridClock
+  /** Passes requests of the management API on to the other nodes, and answers theirs. */
+  readonly apiRequests: ApiRequests
+  /** Answers requests of other nodes from now on. */
+  readonly serveApi: (node: AdminNode) => void
+  /** A node that has left takes no part until `join`. */
+  readonly state: "member" | "leaving" | "left"
+  /** The steps that hand clients and sessions over to other nodes before this node leaves, in this order. */
+  readonly handOver: Array<(notTo: ReadonlyArray<string>) => Effect.Effect<void>>
+  /** Has to be called in the turn of the cluster's actor. */
+  readonly join: (address: NodeAddress) => Target
+  /** `notTo` names members that leave too. They get none of the sessions. */
+  readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void>
+  /**
+   * Called before the broker disconnects its clients to stop. The returned effect ends when their sessions have moved
+   * to the nodes where the clients connected again, or when the time for it is over.
+   */
+  prepareStop: () => Effect.Effect<void>
+  /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
+  readonly goAway: Effect.Effect<void>
+  /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */
+  readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
+  readonly admin: AdminCluster
+  /** Set once the store has been read. */
+  readonly later: { takeover?: Takeover; retained?: RetainedReplica }
+}

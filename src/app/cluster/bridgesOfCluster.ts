@@ -1,0 +1,51 @@
+// The bridges of a node in a cluster: which node runs them, and how another node takes them over when this one stops or
+// leaves.
+import { Effect } from "effect"
+import type { Placement } from "../../bridge/Placement.ts"
+import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+
+type BridgingNode = Pick<ClusteredNode, "bridges" | "cluster" | "membership">
+
+export const placementInCluster = (
+  { bridges, cluster, membership }: BridgingNode,
+  sessions: Pick<Sessions, "get">
+): Placement => {
+  bridges.heldSince = (bridge) => sessions.get(bridgeClientId(bridge, 0))?.token ?? 0
+  return {
+    nodeOf: (bridge) => bridges.nodeOf(bridge),
+    runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,
+    follow: (changed) => void (bridges.onChange = changed),
+    offer: (names) =>
+      Effect.callback<void>((resume) => {
+        if (!cluster.post(() => bridges.offer(names, () => resume(Effect.void)))) resume(Effect.void)
+      })
+  }
+}
+
+const lookMillis = 20
+
+/**
+ * Other nodes take over the bridges of this one at once, with their sessions. The effect waits until the sessions have
+ * gone, for `mostMillis` at most.
+ */
+export const handOverBridges = (
+  { bridges, cluster }: BridgingNode,
+  sessions: Pick<Sessions, "departingCount" | "get">,
+  mostMillis: number
+): Effect.Effect<void> => {
+  let taken: ReadonlyArray<string> | undefined
+  cluster.post(() => (taken = bridges.withdraw()))
+  const isGone = (bridge: string) => {
+    for (let index = 0; index < mostBridgeConnections; index++) {
+      if (sessions.get(bridgeClientId(bridge, index)) !== undefined) return false
+    }
+    return true
+  }
+  const isDone = () =>
+    taken !== undefined && taken.every(isGone) && (taken.length === 0 || sessions.departingCount === 0)
+  return Effect.gen(function* () {
+    for (let looks = mostMillis / lookMillis; looks > 0 && !isDone(); looks--) yield* Effect.sleep(lookMillis)
+  })
+}

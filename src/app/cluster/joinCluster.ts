@@ -1,0 +1,91 @@
+// Joins the node to its cluster. It starts the parts that move sessions and copy state between the nodes. Then it
+// listens for other nodes and connects to them. The records of these parts are read from the store before the first
+// link is up.
+import { Effect, type Scope } from "effect"
+import { discovering } from "../../cluster/discovery.ts"
+import type { Links } from "../../cluster/links/Links.ts"
+import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
+import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import type { TreeNode } from "../../otp/ChildSpec.ts"
+import type { Timed } from "../../otp/TimerWheel.ts"
+import { tcp } from "../../platform/runtimeTcp.ts"
+import { hostPort, unixPath } from "../../platform/Tcp.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import type { Core } from "../startCore.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+import { ClusterFailed } from "./ClusterFailed.ts"
+import { restoreClusterRoutes } from "./makeClusterRoutes.ts"
+import { warnOfProtocol1 } from "./makeClusteredNode.ts"
+import { startReplication } from "./startReplication.ts"
+import { startTakeover } from "./startTakeover.ts"
+
+const tickMillis = 100
+
+/** When the scope ends, the node stops listening and connecting. */
+export const joinCluster = Effect.fn("joinCluster")(function* (
+  clusteredNode: ClusteredNode,
+  { root, services, sessions }: Core,
+  builtIn: BuiltInAccess,
+  engine: Engine | undefined
+): Effect.fn.Return<void, ClusterFailed | StoreFailure, Scope.Scope> {
+  const { cluster, links, membership, routes, transport } = clusteredNode
+  const { log, scheduler, settings, wheel } = services
+  startTakeover(clusteredNode, services, sessions)
+  yield* startReplication(clusteredNode, services, builtIn, sessions.bridges, engine)
+  if (engine !== undefined) yield* restoreClusterRoutes(engine, routes, log)
+  warnOfProtocol1(settings.cluster, log)
+  const { host, port } = clusterListensOn(settings.cluster)
+  const carrier = unixPath(host) === undefined ? transport.tcp : tcp
+  const listener = yield* carrier.listen({ address: host, port, backlog: 511, unixMode: 0o600 }, links.handlers).pipe(
+    Effect.mapError(({ message }) => new ClusterFailed({ message: `cluster.listen: ${message}`, exitCode: 69 }))
+  )
+  const advertised = clusterAdvertises(settings.cluster, listener.port)
+  membership.announce(hostPort(advertised.host, advertised.port))
+  const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
+  links.dialer.add(peers, scheduler.now)
+  const timer: Timed = {
+    onTimer: () => {
+      wheel.schedule(scheduler.now + tickMillis, timer)
+      cluster.onTimer()
+    }
+  }
+  timer.onTimer()
+  const { discovery, discoveryIntervalMillis } = settings.cluster
+  if (discovery !== "") {
+    const start = discovering(discovery, discoveryIntervalMillis, log, ({ added, gone }) => {
+      links.dialer.add(added, scheduler.refresh())
+      links.dialer.remove(gone)
+    })
+    root.startChild({ id: "cluster discovery", kind: "worker", restart: "permanent", start })
+  }
+  root.startChild({
+    id: "cluster",
+    kind: "worker",
+    restart: "permanent",
+    start: cluster,
+    inspect: (limit) => linksAsTree(links, limit)
+  })
+  log.info("cluster: listening", {
+    node: settings.node.name,
+    cluster: settings.cluster.name,
+    address: hostPort(host, listener.port),
+    advertised: hostPort(advertised.host, advertised.port)
+  })
+})
+
+const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {
+  const children: Array<TreeNode> = []
+  for (const name of links.peers.keys()) {
+    if (children.length >= limit) break
+    children.push({
+      name: `link to ${name}`,
+      kind: "worker",
+      restart: "temporary",
+      status: "running",
+      restarts: 0,
+      children: []
+    })
+  }
+  return links.peers.size > children.length ? { children, omitted: links.peers.size - children.length } : { children }
+}

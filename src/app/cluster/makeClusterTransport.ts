@@ -1,0 +1,83 @@
+// Makes the transport of the links between nodes: plain TCP, or TLS with limits for handshakes.
+import { Effect } from "effect"
+import { Socket } from "node:net"
+import { networkKey } from "../../access/addresses.ts"
+import { mostNewcomers, tooManyHandshakes } from "../../cluster/links/Links.ts"
+import { Newcomers } from "../../cluster/links/Newcomers.ts"
+import { RepeatedLines } from "../../cluster/links/RepeatedLines.ts"
+import type { ClusterSettings } from "../../config/Settings.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ClientTls } from "../../platform/connect.ts"
+import { tcp } from "../../platform/runtimeTcp.ts"
+import type { Tcp } from "../../platform/Tcp.ts"
+import { makeTls } from "../../platform/Tls.ts"
+import { expiriesOf, type Expiry } from "../../listener/expiring.ts"
+import { ClusterFailed } from "./ClusterFailed.ts"
+import { readTls } from "./readClusterFiles.ts"
+
+export interface ClusterTransport {
+  /** Accepts the connections of other nodes. */
+  readonly tcp: Tcp
+  /** The certificates with which this node connects to other nodes. Undefined means no TLS. */
+  readonly tls: ClientTls | undefined
+  /** Changes the certificates for incoming connections from then on. If it fails, the former certificates stay. */
+  readonly exchange: (tls: ClientTls) => Effect.Effect<void, ClusterFailed>
+  /** When the certificate of this node expires. */
+  readonly expiries: () => ReadonlyArray<Expiry>
+}
+
+export const makeClusterTransport = Effect.fnUntraced(function* (
+  settings: ClusterSettings,
+  log: EventLog,
+  counters: Counters,
+  clock: () => number
+): Effect.fn.Return<ClusterTransport, ClusterFailed> {
+  if (!settings.tls) return { tcp, tls: undefined, exchange: () => Effect.void, expiries: () => [] }
+  const tls = yield* readTls(settings)
+  const newcomers = new Newcomers<object>(settings.maxHandshakesPerAddress, mostNewcomers)
+  const repeated = new RepeatedLines(log, clock)
+  const secured = yield* Effect.mapError(
+    makeTls({
+      ciphers: "",
+      clientCertificate: "required",
+      versions: ["1.2", "1.3"],
+      handshakeTimeoutMillis: settings.connectTimeoutMillis,
+      // `handshakeLimit` closes the oldest handshake before there are so many.
+      maxHandshakes: 2 * mostNewcomers,
+      onFailed: (reason, address) => {
+        counters.cluster_links_refused_total++
+        repeated.warn("cluster: TLS handshake failed", { address, node: undefined, reason })
+      },
+      onRefused: () => counters.cluster_links_refused_total++,
+      handshakeLimit: {
+        begins: (connection, address) => {
+          const leaver = newcomers.add(connection, networkKey(address), clock())
+          if (leaver === undefined) return true
+          counters.cluster_handshakes_dropped_total++
+          repeated.warn(tooManyHandshakes.line, { address, node: undefined, reason: tooManyHandshakes.reason })
+          if (leaver instanceof Socket) leaver.destroy()
+          return true
+        },
+        ended: (connection) => newcomers.remove(connection)
+      }
+    }, certificatesOf(tls)),
+    invalid
+  )
+  let expiries = expiriesOf(certificatesOf(tls))
+  return {
+    tcp: secured,
+    tls,
+    exchange: (next) =>
+      secured.exchange(certificatesOf(next)).pipe(
+        Effect.mapError(invalid),
+        Effect.tap(() => Effect.sync(() => (expiries = expiriesOf(certificatesOf(next)))))
+      ),
+    expiries: () => expiries
+  }
+})
+
+const invalid = ({ message }: { readonly message: string }): ClusterFailed =>
+  new ClusterFailed({ message: `cluster.tls: ${message}`, exitCode: 78 })
+
+const certificatesOf = (tls: ClientTls) => ({ ...tls, crl: undefined, names: [] })

@@ -1,0 +1,193 @@
+// Makes the node's part in its cluster: links, membership and the actor that runs them. It is made before the router
+// and joins the other nodes before the first client connects. A broker without a cluster does not load this file.
+import packageJson from "../../../package.json" with { type: "json" }
+import { Effect } from "effect"
+import { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
+import { Cluster } from "../../cluster/Cluster.ts"
+import { HybridClock } from "../../cluster/HybridClock.ts"
+import { Introductions } from "../../cluster/Introductions.ts"
+import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
+import { Links } from "../../cluster/links/Links.ts"
+import { Membership } from "../../cluster/membership/Membership.ts"
+import { formatDuration } from "../../config/Quantity.ts"
+import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import type { ClusterSettings } from "../../config/Settings.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ClientTls } from "../../platform/connect.ts"
+import { adminCluster } from "../admin/adminCluster.ts"
+import { answerOtherNodes } from "../admin/otherNodes.ts"
+import type { ClusterFailed } from "./ClusterFailed.ts"
+import { makeClusterTransport } from "./makeClusterTransport.ts"
+import { nextEpoch } from "./nextEpoch.ts"
+import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+import { thisNode } from "../startSystemTopics.ts"
+import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
+
+/** The node does not listen or connect yet, so parts can still be added to `cluster`. */
+export const makeClusteredNode = Effect.fnUntraced(function* (
+  needs: ClusterRoutesNeeds
+): Effect.fn.Return<ClusteredNode, ClusterFailed> {
+  const { counters, log, scheduler, settings } = needs
+  const secrets = yield* readSecrets(settings.cluster)
+  const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
+  const links = new Links({
+    settings: settings.cluster,
+    secrets,
+    localSecret: yield* ownSecret(settings.node.dataDir),
+    program: packageJson.version,
+    name: settings.node.name,
+    epoch: yield* nextEpoch(settings.node.dataDir, Date.now()),
+    scheduler,
+    counters,
+    log,
+    wake: () => cluster.wake(),
+    tls: transport.tls
+  })
+  const cluster = new Cluster(scheduler, links)
+  const membership = new Membership({
+    ...settings.cluster,
+    bus: links,
+    address: "",
+    now: scheduler.refresh(),
+    random: Math.random,
+    onAddress: (name, text) => {
+      const address = text === undefined ? undefined : nodeAddressOf(text)
+      links.dialer.member(name, address, scheduler.now)
+    },
+    onMajority: (seen) => {
+      const { minority } = settings.cluster
+      if (seen) log.info("cluster: more than half of the members are seen again", {})
+      else log.warning("cluster: no more than half of the members are seen", { minority })
+    },
+    onFull: (name) =>
+      log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
+    // When the node comes back, the parts have to do again what they do for a new link.
+    onDeadLink: (name) => links.drop(name, "no word from it in time"),
+    onSameName: () => log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
+  })
+  links.isMember = (name) => membership.status(name) !== undefined
+  links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
+  membership.listen({
+    memberChanged: (node, status) => {
+      if (status === "dead") {
+        log.warning("cluster: member is dead", {
+          node,
+          forget_after: formatDuration(settings.cluster.forgetAfterMillis)
+        })
+      } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
+    }
+  })
+  const introductions = new Introductions({ bus: links, own: thisNode })
+  membership.listen(introductions)
+  const tokens = new HybridClock(Date.now)
+  const bridges = new BridgePlaces({
+    bus: links,
+    members: membership,
+    clock: tokens,
+    now: () => scheduler.now,
+    expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
+  })
+  membership.listen(bridges)
+  const apiRequests = new ApiRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
+  cluster.add(membership, introductions, bridges, apiRequests)
+  const handOver: ClusteredNode["handOver"] = []
+  let state: ClusteredNode["state"] = "member"
+  /** Runs `act` in the turn of the cluster's actor. Done when the frames that it wrote are sent. */
+  const inClusterTurn = (act: () => void): Effect.Effect<void> =>
+    Effect.callback<void>((resume) => {
+      const posted = cluster.post(() => {
+        act()
+        resume(Effect.void)
+      })
+      if (!posted) resume(Effect.void)
+    }).pipe(Effect.andThen(Effect.sleep(0)))
+  const clustered: Omit<ClusteredNode, "admin"> = {
+    cluster,
+    links,
+    membership,
+    introductions,
+    bridges,
+    tokens,
+    apiRequests,
+    serveApi: (node) => answerOtherNodes(apiRequests, node),
+    transport,
+    routes: makeClusterRoutes(needs, cluster, links, membership),
+    handOver,
+    later: {},
+    get state() {
+      return state
+    },
+    join: (address) => {
+      if (state === "left") {
+        state = "member"
+        links.open()
+        membership.rejoin()
+        bridges.rejoin()
+        log.info("cluster: joined again", {})
+      }
+      return links.dialer.callNow(address, scheduler.now)
+    },
+    leave: (notTo) =>
+      Effect.suspend(() => {
+        if (state !== "member") return Effect.void
+        state = "leaving"
+        log.info("cluster: leaving", {})
+        return Effect.forEach(handOver, (part) => part(notTo), { discard: true }).pipe(
+          Effect.andThen(inClusterTurn(() => membership.leave())),
+          Effect.andThen(inClusterTurn(() => {
+            links.withdraw("this node leaves the cluster")
+            state = "left"
+            log.info("cluster: left", {})
+          }))
+        )
+      }),
+    prepareStop: () => Effect.void,
+    goAway: inClusterTurn(() => membership.goAway()),
+    reload: (next) =>
+      Effect.gen(function* () {
+        // A reload cannot turn TLS or the secret on or off.
+        const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
+        if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
+          return log.warning("setting changed: needs a restart", { key: "cluster.secret" })
+        }
+        const { tls } = found
+        if (tls !== undefined && !sameTls(tls, links.tls)) {
+          yield* transport.exchange(tls)
+          links.tls = tls
+          log.info("cluster: certificates changed for new links", {})
+        }
+        const versions = versionsSpoken(next.allowProtocol1)
+        if (versions.lowest !== links.identity.versions.lowest) {
+          yield* inClusterTurn(() => {
+            log.info("cluster: setting changed", {
+              key: "cluster.allow_protocol_1",
+              value: next.allowProtocol1,
+              links_closed: links.useVersions(versions)
+            })
+          })
+          warnOfProtocol1(next, log)
+        }
+        if (found.secrets.join("\n") === links.secrets.join("\n")) return
+        yield* inClusterTurn(() => {
+          const anew = links.useSecrets(found.secrets)
+          log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
+        })
+      })
+  }
+  return Object.assign(clustered, { admin: adminCluster(clustered, settings, scheduler.clock.toSystemTime) })
+})
+
+const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
+  one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
+
+export const warnOfProtocol1 = ({ allowProtocol1 }: ClusterSettings, log: EventLog): void => {
+  if (!allowProtocol1) return
+  log.warning(
+    "cluster: nodes of release 0.1.0 can take part, and nothing protects their links against changes on the path",
+    {
+      remove_after_the_upgrade: "cluster.allow_protocol_1"
+    }
+  )
+}

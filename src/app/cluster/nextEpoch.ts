@@ -1,0 +1,22 @@
+// Numbers the starts of a node, in a file of its data directory.
+import { Effect } from "effect"
+import { join } from "node:path"
+import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
+import { ClusterFailed } from "./ClusterFailed.ts"
+
+/**
+ * Returns a number for this start: the time, but greater than at any earlier start with this data directory, even if
+ * the clock was set back. Other nodes tell by it whether the node has restarted.
+ */
+export const nextEpoch = (dataDir: string, now: number): Effect.Effect<number, ClusterFailed> =>
+  Effect.try({
+    try: () => {
+      const file = join(dataDir, "cluster-epoch")
+      const before = Number.parseInt(readDataFile(file) ?? "0", 10)
+      const epoch = Math.max(now, Number.isSafeInteger(before) ? before + 1 : 0)
+      replaceDataFile(file, `${epoch}\n`)
+      return epoch
+    },
+    catch: (error) =>
+      new ClusterFailed({ message: `cluster: ${error instanceof Error ? error.message : String(error)}`, exitCode: 74 })
+  })

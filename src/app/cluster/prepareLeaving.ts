@@ -1,0 +1,87 @@
+// Lets a node leave its cluster, or stop. To leave, it refuses new clients, sends its clients to other nodes, and then
+// hands its sessions over. Its bridges go first. To stop, it waits for a moment, so that sessions can follow clients that connect to other
+// nodes. A session that no node takes stays in the store of this node, and the log says how many there are.
+import { Effect } from "effect"
+import type { Takeover } from "../../cluster/sessions/Takeover.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import { handOverBridges } from "./bridgesOfCluster.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+
+const reason = "this node leaves its cluster"
+
+/**
+ * The answer to clients that connect while the node leaves and after it has left. MQTT 5 clients get 0x9D, with
+ * `connection.server_reference` if it is set.
+ */
+export const leavingRefusal = ({ state }: Pick<ClusteredNode, "state">) =>
+  state === "member" ? undefined : { reasonCode: ReasonCode.ServerMoved, reason }
+
+/** Called when the listeners are made. */
+export const prepareLeaving = (
+  clusteredNode: ClusteredNode,
+  takeover: Takeover,
+  listeners: Listeners,
+  sessions: Sessions,
+  { log, settings }: Pick<SessionServices, "log" | "settings">
+): void => {
+  const { cluster, handOver, links, membership } = clusteredNode
+  const handBridgesOver = () => handOverBridges(clusteredNode, sessions, settings.cluster.takeoverTimeoutMillis)
+  const disconnectClients = Effect.suspend(() => {
+    for (const listener of listeners.open) listener.disconnectAll(ReasonCode.ServerMoved, reason)
+    return Effect.forEach(listeners.open, (listener) => listener.emptied, { discard: true }).pipe(
+      Effect.timeoutOption(settings.node.shutdownTimeoutMillis)
+    )
+  })
+  const handOverSessions = (notTo: ReadonlyArray<string>) =>
+    Effect.callback<void>((resume) => {
+      const takers = () =>
+        membership.present.filter((name) =>
+          links.peers.has(name) && !takeover.closing.has(name) && !notTo.includes(name)
+        )
+      const posted = cluster.post(() =>
+        takeover.handOver(takers, ({ moved, stayed }) => {
+          const fields = { moved, stayed }
+          if (stayed === 0) log.info("cluster: sessions handed over", fields)
+          else log.warning("cluster: some sessions were not handed over and stay in the store of this node", fields)
+          resume(Effect.void)
+        })
+      )
+      if (!posted) resume(Effect.void)
+    })
+  handOver.push(handBridgesOver, () => Effect.asVoid(disconnectClients), handOverSessions)
+}
+
+const lookMillis = 20
+
+/** Called once the store has been read. */
+export const prepareStopping = (
+  clusteredNode: ClusteredNode,
+  takeover: Takeover,
+  sessions: Sessions,
+  { log, settings }: Pick<SessionServices, "log" | "settings">
+): void => {
+  const { cluster, links } = clusteredNode
+  const { drainTimeoutMillis } = settings.cluster
+  clusteredNode.prepareStop = () => {
+    const awaited = sessions.keptOfClients()
+    cluster.post(() => takeover.sayClosing())
+    const mostMillis = Math.min(drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
+    const bridgesGone = handOverBridges(clusteredNode, sessions, mostMillis)
+    const looks = Math.ceil(mostMillis / lookMillis)
+    let gone = 0
+    const isDone = () => {
+      while (gone < awaited.length && sessions.get(awaited[gone] ?? "") === undefined) gone++
+      return gone === awaited.length && takeover.moving === 0 && sessions.departingCount === 0
+    }
+    const hasTakers = () => [...links.peers.keys()].some((name) => !takeover.closing.has(name))
+    const clientsGone = Effect.gen(function* () {
+      let look = 0
+      for (; look < looks && hasTakers() && !isDone(); look++) yield* Effect.sleep(lookMillis)
+      if (look > 0) log.info("cluster: sessions have followed their clients", { moved: gone, of: awaited.length })
+    })
+    return Effect.all([bridgesGone, clientsGone], { concurrency: "unbounded", discard: true })
+  }
+}

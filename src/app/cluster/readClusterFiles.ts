@@ -1,0 +1,92 @@
+// Reads the files that `[cluster]` names, the secret and the certificates for TLS between nodes, and the local secret
+// in the data directory. A reload takes all the named files or, if one has a fault, none.
+import { Effect } from "effect"
+import { readFileSync } from "node:fs"
+import { decodePem } from "../../config/decodeText.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
+import type { ClusterSettings } from "../../config/Settings.ts"
+import type { ClientTls } from "../../platform/connect.ts"
+import { mostSecrets } from "../../cluster/links/handshake.ts"
+import { ClusterFailed } from "./ClusterFailed.ts"
+import { type LocalSecret, localSecretIn } from "../../cluster/links/localSecret.ts"
+
+export const ownSecret = (dataDir: string): Effect.Effect<LocalSecret, ClusterFailed> =>
+  Effect.tryPromise({
+    try: () => localSecretIn(dataDir),
+    catch: (error) => new ClusterFailed({ message: `cluster: ${reasonOf(error)}`, exitCode: 74 })
+  })
+
+const failed = (setting: string, detail: string): ClusterFailed =>
+  new ClusterFailed({ message: `cluster.${setting}: ${detail}`, exitCode: 78 })
+
+const reasons: ReadonlyMap<string, string> = new Map([["ENOENT", "no such file"], ["EACCES", "permission denied"]])
+
+const reasonOf = (error: unknown): string => {
+  const message = error instanceof Error ? error.message : String(error)
+  const code = error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : ""
+  return reasons.get(code) ?? message
+}
+
+const read = (setting: string, file: string): Effect.Effect<string, ClusterFailed> =>
+  Effect.try({
+    try: () => readFileSync(file, "utf8"),
+    catch: (error) => failed(setting, `${file}: ${reasonOf(error)}`)
+  })
+
+/** A shorter second line is probably the wrapped end of the first one, and could be guessed. */
+const leastSecondCharacters = 16
+
+/** Returns the lines of the secret's file, or the setting itself. The list is empty if no secret is configured. */
+export const readSecrets = (
+  { secret, secretFile }: ClusterSettings
+): Effect.Effect<ReadonlyArray<string>, ClusterFailed> =>
+  secretFile === ""
+    ? Effect.succeed(secret === "" ? [] : [secret])
+    : Effect.flatMap(read("secret_file", secretFile), (text) => {
+      const fault = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
+      const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
+      const others = more.filter((line) => line !== "")
+      if (first === "") return fault("its first line is empty")
+      if (others.length >= mostSecrets) return fault("two lines at most: a secret, and while it is changed another one")
+      if (others.some((line) => line.length < leastSecondCharacters)) {
+        return fault(`its second line is no secret of ${leastSecondCharacters} characters at least`)
+      }
+      return Effect.succeed([first, ...others])
+    })
+
+const readPem = Effect.fnUntraced(function* (setting: string, file: string): Effect.fn.Return<string, ClusterFailed> {
+  const bytes = yield* Effect.try({
+    try: () => readFileSync(file),
+    catch: (error) => failed(setting, `${file}: ${reasonOf(error)}`)
+  })
+  return yield* Effect.mapError(
+    Effect.fromResult(decodePem(bytes)),
+    ({ line, message }) => failed(setting, `${file}:${line}: ${message}`)
+  )
+})
+
+export const readTls = ({ ca, certificate, key }: ClusterSettings): Effect.Effect<ClientTls, ClusterFailed> =>
+  Effect.all({ certificate: readPem("certificate", certificate), key: readPem("key", key), ca: readPem("ca", ca) })
+
+/** For `emqttd check`: returns a line for each file that is missing or has a fault. */
+export const clusterFileFaults = (settings: ClusterSettings): Effect.Effect<ReadonlyArray<string>> => {
+  if (!isClustered(settings)) return Effect.succeed([])
+  const files = settings.tls ? (["certificate", "key", "ca"] as const).map((key) => readPem(key, settings[key])) : []
+  return Effect.forEach(
+    [Effect.asVoid(readSecrets(settings)), ...files.map(Effect.asVoid)],
+    (file) =>
+      Effect.match(file, {
+        onFailure: ({ message }) => [`emqttd: ${message}`],
+        onSuccess: (): ReadonlyArray<string> => []
+      })
+  ).pipe(Effect.map((faults) => faults.flat()))
+}
+
+/** The files that a reload has read. Certificates are read only if TLS is on. */
+export interface ClusterFiles {
+  readonly secrets: ReadonlyArray<string>
+  readonly tls: ClientTls | undefined
+}
+
+export const readClusterFiles = (settings: ClusterSettings): Effect.Effect<ClusterFiles, ClusterFailed> =>
+  Effect.all({ secrets: readSecrets(settings), tls: settings.tls ? readTls(settings) : Effect.undefined })

@@ -1,0 +1,38 @@
+// The two steps in which a node enters its cluster. The code of both is loaded only if `[cluster]` asks for a cluster,
+// so a single node pays neither start-up time nor memory for it.
+import { Effect, type Scope } from "effect"
+import { isClustered } from "../../config/sections/cluster.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import type { Core } from "../startCore.ts"
+import type { DurableStore } from "../store/openStore.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { ClusterFailed } from "./ClusterFailed.ts"
+
+/**
+ * Runs before the core, because the router asks the cluster for routes. Undefined means that this node is in no
+ * cluster.
+ */
+export const prepareCluster = (
+  foundation: Foundation,
+  { journal }: DurableStore
+): Effect.Effect<ClusteredNode | undefined, ClusterFailed> =>
+  isClustered(foundation.settings.cluster)
+    ? Effect.flatMap(
+      Effect.promise(() => import("./makeClusteredNode.ts")),
+      ({ makeClusteredNode }) => makeClusteredNode({ ...foundation, journal })
+    )
+    : Effect.undefined
+
+/** Runs after the recovery, so that other nodes find the sessions of this one. */
+export const startCluster = (
+  clusteredNode: ClusteredNode | undefined,
+  core: Core,
+  builtIn: BuiltInAccess,
+  engine: Engine | undefined
+): Effect.Effect<void, ClusterFailed | StoreFailure, Scope.Scope> =>
+  clusteredNode === undefined ? Effect.void : Effect.flatMap(
+    Effect.promise(() => import("./joinCluster.ts")),
+    ({ joinCluster }) => joinCluster(clusteredNode, core, builtIn, engine)
+  )

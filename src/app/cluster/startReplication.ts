@@ -1,0 +1,87 @@
+// Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
+// API keys, bans and orders for bridges. Their stamps are read from the store before the first link is up. An entry
+// without a stamp counts as older than the entries of other nodes.
+import { Effect } from "effect"
+import { banRecords } from "../../access/bans/Bans.ts"
+import { keyKind } from "../../access/keys/ApiKey.ts"
+import { ruleKind } from "../../access/rules/RuleDatabase.ts"
+import { scramKind } from "../../access/scram/Scram.ts"
+import { userKind } from "../../access/users/User.ts"
+import { HybridClock } from "../../cluster/HybridClock.ts"
+import { RecordReplica, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
+import type { Replica } from "../../cluster/replicas/Replica.ts"
+import { RetainedReplica, retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+
+const digestMillis = 10_000
+
+/** Called once the store has been read. */
+export const startReplication = Effect.fnUntraced(function* (
+  { cluster, later, links }: ClusteredNode,
+  { bans, journal, log, retainer, scheduler, settings, topics }: Pick<
+    ConnectionServices,
+    "bans" | "journal" | "log" | "retainer" | "scheduler" | "settings" | "topics"
+  >,
+  { keys, rules, scram, users }: BuiltInAccess,
+  bridges: BridgeRegister,
+  engine: Engine | undefined
+): Effect.fn.Return<void, StoreFailure> {
+  const now = () => scheduler.now
+  const shared = {
+    bus: links,
+    journal,
+    clock: new HybridClock(Date.now),
+    now,
+    digestMillis,
+    rememberMillis: settings.cluster.forgetAfterMillis
+  }
+  const retained: RetainedReplica = new RetainedReplica({
+    ...shared,
+    retainer,
+    topics,
+    wake: () => cluster.post(() => retained.flush())
+  })
+  const records: RecordReplica = new RecordReplica({
+    ...shared,
+    kept: new Map([
+      [userKind, (key, value) => users.take(key, value)],
+      [scramKind, (_, value) => scram.take(value)],
+      [ruleKind, (key, value) => rules.take(key, value)],
+      [keyKind, (key, value) => keys.take(key, value)],
+      [banRecords, (key, value) => bans.take(key, value)],
+      [bridgeRecords, (key, value) => bridges.take(key, value)]
+    ]),
+    wake: () => cluster.post(() => records.flush())
+  })
+  if (engine !== undefined) {
+    const damaged = (yield* restore(engine, retained, retainedStampKind)) +
+      (yield* restore(engine, records, recordStampKind))
+    if (damaged > 0) log.error("cluster: stamps of replicated records cannot be read", { records: damaged })
+    for (const kind of [userKind, scramKind, ruleKind, keyKind, banRecords, bridgeRecords]) {
+      yield* eachRecord(engine, kind, ({ key, value }) => records.has(kind, key, value))
+    }
+  }
+  for (const topic of retainer.topics()) retained.adopt(topic)
+  cluster.add(retained, records)
+  retainer.replicas = retained
+  later.retained = retained
+  journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
+})
+
+/** Returns how many records cannot be read. */
+const restore = Effect.fnUntraced(function* (
+  engine: Engine,
+  replica: Pick<Replica<unknown>, "restore">,
+  kind: string
+) {
+  let damaged = 0
+  yield* eachRecord(engine, kind, ({ key, value }) => {
+    if (!replica.restore(key, value)) damaged++
+  })
+  return damaged
+})

@@ -1,0 +1,65 @@
+// Starts the directory of sessions and the take-over. They let sessions follow their clients between the nodes of a
+// cluster. Their records are read from the store before the first link is up.
+import { Directory } from "../../cluster/sessions/Directory.ts"
+import { Takeover } from "../../cluster/sessions/Takeover.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
+import { prepareStopping } from "./prepareLeaving.ts"
+
+/** Called once the store has been read. */
+export const startTakeover = (
+  clusteredNode: ClusteredNode,
+  services: Pick<SessionServices, "counters" | "journal" | "log" | "scheduler" | "settings">,
+  sessions: Sessions
+): Takeover => {
+  const { cluster, later, links, membership, routes, tokens } = clusteredNode
+  const { journal, scheduler, settings } = services
+  const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
+  const now = () => scheduler.now
+  const takeover = new Takeover(
+    {
+      // The other node has to get the session's subscriptions, and the messages that wait for it, before anything that
+      // is sent next.
+      flushRoutes: () => {
+        routes.routes.flush()
+        return routes.routes.ownVersion
+      },
+      knowsRoutes: (peer, version) => routes.routes.hasReached(peer, version),
+      gaps: routes.gaps,
+      afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
+      bus: links,
+      members: membership,
+      sessions,
+      journal,
+      now,
+      moveMillis: takeoverTimeoutMillis,
+      post: (task) => cluster.post(task),
+      isFull: () => sessions.size >= settings.session.maxSessions
+    },
+    (onYield) => {
+      const directory = new Directory({
+        bus: links,
+        members: membership,
+        clock: tokens,
+        now,
+        claimMillis: claimTimeoutMillis,
+        moveMillis: takeoverTimeoutMillis,
+        expectsPeers: () => peers.length > 0 || discovery !== "" || routes.expectsPeers,
+        onYield,
+        post: (task) => cluster.post(task),
+        counts: services.counters,
+        judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => takeover.post(() => reply(may)))
+      })
+      cluster.add(directory)
+      membership.listen(directory)
+      return directory
+    }
+  )
+  cluster.add(takeover)
+  takeover.begin()
+  prepareStopping(clusteredNode, takeover, sessions, services)
+  sessions.remote = takeover
+  later.takeover = takeover
+  return takeover
+}

@@ -1,0 +1,204 @@
+// The listeners of the HTTP API, `[http]` and `[http_listeners]`. They open before the store is read, so that health
+// checks are answered during a long recovery. Other requests get status 503 until `serve` is called.
+// Invariant: a failed change leaves a listener as it was.
+import { Effect, Exit, Scope, Semaphore } from "effect"
+import type { Bans } from "../../access/bans/Bans.ts"
+import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
+import { clusterListensOn } from "../../config/nodeAddresses.ts"
+import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
+import { givesWay, httpDefaults } from "../../config/sections/http.ts"
+import type { HttpHandler } from "../../http/HttpServer.ts"
+import type { Expiry } from "../../listener/expiring.ts"
+import type { ListenerFailed } from "../../listener/transport.ts"
+import { errorAnswer } from "../../web/answers.ts"
+import { answerHealth, type HealthChecks } from "../../web/health.ts"
+import { answerStatus } from "../../web/status.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import { type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
+
+/** An open listener of the API. */
+export interface HttpAddress {
+  /** The table of its settings, such as "http" or "http_listeners.public". */
+  readonly setting: string
+  readonly isEncrypted: boolean
+  readonly address: string
+  readonly port: number
+  /** The path before all others; "" = none. */
+  readonly path: string
+  readonly expiries: () => ReadonlyArray<Expiry>
+}
+
+/** How often the certificate files are checked, in ms. */
+const watchMillis = 5_000
+
+/** A change of these needs a new socket. All others are read for each connection or request. */
+const tiedKeys = [
+  "address",
+  "port",
+  "proxyProtocol",
+  "certificate",
+  "key",
+  "tlsVersions",
+  "ciphers"
+] as const satisfies ReadonlyArray<keyof NamedHttpListener>
+const tied = (settings: NamedHttpListener): string => JSON.stringify(tiedKeys.map((key) => settings[key]))
+
+/** True for the default listener, if the settings have no table `[http]`. */
+const isUnasked = ({ name }: NamedHttpListener, { http }: Settings): boolean => name === "http" && http === httpDefaults
+
+export class HttpListeners {
+  private readonly foundation: Foundation
+  private readonly opened = new Map<string, OpenHttpListener>()
+  private readonly oneAtATime = Semaphore.makeUnsafe(1)
+  private readonly handler: HttpHandler
+  private site: HttpHandler | undefined
+  /** Bans are read from the store, after the listeners have opened. */
+  bans: Pick<Bans, "keepsOut"> | undefined
+
+  private constructor(foundation: Foundation, health: HealthChecks) {
+    this.foundation = foundation
+    this.handler = (request, peer) => {
+      const answer = answerHealth(request, health) ?? answerStatus(request, foundation.settings, health)
+      if (answer !== undefined) return Promise.resolve(answer)
+      if (this.site !== undefined) return this.site(request, peer)
+      const message = "The broker is starting or stopping. /readyz says when it is ready."
+      return Promise.resolve(errorAnswer(503, "NotReady", message, { "retry-after": "1" }))
+    }
+  }
+
+  /** Opens the listeners of the settings. The end of the scope closes them. */
+  static readonly open = Effect.fn("HttpListeners.open")(function* (
+    foundation: Foundation,
+    health: HealthChecks
+  ): Effect.fn.Return<HttpListeners, ListenerFailed, Scope.Scope> {
+    const listeners = yield* Effect.acquireRelease(
+      Effect.sync(() => new HttpListeners(foundation, health)),
+      (listeners) => Effect.forEach([...listeners.opened.values()], closeNow, { discard: true })
+    )
+    for (const one of enabledHttpListeners(foundation.settings)) yield* listeners.begin(one, foundation.settings)
+    yield* Effect.forkScoped(listeners.watchCertificates)
+    return listeners
+  })
+
+  get addresses(): ReadonlyArray<HttpAddress> {
+    return [...this.opened.values()].map(({ bound: { address, port }, settings, transport }) => ({
+      setting: httpTable(settings),
+      isEncrypted: settings.certificate !== "",
+      address,
+      port,
+      path: settings.path,
+      expiries: transport.expiries
+    }))
+  }
+
+  /** The whole site answers until the scope ends, when the parts of the broker behind it end too. */
+  serve(site: HttpHandler): Effect.Effect<void, never, Scope.Scope> {
+    return Effect.acquireRelease(
+      Effect.sync(() => void (this.site = site)),
+      () => Effect.sync(() => void (this.site = undefined))
+    )
+  }
+
+  /** Applies the settings of a reload. Returns a line for each listener that could not be opened or changed. */
+  apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
+    return this.oneAtATime.withPermits(1)(Effect.gen({ self: this }, function* () {
+      const wanted = enabledHttpListeners(settings)
+      const faults: Array<string> = []
+      for (const [name, listener] of this.opened) {
+        if (wanted.some((one) => one.name === name)) continue
+        this.opened.delete(name)
+        yield* closeGently(listener)
+        this.foundation.log.answer("info", "HTTP listener closed", { listener: httpTable(listener.settings) })
+      }
+      for (const one of wanted) {
+        yield* Effect.catch(this.change(one, settings), ({ detail }) =>
+          Effect.sync(() => {
+            this.foundation.log.error("HTTP listener not changed", { listener: httpTable(one), reason: detail })
+            faults.push(`${httpTable(one)} not changed: ${detail}`)
+          }))
+      }
+      return faults
+    }))
+  }
+
+  private readonly change = Effect.fnUntraced(
+    { self: this },
+    function* (this: HttpListeners, next: NamedHttpListener, settings: Settings) {
+      const former = this.opened.get(next.name)
+      if (former === undefined) return yield* Effect.tap(this.begin(next, settings), () => this.tellOpened(next.name))
+      if (tied(former.settings) === tied(next)) {
+        this.opened.set(next.name, { ...former, settings: next })
+        former.server.rules = rulesOf(next, settings)
+        return yield* Effect.asVoid(former.transport.reload)
+      }
+      this.opened.delete(next.name)
+      yield* closeGently(former)
+      yield* Effect.catch(
+        this.begin(next, settings),
+        (failure) => Effect.andThen(Effect.ignore(this.begin(former.settings, settings)), Effect.fail(failure))
+      )
+      yield* this.tellOpened(next.name)
+    }
+  )
+
+  private readonly begin = Effect.fnUntraced(
+    { self: this },
+    function* (this: HttpListeners, listener: NamedHttpListener, settings: Settings) {
+      const bans = { keepsOut: (peer: Parameters<Bans["keepsOut"]>[0]) => this.bans?.keepsOut(peer) ?? false }
+      const unasked = isUnasked(listener, settings)
+      // The other listeners open later, and must find their port free.
+      const hasPort = (one: Pick<NamedHttpListener, "enabled" | "port">) => one.enabled && one.port === listener.port
+      if (unasked && settings.http_listeners.some(hasPort)) return
+      const isTaken = settings.listeners.some(hasPort) || clusterListensOn(settings.cluster).port === listener.port
+      if (isTaken && listener.name === "http" && givesWay(settings.http)) {
+        return this.notStarted(`another listener of this broker has port ${listener.port}`)
+      }
+      const opening = openHttpListener(listener, settings, this.handler, this.foundation, bans)
+      const opened = yield* unasked
+        ? Effect.catch(opening, ({ detail }) => Effect.sync(() => this.notStarted(detail)))
+        : opening
+      if (opened !== undefined) this.opened.set(listener.name, opened)
+    }
+  )
+
+  private tellOpened(name: string): Effect.Effect<void> {
+    return Effect.sync(() => {
+      const opened = this.opened.get(name)
+      if (opened === undefined) return
+      const { bound: { address, port }, settings } = opened
+      this.foundation.log.answer("info", "HTTP listener opened", { listener: httpTable(settings), address, port })
+    })
+  }
+
+  private notStarted(reason: string): undefined {
+    this.foundation.log.answer("warning", "HTTP API not started", {
+      reason,
+      remedy: "set http.port, or http.enabled = false"
+    })
+  }
+
+  /** Polls the files, as Listeners.ts does for the MQTT listeners. */
+  private get watchCertificates(): Effect.Effect<never> {
+    const { log } = this.foundation
+    const look = Effect.suspend(() =>
+      Effect.forEach([...this.opened.values()], ({ settings, transport }) => {
+        const listener = httpTable(settings)
+        return Effect.matchEffect(transport.reloadChanged, {
+          onFailure: ({ detail }) =>
+            Effect.sync(() =>
+              log.error("certificate not changed: the old one stays in force", { listener, reason: detail })
+            ),
+          onSuccess: (changed) => Effect.sync(() => changed ? log.info("certificate changed", { listener }) : undefined)
+        })
+      }, { discard: true })
+    )
+    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.oneAtATime.withPermits(1)(look)))
+  }
+}
+
+const closeNow = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void> =>
+  Effect.andThen(Scope.close(boundScope, Exit.void), Effect.sync(() => server.closeAll()))
+
+/** Requests in progress are answered, such as the one that asked for the reload. */
+const closeGently = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void> =>
+  Effect.andThen(Scope.close(boundScope, Exit.void), Effect.sync(() => server.retire()))

@@ -1,0 +1,68 @@
+// What the health checks say about this node. Broker.start reports here when a phase of the start is over.
+// Invariant: no check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
+// nodes out of service.
+import type { HealthCheck, HealthChecks } from "../../web/health.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+
+const phases = {
+  store: "the store is not open yet",
+  recovery: "the broker reads sessions and retained messages from the store",
+  listeners: "the MQTT listeners are not open yet"
+} as const
+type Phase = keyof typeof phases
+
+/** The node gets ready after this time, even if other nodes have sent it nothing, in ms. */
+const clusterMillis = 10_000
+
+export class NodeHealth implements HealthChecks {
+  private readonly done = new Set<Phase>()
+  private readonly now: () => number
+  private hasClusterState: () => boolean = () => false
+  /** Returns why the node takes no clients although it has started. Undefined means that it does. */
+  closedBecause: () => string | undefined = () => undefined
+
+  /** `now` is a monotonic clock in ms. */
+  constructor(now: () => number) {
+    this.now = now
+  }
+
+  finished(phase: Phase): void {
+    this.done.add(phase)
+  }
+
+  /**
+   * The first state of the cluster is in when all linked nodes have sent their subscriptions. After that, the check
+   * stays positive.
+   */
+  joined(node: ClusteredNode | undefined): void {
+    const since = this.now()
+    let isIn = node === undefined
+    this.hasClusterState = () => {
+      if (isIn || node === undefined) return true
+      const { links: { peers }, routes: { routes } } = node
+      isIn = this.now() - since >= clusterMillis ||
+        (peers.size > 0 && [...peers.keys()].every((name) => routes.isCurrent(name)))
+      return isIn
+    }
+  }
+
+  startup(): ReadonlyArray<HealthCheck> {
+    return [this.check("store"), this.check("recovery")]
+  }
+
+  ready(): ReadonlyArray<HealthCheck> {
+    return [
+      ...this.startup(),
+      {
+        name: "cluster",
+        fault: this.hasClusterState() ? undefined : "the subscriptions of the other nodes are not here yet"
+      },
+      this.check("listeners"),
+      { name: "open", fault: this.closedBecause() }
+    ]
+  }
+
+  private check(name: Phase): HealthCheck {
+    return { name, fault: this.done.has(name) ? undefined : phases[name] }
+  }
+}

@@ -1,0 +1,60 @@
+// Makes the parts that all others need: settings, clock, log, counters, the run queue of the actors and the table of
+// topic names.
+import { Effect, type Scope } from "effect"
+import type { Settings } from "../config/Settings.ts"
+import { Overload } from "../listener/Overload.ts"
+import { Counters } from "../metrics/Counters.ts"
+import { EventLog, type LogSink } from "../metrics/EventLog.ts"
+import { TopicTable } from "../mqtt/TopicTable.ts"
+import type { CrashReport } from "../otp/ChildSpec.ts"
+import { Scheduler } from "../otp/Scheduler.ts"
+import { SteadyClock } from "../otp/SteadyClock.ts"
+import { logSink } from "./logSink.ts"
+import { memoryGuard, ownMemory } from "./memoryGuard.ts"
+import { SlowActors, slowMillis } from "./SlowActors.ts"
+
+export interface Foundation {
+  readonly settings: Settings
+  readonly clock: SteadyClock
+  readonly log: EventLog
+  readonly sink: LogSink
+  readonly counters: Counters
+  readonly scheduler: Scheduler
+  readonly slowActors: SlowActors
+  readonly overload: Overload
+  readonly topics: TopicTable
+  /** Every supervisor reports the crashes of its children here. */
+  readonly onCrash: (report: CrashReport) => void
+}
+
+export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, never, Scope.Scope> =>
+  Effect.gen(function* () {
+    const clock = new SteadyClock()
+    const sink = yield* logSink
+    const { history, log: { level, repeatIntervalMillis } } = settings
+    const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history)
+    const counters = new Counters()
+    const slowActors = new SlowActors(counters, log)
+    const scheduler = new Scheduler({
+      clock,
+      onDefect: (defect) => log.error("defect", { defect: String(defect) }),
+      slowMillis,
+      onSlow: (task, millis) => slowActors.report(task, millis)
+    })
+    const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, undefined, ownMemory(settings.node))
+    const overload = new Overload({ settings, counters, log, memoryIsHigh })
+    yield* Effect.addFinalizer(() => Effect.sync(() => scheduler.close()))
+    return {
+      settings,
+      clock,
+      log,
+      sink,
+      counters,
+      scheduler,
+      slowActors,
+      overload,
+      topics: new TopicTable({ slots: settings.router.topicCache, maximumBytes: 256 }),
+      onCrash: ({ action, cause, child, restarts, supervisor }) =>
+        log.error("crashed", { supervisor, child, action, restarts, cause })
+    }
+  })

@@ -1,0 +1,69 @@
+// Makes the metrics of the bridges. A node without bridges has none of them. In a cluster one node runs a bridge, so the
+// sum over all nodes is right.
+import { type BridgeDrop, bridgeDrops, type BridgeStatus } from "../../bridge/BridgeStatus.ts"
+import { queueLimits } from "../../bridge/QueueAlarm.ts"
+import { histogramFamily } from "../../metrics/counterFamilies.ts"
+import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
+
+type Samples = ReadonlyArray<readonly [Labels, number]>
+
+export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyArray<Family> => {
+  if (bridges.length === 0) return []
+  const each = (values: (bridge: BridgeStatus) => Samples): Samples =>
+    bridges.flatMap((bridge) =>
+      values(bridge).map(([labels, value]) => [{ bridge: bridge.name, ...labels }, value] as const)
+    )
+  const one = (value: (bridge: BridgeStatus) => number | undefined): Samples =>
+    each((bridge) => {
+      const found = value(bridge)
+      return found === undefined ? [] : [[{}, found]]
+    })
+  return [
+    gauge(
+      "bridge_connected",
+      "1 while the bridge is connected, 0 while it should be. No value if it is stopped, idle or on another node.",
+      one(isConnected)
+    ),
+    counter(
+      "bridge_messages_total",
+      "Messages to and from the peer of the bridge.",
+      each(({ messagesIn, messagesOut }) => [[{ direction: "out" }, messagesOut], [{ direction: "in" }, messagesIn]])
+    ),
+    counter(
+      "bridge_dropped_total",
+      "Messages that the bridge has dropped.",
+      each(({ dropped }) => bridgeDrops.map((reason: BridgeDrop) => [{ reason }, dropped[reason] ?? 0]))
+    ),
+    counter("bridge_reconnects_total", "Failed attempts and lost connections.", one(({ reconnects }) => reconnects)),
+    gauge("bridge_queued_messages", "Messages that wait for the peer or its acknowledgement.", one(queuedMessages)),
+    gauge("bridge_queued_bytes", "Their size. It is estimated for messages on disk.", one(queuedBytes)),
+    gauge(
+      "bridge_queue_nearly_full",
+      "1 while the messages that wait have reached 80 % of this limit.",
+      each(({ nearlyFull }) => queueLimits.map((limit) => [{ limit }, nearlyFull.includes(limit) ? 1 : 0]))
+    ),
+    gauge("bridge_oldest_seconds", "Age of the oldest message that waits. No value if none waits.", one(oldestSeconds)),
+    histogramFamily(
+      "bridge_publish_seconds",
+      "Samples of the time from a PUBLISH to its first acknowledgement by the peer.",
+      bridges.map(({ answers, name }) => [{ bridge: name }, answers])
+    )
+  ]
+}
+
+const isConnected = ({ lanes, node }: BridgeStatus): number | undefined => {
+  if (node === undefined) return 0
+  const wanted = lanes.filter(({ state }) => state === "connected" || state === "connecting" || state === "waiting")
+  return wanted.length === 0 ? undefined : wanted.every(({ state }) => state === "connected") ? 1 : 0
+}
+
+const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
+
+const queuedMessages = ({ lanes }: BridgeStatus): number => sum(lanes.map(({ queuedMessages }) => queuedMessages))
+
+const queuedBytes = ({ lanes }: BridgeStatus): number => sum(lanes.map(({ queuedBytes }) => queuedBytes))
+
+const oldestSeconds = ({ lanes }: BridgeStatus): number | undefined => {
+  const known = lanes.flatMap(({ oldestMillis }) => oldestMillis ?? [])
+  return known.length === 0 ? undefined : Math.max(...known) / 1000
+}

@@ -1,0 +1,189 @@
+// Collects the metrics of this process: the counters and histograms, and what the parts of the broker hold at present.
+// Invariant: the cost does not depend on the number of clients, because every value is a number that some part keeps.
+import packageJson from "../../../package.json" with { type: "json" }
+import { Effect } from "effect"
+import type { ProcessMetrics } from "../../admin/metricsApi.ts"
+import type { ClusterTransport } from "../cluster/makeClusterTransport.ts"
+import type { Membership } from "../../cluster/membership/Membership.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { TableExpiry } from "../../listener/expiring.ts"
+import type { Listeners } from "../../listener/Listeners.ts"
+import { nodeLimits, type Overload } from "../../listener/Overload.ts"
+import { counterFamilies, timeFamilies } from "../../metrics/counterFamilies.ts"
+import { type Family, gauge, type Labels } from "../../metrics/Family.ts"
+import { openFileCount } from "../../platform/openFileCount.ts"
+import { openFileLimit } from "../../platform/openFileLimit.ts"
+import { runtimeName } from "../../platform/runtimeName.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { Engine } from "../../store/Engine.ts"
+import { ownMemory, retainWithin } from "../memoryGuard.ts"
+import type { RunningBridges } from "../startBridges.ts"
+import type { RunningMessageRules } from "../startMessageRules.ts"
+import type { RunningPlugins } from "../startPlugins.ts"
+import { bridgeFamilies } from "./bridgeFamilies.ts"
+import { messageRuleFamilies } from "./messageRuleFamilies.ts"
+import { pluginFamilies } from "./pluginFamilies.ts"
+
+export interface MeasuredBroker {
+  readonly services: ConnectionServices
+  readonly sessions: Pick<Sessions, "size">
+  readonly listeners: Listeners
+  readonly overload: Overload
+  /** Undefined if nothing survives a restart. */
+  readonly engine: Pick<Engine, "usedBytes"> | undefined
+  /** Undefined if the node is in no cluster. */
+  readonly clusteredNode: {
+    readonly membership: Pick<Membership, "table">
+    readonly transport: Pick<ClusterTransport, "expiries">
+  } | undefined
+  /** When certificates and revocation lists of the HTTP listeners expire. */
+  readonly httpExpiries: ReadonlyArray<TableExpiry>
+  readonly bridges: RunningBridges
+  readonly messageRules: Pick<RunningMessageRules, "current">
+  readonly plugins: Pick<RunningPlugins, "current">
+}
+
+export interface MetricsReader {
+  readonly read: () => Promise<ProcessMetrics>
+  /** The same at once, with the number of open files of the last `read`. */
+  readonly readNow: () => ProcessMetrics
+}
+
+export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
+  const startedAt = Date.now()
+  const fileLimit = openFileLimit()
+  const memoryMark = memoryMarkOf(broker)
+  let files: number | undefined
+  const readNow = (): ProcessMetrics => {
+    const { counters } = broker.services
+    return {
+      started_at: startedAt,
+      families: [
+        gauge("build_info", "The version and the runtime.", [[{
+          version: packageJson.version,
+          runtime: runtimeName
+        }, 1]], "same"),
+        gauge("start_time_seconds", "When the process started, in seconds since 1970.", startedAt / 1000, "each"),
+        ...clientGauges(broker),
+        expiryGauge(broker),
+        ...messageGauges(broker),
+        ...storeGauges(broker),
+        clusterGauge(broker),
+        ...bridgeFamilies(broker.bridges.current?.list() ?? []),
+        ...messageRuleFamilies(broker.messageRules.current?.list() ?? []),
+        ...pluginFamilies(broker.plugins.current?.list() ?? []),
+        gauge("open_files", "Files and sockets that the process has open.", files ?? []),
+        gauge("open_files_limit", "Limit of the system for open files.", finite(fileLimit)),
+        gauge("memory_resident_bytes", "Memory that the process uses.", process.memoryUsage.rss()),
+        gauge("memory_limit_bytes", "Above this memory, the broker refuses clients.", finite(memoryMark)),
+        ...timeFamilies(counters),
+        ...counterFamilies(counters.snapshot())
+      ]
+    }
+  }
+  return {
+    readNow,
+    read: async () => {
+      files = await openFileCount()
+      const waiting = [broker.bridges.current?.readWaiting, broker.messageRules.current?.readWaiting]
+      const known = waiting.filter((one) => one !== undefined)
+      await Effect.runPromise(Effect.all(known, { concurrency: "unbounded", discard: true }))
+      return readNow()
+    }
+  }
+}
+
+/** The mark of node.memory_high_watermark in bytes; Infinity if it is off. */
+const memoryMarkOf = ({ services: { settings: { node } } }: MeasuredBroker): number =>
+  node.memoryHighWatermark === 0 ? Infinity : Math.floor(ownMemory(node) * node.memoryHighWatermark)
+
+/** A limit that does not exist has no sample. */
+const finite = (value: number): number | ReadonlyArray<readonly [Labels, number]> => Number.isFinite(value) ? value : []
+
+const clientGauges = (
+  { listeners, overload, services: { counters, settings } }: MeasuredBroker
+): ReadonlyArray<Family> => {
+  const list = listeners.list().filter(({ status }) => status === "running")
+  const reached = new Set(overload.marks.map(({ setting }) => setting))
+  const most = settings.overload.maxConnections || Infinity
+  return [
+    gauge(
+      "connections",
+      "Open connections of a listener.",
+      list.map(({ connections, name }) => [{ listener: name }, connections])
+    ),
+    gauge(
+      "connections_limit",
+      "Limit for the connections of a listener.",
+      list.map(({ maxConnections, name }) => [{ listener: name }, Math.min(maxConnections, most)])
+    ),
+    gauge(
+      "clients",
+      "Clients that are connected.",
+      counters.clients_connected_total - counters.clients_disconnected_total
+    ),
+    gauge("handshakes", "Connections without a CONNACK.", overload.handshakes.size),
+    gauge(
+      "limit_reached",
+      "1 while the broker refuses clients because of this limit.",
+      [...new Set([...nodeLimits, ...reached])].map((limit) => [{ limit }, reached.has(limit) ? 1 : 0])
+    )
+  ]
+}
+
+const expiryGauge = ({ clusteredNode, httpExpiries, listeners }: MeasuredBroker): Family => {
+  const ofCluster = clusteredNode?.transport.expiries().map((one) => ({ ...one, table: "cluster" })) ?? []
+  const first = new Map<string, readonly [Labels, number]>()
+  for (const { at, of, setting, table } of [...listeners.expiries, ...httpExpiries, ...ofCluster]) {
+    const key = `${table}.${setting} ${of}`
+    // A file can have several lists of one authority.
+    if ((first.get(key)?.[1] ?? Infinity) > at / 1000) {
+      first.set(key, [{ setting: `${table}.${setting}`, of }, at / 1000])
+    }
+  }
+  const help = "When a certificate or revocation list expires, in seconds since 1970."
+  return gauge("certificate_expiry_timestamp_seconds", help, [...first.values()], "same")
+}
+
+const messageGauges = (
+  { services: { memory, mostSubscriptions, retainer, router, settings }, sessions }: MeasuredBroker
+): ReadonlyArray<Family> => {
+  const retain = retainWithin(settings)
+  return [
+    gauge("sessions", "Sessions, with or without a connected client.", sessions.size),
+    gauge("subscriptions", "Subscriptions of all sessions.", router.subscriptionCount),
+    gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(mostSubscriptions)),
+    gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
+    gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),
+    gauge("retained_messages", "Retained messages.", retainer.count, "same"),
+    gauge("retained_messages_limit", "Limit for retained messages.", retain.maxMessages, "same"),
+    gauge("retained_payload_bytes", "Payloads of the retained messages.", retainer.payloadBytes, "same"),
+    gauge("queued_bytes", "Memory of the messages that wait for subscribers.", memory.used),
+    gauge("queued_limit_bytes", "Limit for the memory of waiting messages.", finite(Math.floor(memory.limit)))
+  ]
+}
+
+const clusterGauge = ({ clusteredNode }: MeasuredBroker): Family => {
+  const members = [...clusteredNode?.membership.table.members.values() ?? []]
+  const stopped = members.filter(({ status }) => status === "dead").length
+  const running = members.filter(({ status }) => status === "alive" || status === "suspect").length
+  return gauge(
+    "cluster_nodes",
+    "Members of the cluster as this node sees them. Each worker is a member.",
+    [[{ state: "running" }, clusteredNode === undefined ? 1 : running], [{ state: "stopped" }, stopped]],
+    "same"
+  )
+}
+
+const storeGauges = ({ engine, services: { journal, settings } }: MeasuredBroker): ReadonlyArray<Family> => [
+  gauge("store_used_bytes", "Size of the store at its last commit.", engine?.usedBytes ?? []),
+  gauge("store_limit_bytes", "Limit for the size of the store.", finite(settings.store.maxBytes || Infinity)),
+  gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.pendingBytes),
+  gauge(
+    "store_oldest_batch_seconds",
+    "How long the oldest batch waits for its commit. 0 if none waits.",
+    journal.oldestBatchMillis / 1000,
+    "each"
+  ),
+  gauge("store_failing", "1 while the store takes no changes.", journal.failing === null ? 0 : 1, "each")
+]

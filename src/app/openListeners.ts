@@ -1,0 +1,57 @@
+// The last phase of a start: opens the listeners, so clients can connect from here on.
+import { Effect, type Scope } from "effect"
+import { enabledHttpListeners, httpConnections } from "../config/httpListeners.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { Refusal } from "../connection/Refusal.ts"
+import { Listeners } from "../listener/Listeners.ts"
+import type { ListenerFailed } from "../listener/transport.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { openFileLimit } from "../platform/openFileLimit.ts"
+import { disconnectBanned } from "./access/disconnectBanned.ts"
+import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
+import type { Foundation } from "./makeFoundation.ts"
+import type { Core } from "./startCore.ts"
+
+export interface Shutdown {
+  /** True from the signal on. Clients may still connect until `hasBegun`. */
+  isAnnounced: boolean
+  hasBegun: boolean
+}
+
+const connectionsOverHttp = (settings: Settings): number =>
+  settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
+
+export const openListeners = Effect.fn("openListeners")(function* (
+  { onCrash, settings }: Foundation,
+  { overload, root, services, sessions }: Core,
+  clusteredNode: ClusteredNode | undefined,
+  shutdown: Shutdown
+): Effect.fn.Return<Listeners, ListenerFailed, Scope.Scope> {
+  const unavailable = (reason: string): Refusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
+  const closedBecause = (): Refusal | undefined => {
+    if (shutdown.hasBegun) return unavailable("the server is shutting down")
+    if (clusteredNode === undefined) return undefined
+    if (!clusteredNode.membership.seesMajority && settings.cluster.minority === "refuse") {
+      return unavailable("this node sees no majority of its cluster")
+    }
+    return leavingRefusal(clusteredNode)
+  }
+  const listeners = yield* Listeners.make({
+    services,
+    sessions,
+    root,
+    closedBecause,
+    overload,
+    onCrash,
+    openFileLimit: openFileLimit(),
+    filesForHttp: connectionsOverHttp(settings)
+  })
+  const takeover = clusteredNode?.later.takeover
+  if (clusteredNode !== undefined && takeover !== undefined) {
+    prepareLeaving(clusteredNode, takeover, listeners, sessions, services)
+  }
+  services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
+  yield* listeners.startAll
+  return listeners
+})

@@ -1,0 +1,71 @@
+// The clock of a node ticks ten times a second, and each tick wakes what waits for a deadline that has passed. After a
+// pause of the whole process (a snapshot, a migration, a slow disk) the sockets are read first, because the clients
+// were not silent. One pause is no overload.
+import { Effect } from "effect"
+import type { Overload } from "../listener/Overload.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { StoredClock } from "./store/StoredClock.ts"
+import type { SlowActors } from "./SlowActors.ts"
+
+export const tickMillis = 100
+/** A tick that is later than this means that the whole process was paused. */
+const pauseMillis = 500
+/** One look for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
+const roundMillis = 20
+/** After this many rounds without data from a socket, all sockets have been read. */
+const quietRounds = 5
+/** Under steady load there is always new data. Deadlines wait for no more rounds than this. */
+const mostRounds = 50
+
+export const runClock = (
+  { bans, counters, log, scheduler, wheel }: Pick<
+    ConnectionServices,
+    "bans" | "counters" | "log" | "scheduler" | "wheel"
+  >,
+  overload: Overload,
+  slowActors: SlowActors,
+  clock: StoredClock
+): Effect.Effect<never> =>
+  Effect.suspend(() => {
+    let before = scheduler.refresh()
+    let pausedBefore = false
+    const delays = counters.times.eventLoopDelay
+    const tick = (late: number) => {
+      const now = scheduler.refresh()
+      delays.record(Math.max(0, late))
+      const paused = late > pauseMillis
+      overload.tick(now, paused && !pausedBefore ? 0 : late)
+      pausedBefore = paused
+      bans.tick(now)
+      log.settle()
+      slowActors.tick(now)
+      const set = clock.tick()
+      if (set !== 0) log.warning("the system clock was set", { seconds: Math.round(set / 1000) })
+      wheel.advance(now, (timed) => timed.onTimer())
+      before = scheduler.refresh()
+    }
+    const next = Effect.suspend(() => {
+      const late = scheduler.refresh() - before - tickMillis
+      const ticked = Effect.sync(() => tick(late))
+      return late > pauseMillis ? Effect.andThen(socketsRead(scheduler), ticked) : ticked
+    })
+    return Effect.forever(Effect.andThen(Effect.sleep(tickMillis), next))
+  })
+
+/** Data from a socket wakes an actor, which takes a turn of the scheduler. */
+const socketsRead = (scheduler: Scheduler): Effect.Effect<void> =>
+  Effect.suspend(() => {
+    let { turns } = scheduler
+    let quiet = 0
+    let rounds = 0
+    return Effect.whileLoop({
+      while: () => quiet < quietRounds && rounds < mostRounds,
+      body: () => Effect.sleep(roundMillis),
+      step: () => {
+        rounds++
+        quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0
+        turns = scheduler.turns
+      }
+    })
+  })

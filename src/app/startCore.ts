@@ -1,0 +1,191 @@
+// Makes the core of the broker, the parts that move messages: router, retained messages and sessions. Starts their
+// actors in the supervision tree. No client and no other node is connected yet.
+import { Effect, type Scope } from "effect"
+import { superuserCheck } from "../access/authentication/superuserCheck.ts"
+import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
+import type { Overload } from "../listener/Overload.ts"
+import { Output } from "../mqtt/Output.ts"
+import { Supervisor } from "../otp/Supervisor.ts"
+import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
+import { collectGarbage } from "../platform/collectGarbage.ts"
+import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
+import { makePublish } from "../publish/publish.ts"
+import { limitNames, Retainer } from "../retain/Retainer.ts"
+import { type Marks, Router } from "../router/Router.ts"
+import { Arena } from "../session/outgoing/Outlet.ts"
+import { QueuedMemory } from "../session/outgoing/QueuedMemory.ts"
+import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
+import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
+import { Sessions } from "../session/Sessions.ts"
+import { ClientPresence } from "../sys/clientPresence.ts"
+import { nodePrefix } from "../sys/Sys.ts"
+import type { AccessControl } from "./access/startAccess.ts"
+import { bridgeIdentity } from "./bridgeIdentity.ts"
+import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import type { Foundation } from "./makeFoundation.ts"
+import { mostSubscriptions, queueMemory, retainWithin } from "./memoryGuard.ts"
+import { runClock, tickMillis } from "./runClock.ts"
+import type { DurableStore } from "./store/openStore.ts"
+import { startStoreWorkers } from "./store/startStoreWorkers.ts"
+
+export interface Core {
+  /** The root of the supervision tree. */
+  readonly root: Supervisor
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  /** The name of this broker or cluster at its peers (bridgeIdentity.ts). */
+  readonly identity: () => string
+  readonly overload: Overload
+}
+
+export interface CoreParts {
+  readonly foundation: Foundation
+  readonly store: DurableStore
+  readonly access: AccessControl
+  /** Undefined means that this node is in no cluster. */
+  readonly clusteredNode: ClusteredNode | undefined
+}
+
+const wheelSlots = 4096
+
+/** Ten crashes in ten seconds end the process. */
+const critical = { times: 10, withinMillis: 10_000 }
+/** A session counts its own crashes, and the broker ends one that crashes again and again (Session). */
+const sessionCrashes = { times: 100_000, withinMillis: 10_000 }
+
+export const startCore = Effect.fn("startCore")(function* (
+  parts: CoreParts
+): Effect.fn.Return<Core, never, Scope.Scope> {
+  const { clusteredNode, foundation, store } = parts
+  const { onCrash, overload, scheduler, slowActors } = foundation
+  const root = yield* Supervisor.make({ name: "emqttd", strategy: "one-for-one", intensity: critical, onCrash })
+  const sessionSupervisor = yield* Supervisor.make({
+    name: "sessions",
+    strategy: "one-for-one",
+    intensity: sessionCrashes,
+    onCrash,
+    shutdown: "together"
+  })
+  const wheel = new TimerWheel<Timed>(tickMillis, wheelSlots, scheduler.refresh())
+  const retainer = makeRetainer(foundation, store, wheel)
+  const marks = makeMarks(foundation, store, () => ({ current: identity(), former: sessions.bridges.identities }))
+  const router = makeRouter(foundation, clusteredNode, marks, () => sessions.subscriptions())
+  clusteredNode?.routes.use(router)
+  const services = makeServices(parts, { wheel, retainer, router })
+  const sessions: Sessions = new Sessions(services, sessionSupervisor)
+  sessions.makers.set("bridge", makeBridgeSession(sessions.bridges))
+  const identity = bridgeIdentity(foundation.settings, sessions.bridges)
+  sessions.bridges.follow(() => marks.renamed())
+
+  startStoreWorkers(root, foundation, store)
+  const workers = {
+    clock: runClock(services, overload, slowActors, store.clock),
+    router,
+    retainer,
+    registry: sessions
+  }
+  for (const [id, start] of Object.entries(workers)) {
+    root.startChild({ id, kind: "worker", restart: "permanent", start })
+  }
+  root.startChild(sessionSupervisor.asChild)
+  return { root, services, sessions, identity, overload }
+})
+
+const makeRetainer = (
+  { log, scheduler, settings }: Foundation,
+  { journal }: DurableStore,
+  wheel: TimerWheel<Timed>
+): Retainer =>
+  new Retainer({
+    scheduler,
+    settings: retainWithin(settings),
+    wheel,
+    journal,
+    warnMillis: settings.log.repeatIntervalMillis,
+    onLimit: (limit, rejected, message) =>
+      log.warning("message not retained", {
+        limit: limitNames[limit],
+        rejected,
+        topic: message.topic,
+        client_id: message.publisher
+      })
+  })
+
+const makeMarks = (
+  { counters, settings }: Foundation,
+  { journal }: DurableStore,
+  names: BridgeMarksParts["names"]
+): BridgeMarks =>
+  new BridgeMarks({
+    names,
+    journal,
+    counters,
+    capacity: settings.router.bridgedMessages
+  })
+
+const makeRouter = (
+  { counters, log, scheduler, settings }: Foundation,
+  clusteredNode: ClusteredNode | undefined,
+  marks: Marks,
+  subscriptionsOfSessions: () => ReturnType<Sessions["subscriptions"]>
+): Router =>
+  new Router({
+    scheduler,
+    marks,
+    strategy: settings.shared.strategy,
+    topicCache: settings.router.topicCache,
+    mailboxCapacity: settings.router.mailboxCapacity,
+    ...(clusteredNode === undefined ? {} : { remote: clusteredNode.routes }),
+    onRebuild: ({ subscriptions, failed, defect }) => {
+      counters.router_restarts_total++
+      log.error("router rebuilt its table", {
+        subscriptions,
+        failed,
+        defect: defect === undefined ? undefined : String(defect)
+      })
+    },
+    subscriptionsOfSessions
+  })
+
+const makeServices = (
+  { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
+  made: Pick<ConnectionServices, "wheel" | "retainer" | "router">
+): ConnectionServices => {
+  const { counters, log, scheduler, settings, topics } = foundation
+  const { node, sys } = settings
+  const publish = makePublish({ ...made, journal: store.journal, counters, log })
+  return {
+    ...made,
+    publish,
+    zone: "",
+    settings,
+    rules: rules.inForce,
+    authentication: authentication.inForce,
+    scram: builtIn.scram,
+    isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),
+    bans,
+    scheduler,
+    arena: new Arena(new Output()),
+    topics,
+    publishLimits: publishLimitsOf(settings),
+    journal: store.journal,
+    reads: store.reads,
+    counters,
+    mostSubscriptions: mostSubscriptions(settings),
+    memory: new QueuedMemory(queueMemory(settings), collectGarbage),
+    log,
+    zoneDrops: new ZoneDrops(),
+    drops: undefined,
+    clientHooks: { connecting: null, subscribing: null },
+    presence: sys.presence
+      ? new ClientPresence({
+        router: made.router,
+        publish,
+        scheduler,
+        counters,
+        prefix: nodePrefix(node.name),
+        qos: sys.presenceQoS
+      })
+      : null
+  }
+}

@@ -1,0 +1,67 @@
+// Opens the store that `[store]` asks for: the engine, and the journal in front of it. If nothing has to survive a
+// restart, there is no engine, the journal records nothing, and nothing waits for it.
+import { Effect, type Scope } from "effect"
+import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
+import { aliveAt } from "../../store/aliveMark.ts"
+import { Journal } from "../../store/Journal.ts"
+import { openEngine } from "../../store/openEngine.ts"
+import { StoreReads } from "../../store/StoreReads.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import { restoreClock, type StoredClock } from "./StoredClock.ts"
+
+export interface DurableStore {
+  /** Undefined means that nothing survives a restart. */
+  readonly engine: Engine | undefined
+  readonly journal: Journal
+  readonly reads: StoreReads
+  readonly clock: StoredClock
+  /**
+   * The last time at which the former process was surely running, although its store took no changes, in ms. 0 means
+   * unknown.
+   */
+  readonly aliveAt: number
+}
+
+/** Tests pass an engine of their own, which replaces that of `[store]`. */
+export const openStore = Effect.fn("openStore")(function* (
+  { clock, counters, log, scheduler, settings, sink }: Foundation,
+  given: OpenEngine | undefined
+): Effect.fn.Return<DurableStore, StoreFailure, Scope.Scope> {
+  const { durability, engine: kind, maxPendingBytes } = settings.store
+  const reads = new StoreReads()
+  if (given === undefined && (durability === "memory" || kind === "memory")) {
+    const journal = new Journal({ scheduler, counters, enabled: false })
+    return { engine: undefined, journal, reads, clock: yield* restoreClock(clock, journal, undefined), aliveAt: 0 }
+  }
+  const engine = yield* given ?? openEngine(settings.store, settings.node.dataDir, sink)
+  const { message, session } = engine.highest
+  const onAlarm = (failure: StoreFailure | undefined) => {
+    if (failure === undefined) return log.warning("store: takes changes again", { store: engine.description })
+    log.error("store: takes no changes, the broker retries every store.retry_interval", {
+      store: engine.description,
+      kind: failure.kind,
+      reason: failure.message
+    })
+  }
+  const onUnstorable = (topic: string, defect: unknown) => {
+    counters.store_changes_set_aside_total++
+    log.error("store: a message cannot be encoded and is not stored", { topic, defect: String(defect) })
+  }
+  const journal = new Journal({
+    scheduler,
+    counters,
+    enabled: true,
+    maxPendingBytes,
+    session,
+    message,
+    onAlarm,
+    onUnstorable
+  })
+  return {
+    engine,
+    journal,
+    reads,
+    clock: yield* restoreClock(clock, journal, engine),
+    aliveAt: yield* aliveAt(settings.node.dataDir)
+  }
+})

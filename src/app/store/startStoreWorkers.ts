@@ -1,0 +1,69 @@
+// Starts the fibers between the journal and the engine: one writes, one reads, one marks the time, one cleans up.
+// Without an engine there are none.
+import { Effect } from "effect"
+import type { Supervisor } from "../../otp/Supervisor.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
+import { markingAlive } from "../../store/aliveMark.ts"
+import { describePart, type Part } from "../../store/batchParts.ts"
+import { Quota } from "../../store/Quota.ts"
+import { reading } from "../../store/StoreReads.ts"
+import { writing } from "../../store/StoreWriter.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import type { DurableStore } from "./openStore.ts"
+
+const upkeepMillis = 10_000
+/** The pause between two steps of upkeep, because other work needs the store too. */
+const upkeepPauseMillis = 50
+
+/** These are the first children of the tree, so they end last. */
+export const startStoreWorkers = (
+  root: Supervisor,
+  { counters, log, settings }: Pick<Foundation, "counters" | "log" | "settings">,
+  { engine, journal, reads }: DurableStore
+): void => {
+  if (engine === undefined) return
+  const { maxBytes, retryIntervalMillis } = settings.store
+  const quota = new Quota(maxBytes, engine, journal, counters, log)
+  const onFailure = (failure: StoreFailure) =>
+    log.warning("store: cannot be read", { store: engine.description, kind: failure.kind, reason: failure.message })
+  const onSetAside = (session: number, sequence: number, failure: StoreFailure) => {
+    counters.store_deliveries_unreadable_total++
+    log.error("store: a message cannot be read, its session continues without it", {
+      store: engine.description,
+      session,
+      sequence,
+      reason: failure.message
+    })
+  }
+  const onPartSetAside = (part: Part, failure: StoreFailure) => {
+    counters.store_changes_set_aside_total++
+    log.error("store: one change fails every time and is not stored", {
+      store: engine.description,
+      reason: failure.message,
+      ...describePart(part)
+    })
+  }
+  const ticking = Effect.forever(Effect.andThen(Effect.sleep(100), Effect.sync(() => journal.tick())))
+  const children = {
+    "store": writing(journal, engine, {
+      retryMillis: retryIntervalMillis,
+      times: counters.times.storeCommit,
+      onSetAside: onPartSetAside,
+      onCommitted: () => quota.judge()
+    }),
+    "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSetAside }),
+    "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),
+    "store upkeep": upkeep(engine, onFailure)
+  }
+  for (const [id, start] of Object.entries(children)) {
+    root.startChild({ id, kind: "worker", restart: "permanent", start })
+  }
+}
+
+const upkeep = (engine: Engine, onFailure: (failure: StoreFailure) => void): Effect.Effect<never> => {
+  const step = Effect.matchEffect(engine.tidy, {
+    onSuccess: (more) => Effect.succeed(more ? upkeepPauseMillis : upkeepMillis),
+    onFailure: (failure) => Effect.as(Effect.sync(() => onFailure(failure)), upkeepMillis)
+  })
+  return Effect.forever(Effect.flatMap(step, (millis) => Effect.sleep(millis)))
+}

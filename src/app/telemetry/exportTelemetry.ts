@@ -1,0 +1,73 @@
+// Sends metrics, and traces of some messages, to a collector of OpenTelemetry by OTLP over HTTP. startTelemetry.ts loads
+// this file only if the environment names a collector. Each worker sends its own metrics, with its own name as
+// `service.instance.id`.
+import packageJson from "../../../package.json" with { type: "json" }
+import { ConfigProvider, Context, Effect, Layer, Metric, Scope, Tracer } from "effect"
+import { FetchHttpClient } from "effect/http"
+import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
+import { isNearby } from "../../access/addresses.ts"
+import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
+import { fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
+import { LiveRegistry } from "./LiveRegistry.ts"
+import { MessageTracer } from "./MessageTracer.ts"
+
+/** Exports until the scope ends, and sends the rest then. */
+export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
+  broker: MeasuredBroker,
+  settings: OpenTelemetrySettings
+): Effect.fn.Return<void, never, Scope.Scope> {
+  const { counters, settings: { node } } = broker.services
+  const resource = { serviceVersion: packageJson.version, attributes: { "service.instance.id": node.name } }
+  const metrics = processMetrics(broker)
+  const registry = new LiveRegistry(() => {
+    // The number of open files arrives later, for the next export.
+    void metrics.read()
+    return metrics.readNow().families
+  })
+  const trusting = fetchTrusting(undefined)
+  yield* Effect.addFinalizer(() => Effect.sync(trusting.close))
+  const exporters = Layer.mergeAll(OtlpMetrics.layerFromConfig({ resource }), OtlpTracer.layerFromConfig({ resource }))
+  const context = yield* Layer.build(exporters.pipe(
+    Layer.provide([
+      settings.format === "json" ? withUnits(OtlpSerialization.layerJson) : withUnits(OtlpSerialization.layerProtobuf),
+      FetchHttpClient.layer,
+      Layer.succeed(FetchHttpClient.Fetch)(fetchWith(trusting)),
+      Layer.succeed(Metric.MetricRegistry)(registry),
+      ConfigProvider.layer(ConfigProvider.fromEnv({ env: settings.variables }))
+    ])
+  ))
+  if (!settings.traces.isOn) return
+  counters.times.publish.tracer = new MessageTracer(Context.get(context, Tracer.Tracer), settings.traces, counters)
+  yield* Effect.addFinalizer(() => Effect.sync(() => void (counters.times.publish.tracer = null)))
+})
+
+/** A collector on this machine or in the local network is reached without the proxy to the internet. */
+const fetchWith = ({ direct, init: usual }: ReturnType<typeof fetchTrusting>): typeof globalThis.fetch =>
+  Object.assign(
+    (input: string | URL | Request, init?: RequestInit) => {
+      const { hostname } = new URL(input instanceof Request ? input.url : input)
+      return fetch(input, { ...init, ...isNearby(hostname) ? direct : usual })
+    },
+    { preconnect: () => {} }
+  )
+
+/**
+ * Sets the units by the names. Effect's exporter gives every metric the unit "1", with which Prometheus changes the
+ * names.
+ */
+const withUnits = (layer: typeof OtlpSerialization.layerJson): typeof OtlpSerialization.layerJson =>
+  Layer.effect(OtlpSerialization.OtlpSerialization)(
+    Effect.map(OtlpSerialization.OtlpSerialization, (inner) => ({
+      ...inner,
+      metrics: (data: OtlpMetrics.MetricsData) => {
+        for (const { scopeMetrics } of data.resourceMetrics) {
+          for (const metric of scopeMetrics.flatMap(({ metrics }) => metrics)) metric.unit = unitOf(metric.name)
+        }
+        return inner.metrics(data)
+      }
+    }))
+  ).pipe(Layer.provide(layer))
+
+const unitOf = (name: string): string =>
+  /_seconds(?:_total)?$/.test(name) ? "s" : /_bytes(?:_total)?$/.test(name) ? "By" : ""

@@ -1,0 +1,78 @@
+// One bridge of the settings with its connections. Each connection has a session of its own, so there is a queue for
+// each.
+import type { BridgeSettings } from "../config/Settings.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { BridgeLanes } from "./BridgeLanes.ts"
+import type { BridgeStatus } from "./BridgeStatus.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import type { Lane } from "./Lane.ts"
+import { QueueAlarm } from "./QueueAlarm.ts"
+import { Rate } from "./Rate.ts"
+import type { LoopWatch } from "./topics/LoopWatch.ts"
+
+export interface BridgeParts {
+  readonly settings: BridgeSettings
+  readonly tally: BridgeTally
+  readonly loops: LoopWatch
+  readonly connections: BridgeLanes
+  readonly log: EventLog
+}
+
+export class Bridge {
+  settings: BridgeSettings
+  readonly tally: BridgeTally
+  loops: LoopWatch
+  readonly connections: BridgeLanes
+  /** An operator has started or stopped it. Undefined: the settings decide. */
+  ordered: "started" | "stopped" | undefined = undefined
+  /** The node that runs it. */
+  node: string | undefined = undefined
+  private readonly alarm: QueueAlarm
+  private readonly out = new Rate()
+  private readonly in = new Rate()
+
+  constructor({ connections, log, loops, settings, tally }: BridgeParts) {
+    this.settings = settings
+    this.tally = tally
+    this.loops = loops
+    this.connections = connections
+    this.alarm = new QueueAlarm(log)
+  }
+
+  get lanes(): ReadonlyArray<Lane> {
+    return this.connections.all
+  }
+
+  get peerClientId(): string {
+    return this.lanes[0]?.peerClientId ?? ""
+  }
+
+  get isWanted(): boolean {
+    return this.ordered === undefined ? this.settings.start !== "manual" : this.ordered === "started"
+  }
+
+  /** Called once a second. */
+  measure(now: number): void {
+    this.out.take(this.tally.messagesOut, now)
+    this.in.take(this.tally.messagesIn, now)
+    this.alarm.check(this.settings, this.lanes.map(({ waitingSize }) => waitingSize))
+  }
+
+  status(node: string | undefined): BridgeStatus {
+    const { answers, dropped, messagesIn, messagesOut, reconnects } = this.tally
+    return {
+      name: this.settings.name,
+      node,
+      clientId: this.peerClientId,
+      lanes: this.lanes.map((lane) => lane.status),
+      messagesIn,
+      messagesOut,
+      inPerSecond: this.in.perSecond,
+      outPerSecond: this.out.perSecond,
+      reconnects,
+      dropped: { ...dropped },
+      nearlyFull: [...this.alarm.raised],
+      answers
+    }
+  }
+}

@@ -1,0 +1,214 @@
+// The connections of one bridge on this node, each with a session of its own. It opens the sessions when this node has
+// to run the bridge, and changes their number as the settings say. Invariants: no message is lost when the number
+// changes, and the messages of a publisher keep their order. So connections that are too many end when they are empty,
+// and new ones begin when the messages from before have gone.
+import { Effect } from "effect"
+import { bridgeClientId, bridgeZone } from "../config/bridgeNames.ts"
+import type { ConsumerParts } from "../consumer/SessionClient.ts"
+import { openSession } from "../consumer/SessionOpener.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import type { Supervisor } from "../otp/Supervisor.ts"
+import { BridgeSession } from "../session/bridges/BridgeSession.ts"
+import type { BridgeSpread } from "../session/bridges/BridgeSpread.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import { Lane, type LaneParts, type RunBeside } from "./Lane.ts"
+
+export interface BridgeLanesParts {
+  readonly name: string
+  readonly sessions: Sessions
+  readonly supervisor: Supervisor
+  readonly run: RunBeside
+  /** What a connection needs, by the present settings. */
+  readonly laneParts: (index: number) => LaneParts
+}
+
+/** Why no connection may be open. */
+export interface Bar {
+  readonly state: "stopped" | "elsewhere"
+  readonly reason: string
+}
+
+export const openBridgeSession = (parts: ConsumerParts, supervisor: Supervisor, done: () => void): void =>
+  openSession(parts, supervisor, ({ failure }) => {
+    const fields = { client_id: parts.clientId, reason: failure }
+    if (failure !== undefined) parts.services.log.warning("bridge: no session yet", fields)
+    done()
+  })
+
+export class BridgeLanes {
+  readonly all: Array<Lane> = []
+  /** The names of the connections at their supervisor. */
+  private readonly ids = new WeakMap<Lane, string>()
+  private serial = 0
+  private readonly parts: BridgeLanesParts
+  private readonly spread: BridgeSpread
+  private wanted = 0
+  /** Says whether the sessions of the bridge are on this node. */
+  private place: "elsewhere" | "opening" | "here" = "elsewhere"
+  /** Called when the sessions are here, or when another node runs the bridge after all. */
+  private readonly awaiting = new Set<() => void>()
+  private bar: Bar | undefined = { state: "stopped", reason: "it was not started yet" }
+
+  constructor(parts: BridgeLanesParts) {
+    this.parts = parts
+    this.spread = parts.sessions.bridges.spreadOf(bridgeZone(parts.name))
+  }
+
+  // --- where the bridge runs ---------------------------------------------------------------------------------------
+
+  /**
+   * This node has to run the bridge. `done` is called once, when its sessions are here or this node does not run it any
+   * more. Returns false if they were here before: `done` is not called then.
+   */
+  open(done: () => void): boolean {
+    if (this.place === "here") return false
+    this.awaiting.add(done)
+    if (this.place === "opening") return true
+    this.place = "opening"
+    const { name, sessions } = this.parts
+    const before = sessions.bridges.sizeOf(name).connections
+    this.spread.connections = before
+    this.fill(Math.max(this.wanted, before))
+    this.openFrom(0, () => {
+      if (this.place !== "opening") return
+      this.place = "here"
+      this.use(before)
+      this.answer()
+    })
+    return true
+  }
+
+  private answer(): void {
+    const awaiting = [...this.awaiting]
+    this.awaiting.clear()
+    for (const done of awaiting) done()
+  }
+
+  /** Another node runs the bridge, and takes the sessions. */
+  close(): void {
+    this.place = "elsewhere"
+    this.spread.onTurn = null
+    this.shorten(this.wanted)
+    this.answer()
+  }
+
+  /** Undefined: the connections may be open. */
+  steer(bar: Bar | undefined): void {
+    this.bar = bar
+    const { older = Infinity } = this.parts.sessions.bridges.sizeOf(this.parts.name)
+    for (const [index, lane] of this.all.entries()) {
+      if (bar !== undefined) lane.bar(bar.state, bar.reason)
+      else if (index >= older) lane.bar("idle", "messages from before this connection go first")
+      else lane.allow()
+    }
+  }
+
+  end(): Effect.Effect<void> {
+    this.place = "elsewhere"
+    this.spread.onTurn = null
+    this.answer()
+    return Effect.forEach(this.all.splice(0), (lane) => this.endLane(lane), { discard: true })
+  }
+
+  private endLane(lane: Lane): Effect.Effect<void> {
+    return this.parts.supervisor.terminateChild(this.ids.get(lane) ?? "")
+  }
+
+  /** Other settings have changed, so all connections are made anew. */
+  renew(): void {
+    for (const [index, lane] of this.all.entries()) lane.change(this.parts.laneParts(index))
+  }
+
+  // --- how many connections ----------------------------------------------------------------------------------------
+
+  resize(connections: number): void {
+    this.wanted = connections
+    const before = this.all.length
+    this.fill(connections)
+    if (this.place === "elsewhere") return this.shorten(connections)
+    if (this.place === "opening") return
+    if (connections <= before) return this.look()
+    this.openFrom(before, () => {
+      if (this.place === "here") this.use(before)
+    })
+  }
+
+  private fill(connections: number): void {
+    const { laneParts, supervisor } = this.parts
+    while (this.all.length < connections) {
+      const lane = new Lane(laneParts(this.all.length))
+      const { clientId } = lane.consumer
+      // A former connection with this number may still be ending.
+      const id = supervisor.has(clientId) ? `${clientId} (${++this.serial})` : clientId
+      this.ids.set(lane, id)
+      this.all.push(lane)
+      supervisor.startChild({ id, kind: "worker", restart: "permanent", start: lane })
+    }
+  }
+
+  /** Only for connections whose sessions are not here, or have ended. */
+  private shorten(connections: number): void {
+    for (const lane of this.all.splice(connections)) this.parts.run(this.endLane(lane), () => {})
+  }
+
+  private openFrom(first: number, done: () => void): void {
+    const lanes = this.all.slice(first)
+    let left = lanes.length
+    const opened = () => void (--left > 0 || done())
+    for (const { consumer } of lanes) openBridgeSession(consumer, this.parts.supervisor, opened)
+  }
+
+  /** All sessions are here, and from now on they share the messages. `before` of them had all messages until now. */
+  private use(before: number): void {
+    const { name, sessions: { bridges } } = this.parts
+    const connections = this.all.length
+    const { older = before } = bridges.sizeOf(name)
+    for (let index = 0; index < older; index++) this.sessionOf(index)?.mark()
+    this.spread.connections = connections
+    bridges.resize(name, { connections, older: older < connections ? older : undefined })
+    this.look()
+  }
+
+  /** Called after each turn of a session while the number of connections changes. */
+  private look(): void {
+    const { name, sessions: { bridges } } = this.parts
+    while (this.all.length > this.wanted && this.sessionOf(this.all.length - 1)?.isEmpty === true) this.endLast()
+    const { older } = bridges.sizeOf(name)
+    if (older !== undefined && this.haveGone(older)) {
+      bridges.resize(name, { connections: this.all.length, older: undefined })
+      this.steer(this.bar)
+    }
+    const isSteady = this.all.length === this.wanted && bridges.sizeOf(name).older === undefined
+    this.spread.onTurn = isSteady ? null : () => this.look()
+  }
+
+  private haveGone(older: number): boolean {
+    for (let index = 0; index < older; index++) if (this.sessionOf(index)?.hasPassedMark !== true) return false
+    return true
+  }
+
+  /** The last session is empty. Its publishers go on at the others. */
+  private endLast(): void {
+    const { name, run, sessions } = this.parts
+    const lane = this.all.pop()
+    const connections = this.all.length
+    this.spread.connections = connections
+    const { older } = sessions.bridges.sizeOf(name)
+    sessions.bridges.resize(name, {
+      connections,
+      older: older !== undefined && older < connections ? older : undefined
+    })
+    if (lane === undefined) return
+    run(this.endLane(lane), () =>
+      sessions.get(bridgeClientId(name, connections))?.command({
+        _tag: "End",
+        reasonCode: ReasonCode.Success,
+        reason: "the bridge has fewer connections now"
+      }))
+  }
+
+  private sessionOf(index: number): BridgeSession | undefined {
+    const session = this.parts.sessions.get(bridgeClientId(this.parts.name, index))
+    return session instanceof BridgeSession ? session : undefined
+  }
+}

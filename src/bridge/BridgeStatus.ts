@@ -1,0 +1,73 @@
+// What `emqttd ctl bridges`, the HTTP API and the metrics show of a bridge.
+import type { Histogram } from "../metrics/Histogram.ts"
+import type { QueueLimit } from "./QueueAlarm.ts"
+
+/**
+ * connected; connecting; waiting: it tries again at `retryAt`; idle: it connects when messages wait (`start = "lazy"`);
+ * stopped: by an operator or by `start = "manual"`; elsewhere: another node of the cluster runs it.
+ */
+export type BridgeState = "connected" | "connecting" | "waiting" | "idle" | "stopped" | "elsewhere"
+
+/** Why a message was dropped. docs/bridges.md explains each reason. */
+export const bridgeDrops = [
+  "queue_full",
+  "mailbox_full",
+  "too_old",
+  "expired",
+  "too_large",
+  "refused",
+  "denied",
+  "no_mapping",
+  "offline_qos0",
+  "slow_qos0",
+  "loop",
+  "duplicate"
+] as const
+export type BridgeDrop = (typeof bridgeDrops)[number]
+
+/** One connection of a bridge. Most bridges have one. Times are those of the broker's clock, in ms. */
+export interface BridgeLane {
+  /** The client id at the peer. */
+  readonly clientId: string
+  readonly state: BridgeState
+  /** Why the bridge is in this state, in words. */
+  readonly reason: string
+  /** Why the last attempt or connection failed, and when. "" and undefined: none has. */
+  readonly failure: string
+  readonly failedAt: number | undefined
+  /** The address that is in use or was tried last. "" before the first attempt. */
+  readonly address: string
+  /** When this state began. Attempts and the pauses between them count as one state. */
+  readonly since: number
+  /** Only while it waits. */
+  readonly retryAt: number | undefined
+  readonly version: 4 | 5 | undefined
+  /** Messages that wait for the peer or are not acknowledged by it. */
+  readonly queuedMessages: number
+  readonly queuedBytes: number
+  /** The age of the oldest of them in ms. Undefined: there is none, or it is not known. */
+  readonly oldestMillis: number | undefined
+  /** The time from a PINGREQ or a message to the answer of the peer, in ms. Undefined: not measured. */
+  readonly roundTripMillis: number | undefined
+}
+
+export interface BridgeStatus {
+  readonly name: string
+  /** The node that runs the bridge. Undefined: none does. */
+  readonly node: string | undefined
+  /** The client id at the peer. */
+  readonly clientId: string
+  readonly lanes: ReadonlyArray<BridgeLane>
+  readonly messagesOut: number
+  readonly messagesIn: number
+  /** The average of the last seconds. */
+  readonly outPerSecond: number
+  readonly inPerSecond: number
+  /** Connections that were lost, and attempts that failed. */
+  readonly reconnects: number
+  readonly dropped: Readonly<Partial<Record<BridgeDrop, number>>>
+  /** What waits for the peer has reached 80 % of these limits. */
+  readonly nearlyFull: ReadonlyArray<QueueLimit>
+  /** Samples of the time from a PUBLISH to its first acknowledgement by the peer. */
+  readonly answers: Histogram
+}

@@ -1,0 +1,49 @@
+// Counts what one bridge sends, gets and drops. The log gets one line for each reason and topic.
+import type { EventLog } from "../metrics/EventLog.ts"
+import { Histogram } from "../metrics/Histogram.ts"
+import type { BridgeDrop } from "./BridgeStatus.ts"
+
+/** So many reasons and topics are remembered as logged. Later ones get a line for each message. */
+const loggedTopics = 1_000
+/** At most one answer in this time is measured, in ms, so that the cost does not grow with the load. */
+const measurePauseMillis = 10
+
+export class BridgeTally {
+  messagesOut = 0
+  messagesIn = 0
+  reconnects = 0
+  /** The sessions of the bridge count here too. */
+  readonly dropped: { [Reason in BridgeDrop]?: number }
+  /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first answer of the peer. */
+  readonly answers = new Histogram()
+  private measuredAt = 0
+  private readonly name: string
+  private readonly log: EventLog
+  private readonly logged = new Set<string>()
+
+  constructor(name: string, log: EventLog, dropped: { [Reason in BridgeDrop]?: number } = {}) {
+    this.name = name
+    this.log = log
+    this.dropped = dropped
+  }
+
+  /** True if the answer that has come is to be measured. */
+  measures(now: number): boolean {
+    if (now - this.measuredAt < measurePauseMillis) return false
+    this.measuredAt = now
+    return true
+  }
+
+  count(drop: BridgeDrop): void {
+    this.dropped[drop] = (this.dropped[drop] ?? 0) + 1
+  }
+
+  /** `why` says what is wrong and names the setting or the limit of the peer. */
+  drop(drop: BridgeDrop, topic: string, why: string): void {
+    this.count(drop)
+    const key = `${drop} ${topic}`
+    if (this.logged.has(key)) return
+    if (this.logged.size < loggedTopics) this.logged.add(key)
+    this.log.warning("bridge: message dropped", { bridge: this.name, topic, reason: why })
+  }
+}

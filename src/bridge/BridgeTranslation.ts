@@ -1,0 +1,109 @@
+// What happens to a message on its way between the broker and the peer of one connection: its topic changes, and
+// messages that the peer cannot take are dropped here. Invariant: each dropped message is counted with its reason.
+import { Buffer } from "node:buffer"
+import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
+import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
+import type { Message } from "../mqtt/Message.ts"
+import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
+import { renamedMessage } from "../session/mountpoint.ts"
+import type { Translation } from "../session/Translation.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import type { PeerLimits } from "../config/peerLimits.ts"
+import type { LoopWatch } from "./topics/LoopWatch.ts"
+import type { TopicMappings } from "./topics/TopicMappings.ts"
+
+export interface TranslationParts {
+  readonly mappings: TopicMappings
+  readonly tally: BridgeTally
+  readonly topics: TopicTable
+  readonly scheduler: Pick<Scheduler, "now">
+  readonly limits: PeerLimits
+  /** False: messages go to the peer without RETAIN. */
+  readonly sendsRetain: boolean
+  /** How many bridges a message may cross. */
+  readonly maxHops: number
+  readonly version: ProtocolVersion
+  /** All connections of a bridge share it. */
+  readonly loops: LoopWatch
+}
+
+/** HiveMQ counts in this user property how many bridges a message has crossed. */
+const hiveMqHops = Buffer.from("hmq-bridge-hop-count", "latin1")
+
+export class BridgeTranslation implements Translation {
+  maximumQoS: QoS
+  sendsRetain: boolean
+  private readonly parts: TranslationParts
+
+  constructor(parts: TranslationParts) {
+    this.parts = parts
+    this.maximumQoS = parts.limits.maximumQoS
+    this.sendsRetain = parts.sendsRetain && parts.limits.retainAvailable
+  }
+
+  /** The peer has named its limits. */
+  limitTo({ maximumQoS, retainAvailable }: Pick<ReceivedConnack, "maximumQoS" | "retainAvailable">): void {
+    if (maximumQoS < this.maximumQoS) this.maximumQoS = maximumQoS
+    if (!retainAvailable) this.sendsRetain = false
+  }
+
+  toClient(message: Message): Message | undefined {
+    const { limits, loops, mappings, scheduler, tally, topics, version } = this.parts
+    const { receivedAt, topic } = message
+    const mapped = mappings.toPeer(topic)
+    if (mapped === undefined) {
+      tally.drop("no_mapping", topic, "no topic of the bridge's settings matches it any more")
+      return undefined
+    }
+    if (scheduler.now - receivedAt > mapped.maxAgeMillis) {
+      tally.drop("too_old", topic, "it has waited longer than max_age allows")
+      return undefined
+    }
+    if (message.payloadLength > limits.maxPayloadBytes) {
+      const bytes = `${message.payloadLength} bytes, and ${limits.service} takes ${limits.maxPayloadBytes}`
+      tally.drop("too_large", topic, `its payload has ${bytes}`)
+      return undefined
+    }
+    if (mapped.fault !== undefined) {
+      tally.drop("refused", topic, `its topic ${mapped.topic} has ${mapped.fault}, which ${limits.service} refuses`)
+      return undefined
+    }
+    if (!loops.goes(message, mapped.entry, scheduler.now)) {
+      tally.count("loop")
+      return undefined
+    }
+    const isMarked = message.mark !== undefined && version === 5
+    if (isMarked && this.isTooFar(message)) return undefined
+    tally.messagesOut++
+    if (isMarked) return message.forBridge(mapped.topic === topic ? message.topicName : topics.of(mapped.topic))
+    return mapped.topic === topic ? message : message.withTopic(topics.of(mapped.topic))
+  }
+
+  toBroker(message: Message): Message | undefined {
+    const { loops, mappings, scheduler, tally, topics } = this.parts
+    const { topic } = message
+    const mapped = mappings.toBroker(topic)
+    if (mapped === undefined) {
+      tally.drop("no_mapping", topic, "the peer sent it, but no topic of the bridge's settings matches it")
+      return undefined
+    }
+    if (this.isTooFar(message)) return undefined
+    if (message.mark === undefined && !loops.comes(message, mapped.topic, mapped.entry, scheduler.now)) {
+      tally.count("loop")
+      return undefined
+    }
+    tally.messagesIn++
+    return mapped.topic === topic ? message : renamedMessage(message, mapped.topic, topics)
+  }
+
+  /** Counts and drops a message that crosses more bridges than the settings allow. */
+  private isTooFar(message: Message): boolean {
+    const { maxHops, tally } = this.parts
+    const counted = Number(message.userProperty(hiveMqHops) ?? 0) || 0
+    const hops = Math.max(counted, message.mark?.way.hops ?? 0)
+    if (hops <= maxHops) return false
+    tally.drop("loop", message.topic, `it crosses ${hops} bridges, and max_hops is ${maxHops}`)
+    return true
+  }
+}

@@ -1,0 +1,268 @@
+// All bridges of this node: it makes them from the settings, changes them after a reload, and starts and stops them for
+// an operator. Invariant: the session of each bridge exists before clients can publish, so no message is missed.
+import { Effect, Redacted } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import {
+  bridgeClientId,
+  bridgeZone,
+  isOfAnyBridge,
+  mostBridgeConnections,
+  peerClientId
+} from "../config/bridgeNames.ts"
+import { formatDuration } from "../config/Quantity.ts"
+import type { BridgeSettings, Settings } from "../config/Settings.ts"
+import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import type { Message } from "../mqtt/Message.ts"
+import type { Supervisor } from "../otp/Supervisor.ts"
+import type { PublishResult } from "../publish/publish.ts"
+import type { Source } from "../publish/Source.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import { Bridge } from "./Bridge.ts"
+import { type Bar, BridgeLanes, openBridgeSession } from "./BridgeLanes.ts"
+import type { BridgeStatus } from "./BridgeStatus.ts"
+import { BridgeTally } from "./BridgeTally.ts"
+import { BridgeWatch } from "./BridgeWatch.ts"
+import type { LaneParts, OnState, RunBeside } from "./Lane.ts"
+import { peerLimits } from "../config/peerLimits.ts"
+import type { Placement } from "./Placement.ts"
+import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
+import { TopicMappings } from "./topics/TopicMappings.ts"
+
+export interface BridgesParts {
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  readonly supervisor: Supervisor
+  readonly placement: Placement
+  /** Stays the same for this cluster, and no other has it. Called when a bridge connects. */
+  readonly identity: () => string
+  readonly run: RunBeside
+  readonly onState: OnState
+}
+
+const noFilters = new Map<string, never>()
+/** How long the messages of a bridge are kept that is not in the settings any more. */
+const keptMillis = 7 * 24 * 3_600_000
+const storePatienceMillis = 1_000
+
+/** Messages of the peer that were in this broker before are counted for the bridge that has brought them. */
+const countingCopies = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
+  const publish = (message: Message, source: Source): PublishResult => {
+    const result = services.publish(message, source)
+    if (result.isRepeated) tally.count("duplicate")
+    return result
+  }
+  return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
+}
+
+/** What needs new connections if it changes. A secret does not show its value to comparisons. */
+const comparable = ({ password, ...settings }: BridgeSettings) => ({
+  ...settings,
+  connections: 0,
+  password: Redacted.value(password)
+})
+
+export class Bridges {
+  private readonly parts: BridgesParts
+  private readonly byName = new Map<string, Bridge>()
+  private settings: Settings
+  /** The name of the cluster under which bridges have connected. Undefined: none has. */
+  private identity: string | undefined
+
+  private readonly placeAgain = () => this.place()
+
+  constructor(parts: BridgesParts) {
+    this.parts = parts
+    this.settings = parts.services.settings
+    parts.placement.follow(this.placeAgain)
+    parts.sessions.bridges.follow(this.placeAgain)
+    const { services: { scheduler, wheel }, supervisor } = parts
+    const start = new BridgeWatch({ scheduler, wheel, bridges: () => this.byName.values() })
+    supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
+  }
+
+  /** Completes when `list` knows the ages of all messages that wait, or after a second without an answer of the store. */
+  get readWaiting(): Effect.Effect<void> {
+    const lanes = [...this.byName.values()].flatMap(({ lanes }) => lanes)
+    const all = Effect.forEach(lanes, ({ readWaiting }) => readWaiting, { concurrency: "unbounded", discard: true })
+    return Effect.asVoid(Effect.timeoutOption(all, storePatienceMillis))
+  }
+
+  list(): ReadonlyArray<BridgeStatus> {
+    const { placement } = this.parts
+    return [...this.byName.values()].map((bridge) => bridge.status(placement.nodeOf(bridge.settings.name)))
+  }
+
+  /** The order holds for the whole cluster. Returns false if the settings have no such bridge. */
+  order(name: string, ordered: "started" | "stopped"): boolean {
+    if (!this.byName.has(name)) return false
+    this.parts.sessions.bridges.order(name, ordered)
+    return true
+  }
+
+  /** Takes the bridges of these settings. Finishes when each of them has its session. */
+  apply(settings: Settings): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      this.settings = settings
+      const names = settings.bridges.map(({ name }) => name)
+      yield* this.parts.placement.offer(names)
+      for (const [name, bridge] of this.byName) {
+        if (!names.includes(name)) yield* this.remove(name, bridge)
+      }
+      for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
+      for (const one of settings.bridges) {
+        const bridge = this.byName.get(one.name)
+        if (bridge === undefined) yield* this.add(one)
+        else this.change(bridge, one)
+      }
+      this.markForOtherNodes(settings)
+      this.place()
+    })
+  }
+
+  /** Another node may run these bridges. */
+  private markForOtherNodes({ bridges }: Settings): void {
+    const all = bridges.map(({ topics }) => new TopicMappings(topics))
+    const { marks } = this.parts.services.router
+    marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toPeer(topic) !== undefined)
+  }
+
+  /** The bridges end, and their sessions keep what waits. */
+  get stop(): Effect.Effect<void> {
+    return Effect.forEach([...this.byName], ([name, bridge]) => this.remove(name, bridge), { discard: true })
+  }
+
+  /** Starts the bridges that belong to this node, and ends the others. */
+  private place(): void {
+    const { placement, services, sessions } = this.parts
+    const { identity } = this
+    if (identity !== undefined && sessions.bridges.identity?.name !== identity) {
+      this.identity = undefined
+      for (const { lanes, settings } of this.byName.values()) {
+        if (settings.clientId === "") { for (const lane of lanes) lane.reconnect("its client id has changed") }
+      }
+    }
+    for (const [name, bridge] of this.byName) {
+      const node = placement.nodeOf(name)
+      if (node !== undefined && bridge.node !== node) {
+        services.log.info("bridge: a node runs it", { bridge: name, node })
+      }
+      bridge.node = node
+      bridge.ordered = sessions.bridges.orderOf(name)
+      if (!placement.runsHere(name)) bridge.connections.close()
+      else if (bridge.connections.open(this.placeAgain)) continue
+      bridge.connections.steer(this.barOf(bridge))
+    }
+  }
+
+  private barOf({ isWanted, node, ordered, settings: { name } }: Bridge): Bar | undefined {
+    if (!isWanted) {
+      const reason = ordered === undefined ? `its setting start is "manual"` : "an operator stopped it"
+      return { state: "stopped", reason }
+    }
+    if (this.parts.placement.runsHere(name)) return undefined
+    return { state: "elsewhere", reason: node === undefined ? "no node runs it" : `it runs on ${node}` }
+  }
+
+  private add(one: BridgeSettings): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      const { placement, run, services: { log, zoneDrops }, sessions, supervisor } = this.parts
+      const { name } = one
+      const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
+      const laneParts = (index: number) => this.laneParts(bridge, index)
+      const connections = new BridgeLanes({ name, sessions, supervisor, run, laneParts })
+      const bridge = new Bridge({ settings: one, tally, loops: this.watchLoops(name), connections, log })
+      this.byName.set(name, bridge)
+      connections.resize(one.connections)
+      if (!placement.runsHere(name)) return Effect.void
+      return Effect.callback<void>((resume) => {
+        if (!connections.open(() => resume(Effect.void))) resume(Effect.void)
+      })
+    })
+  }
+
+  private change(bridge: Bridge, next: BridgeSettings): void {
+    const { connections, settings } = bridge
+    bridge.settings = next
+    if (!isDeepStrictEqual(comparable(settings), comparable(next))) {
+      bridge.loops = this.watchLoops(next.name)
+      connections.renew()
+    }
+    if (settings.connections !== next.connections) connections.resize(next.connections)
+  }
+
+  private remove(name: string, { connections }: Bridge): Effect.Effect<void> {
+    this.byName.delete(name)
+    return connections.end()
+  }
+
+  /**
+   * The settings do not have the bridge any more. If no other node has it, its sessions take no new messages, and keep
+   * theirs for some days in case the bridge comes back.
+   */
+  private retire(name: string): void {
+    const { placement, services, sessions, supervisor } = this.parts
+    if (placement.nodeOf(name) !== undefined) return
+    let messages = 0
+    for (let index = 0; index < mostBridgeConnections; index++) {
+      const clientId = bridgeClientId(name, index)
+      const session = sessions.get(clientId)
+      if (session === undefined || session.expiryMillis <= keptMillis) continue
+      messages += session.owed
+      const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
+      const parts = { services: zoned, sessions, clientId, userName: "", subscriptions: [], expiryMillis: keptMillis }
+      openBridgeSession(parts, supervisor, () => {})
+    }
+    sessions.bridges.order(name, undefined)
+    const kept = formatDuration(keptMillis)
+    if (messages > 0) services.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept })
+  }
+
+  private clientIdOf({ clientId, name }: BridgeSettings): string {
+    return clientId === "" ? peerClientId(this.identity = this.parts.identity(), name) : clientId
+  }
+
+  private watchLoops(bridge: string): LoopWatch {
+    const { services: { log }, sessions } = this.parts
+    return new LoopWatch({
+      isBridge: (clientId) => {
+        if (isOfAnyBridge(clientId)) return true
+        const session = sessions.get(clientId)
+        return session?.client?.subject.isBridge === true || session?.isForBridge === true
+      },
+      onLoop: ({ entry: { direction, filter }, stopped, topic }) =>
+        log.warning("bridge: messages go round, so the broker stops some of them", {
+          bridge,
+          topic,
+          filter,
+          direction,
+          stopped: stopped === "copies" ? "messages that came over other bridges" : "all messages of this filter",
+          minutes: stoppedMillis / 60_000,
+          advice: "connect these brokers by one bridge only, or give each direction a remote_prefix of its own"
+        })
+    })
+  }
+
+  private laneParts({ loops, settings: one, tally }: Bridge, index: number): LaneParts {
+    const { onState, run, services, sessions, supervisor } = this.parts
+    const mappings = new TopicMappings(one.topics, peerLimits(one.peer))
+    const clientIdAtPeer = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
+    return {
+      services: countingCopies(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
+      sessions,
+      clientId: bridgeClientId(one.name, index),
+      userName: one.user,
+      subscriptions: mappings.localSubscriptions,
+      settings: one,
+      get peerClientId() {
+        return clientIdAtPeer()
+      },
+      mappings,
+      loops,
+      filters: index === 0 ? mappings.remoteFilters : noFilters,
+      tally,
+      supervisor,
+      run,
+      onState
+    }
+  }
+}

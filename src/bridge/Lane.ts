@@ -1,0 +1,496 @@
+// One connection of a bridge, over all its attempts: which address is tried, in which version of MQTT, and when to try
+// again. It ends a connection that this node should not have any more. Invariant: at most one attempt or connection
+// exists at a time.
+import type { Effect, Fiber, FileSystem } from "effect"
+import { isDeepStrictEqual } from "node:util"
+import { bridgeClientId } from "../config/bridgeNames.ts"
+import type { BridgeSettings } from "../config/Settings.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { ConsumerParts } from "../consumer/SessionClient.ts"
+import type { QoS } from "../mqtt/Packet.ts"
+import { PacketType } from "../mqtt/Packet.ts"
+import { Message } from "../mqtt/Message.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { brokerSource } from "../publish/Source.ts"
+import { Actor } from "../otp/Actor.ts"
+import type { Supervisor } from "../otp/Supervisor.ts"
+import type { Timed, Timer } from "../otp/TimerWheel.ts"
+import { dial, type DialFailure } from "../platform/dial.ts"
+import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
+import type { Session } from "../session/Session.ts"
+import type { BridgeLane, BridgeState } from "./BridgeStatus.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import { BridgeTranslation } from "./BridgeTranslation.ts"
+import { type PeerAccess, peerAccess } from "./peerAccess.ts"
+import { peerLimits } from "../config/peerLimits.ts"
+import { PeerConnection, type PeerEnding, type PeerOwner } from "./PeerConnection.ts"
+import { loginOf, statusPayload, waysTo } from "./peerLogin.ts"
+import { RetryPause } from "./RetryPause.ts"
+import type { LoopWatch } from "./topics/LoopWatch.ts"
+import type { TopicMappings } from "./topics/TopicMappings.ts"
+import { WaitingMessages, type WaitingSize } from "../consumer/WaitingMessages.ts"
+
+/** `done` is called unless the fiber was interrupted. */
+export type RunBeside = <A, E extends Error>(
+  effect: Effect.Effect<A, E, FileSystem.FileSystem>,
+  done: (result: A | E) => void
+) => Fiber.Fiber<unknown, unknown>
+
+/** Called when a connection comes or goes. Undefined: this node does not run the bridge any more. */
+export type OnState = (peerClientId: string, isConnected: boolean | undefined) => void
+
+export interface LaneParts extends ConsumerParts {
+  readonly settings: BridgeSettings
+  /** The client id at the peer. */
+  readonly peerClientId: string
+  readonly mappings: TopicMappings
+  readonly loops: LoopWatch
+  /** What this connection subscribes to at the peer. Only the first connection of a bridge subscribes to anything. */
+  readonly filters: ReadonlyMap<string, QoS>
+  readonly tally: BridgeTally
+  readonly supervisor: Supervisor
+  /** Runs an effect beside the actors. */
+  readonly run: RunBeside
+  readonly onState: OnState
+}
+
+/** After this time without a failure a connection counts as good, and the next pause is short again. */
+const goodAfterMillis = 10_000
+/** How often a lazy bridge looks whether messages wait. */
+const lookMillis = 1_000
+/**
+ * After so many connections in a row that ended before the peer had acknowledged anything, one message goes at a time.
+ * If that ends so many connections too, the message is dropped.
+ */
+const barrenAllowed = 2
+const strikesAllowed = 3
+/** The topics of dropped messages that are remembered. The next message there is dropped sooner. */
+const maxRefusedTopics = 1_000
+
+/** While the peer is away, attempts and pauses take turns. */
+const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
+
+const handlers: Omit<TcpHandlers<PeerConnection>, "open"> = {
+  data: (connection, chunk) => connection.onChunk(chunk),
+  drain: (connection) => connection.onDrain(),
+  close: (connection) => connection.onSocketClosed()
+}
+
+export class Lane extends Actor implements PeerOwner, Timed {
+  private parts: LaneParts
+  private services: ConnectionServices
+  /** Why the lane must not connect. Undefined: it may. */
+  private barred: { readonly state: "stopped" | "elsewhere" | "idle"; readonly reason: string } | undefined
+  private state: BridgeState = "stopped"
+  private reason = ""
+  private since: number
+  /** What `onState` has got last. */
+  private told: boolean | undefined
+  private failure = ""
+  private failedAt: number | undefined
+  private retryAt = 0
+  private readonly pause = new RetryPause()
+  private readonly waiting = new WaitingMessages()
+  private address = 0
+  /** Addresses that have failed since the last pause. */
+  private tried = 0
+  private ways: ReturnType<typeof waysTo>
+  private way = 0
+  /**
+   * True if nobody has refused the ways before this one: the peer was only silent. If it accepts this way, it is asked
+   * once more for the first one.
+   */
+  private isGuess = false
+  private isAskedAgain = false
+  /** The addresses that have accepted the first way. */
+  private readonly accepted = new Set<string>()
+  private cancelAttempt: (() => void) | null = null
+  private connection: PeerConnection | null = null
+  private serial = 0
+  private timer: Timer<Timed> | undefined
+  private usedAt = 0
+  /** When the first address was tried last, while another one is in use. */
+  private lookedAt = 0
+  private tls: PeerAccess["tls"] | undefined
+  /** By address: the filters to which the bridge has subscribed there. */
+  private readonly subscribed = new Map<string, ReadonlyMap<string, QoS>>()
+  private barren = 0
+  private strikes = 0
+  private readonly refusedTopics = new Set<string>()
+
+  constructor(parts: LaneParts) {
+    super(`bridge ${parts.settings.name}`, parts.services.scheduler)
+    this.parts = parts
+    this.services = parts.services
+    this.since = this.scheduler.refresh()
+    this.ways = waysTo(parts.settings)
+    this.barred = { state: "stopped", reason: "it was not started yet" }
+  }
+
+  // --- what others ask ---------------------------------------------------------------------------------------------
+
+  /** The lane may connect. */
+  allow(): void {
+    if (this.barred === undefined) return
+    this.barred = undefined
+    this.retryAt = 0
+    this.wake()
+  }
+
+  bar(state: "stopped" | "elsewhere" | "idle", reason: string): void {
+    this.barred = { state, reason }
+    this.wake()
+  }
+
+  /** Takes changed settings, and connects anew with them. What waits for the peer stays. */
+  change(parts: LaneParts): void {
+    this.parts = parts
+    this.services = parts.services
+    this.address = 0
+    this.tried = 0
+    this.ways = waysTo(parts.settings)
+    this.way = 0
+    this.accepted.clear()
+    this.retryAt = 0
+    this.stopAttempt()
+    this.connection?.disconnect("the settings of the bridge have changed")
+    this.wake()
+  }
+
+  /** Ends the connection and connects again at once. */
+  reconnect(reason: string): void {
+    this.connection?.disconnect(reason)
+  }
+
+  /** What opens the session of the lane. */
+  get consumer(): ConsumerParts {
+    return this.parts
+  }
+
+  get peerClientId(): string {
+    return this.parts.peerClientId
+  }
+
+  get status(): BridgeLane {
+    const { connection, failedAt, failure, reason, retryAt, since, state } = this
+    return {
+      clientId: this.parts.peerClientId,
+      state,
+      reason,
+      failure,
+      failedAt,
+      address: this.addressInUse,
+      since,
+      retryAt: state === "waiting" ? retryAt : undefined,
+      version: connection === null ? undefined : connection.version === 5 ? 5 : 4,
+      roundTripMillis: connection?.roundTripMillis,
+      ...this.waiting.look(this.session)
+    }
+  }
+
+  get waitingSize(): WaitingSize {
+    return this.waiting.sizeOf(this.session)
+  }
+
+  /** Completes when `status` knows the age of the oldest message. */
+  get readWaiting(): Effect.Effect<void> {
+    return this.waiting.read(this.session)
+  }
+
+  private get session(): Session | undefined {
+    return this.parts.sessions.get(this.parts.clientId)
+  }
+
+  onTimer(): void {
+    this.wake()
+  }
+
+  // --- one turn ----------------------------------------------------------------------------------------------------
+
+  protected receive(): void {
+    const { barred, scheduler: { now } } = this
+    if (barred !== undefined) {
+      this.stopAttempt()
+      this.connection?.disconnect(barred.reason)
+      if (this.connection === null) this.enter(barred.state, barred.reason)
+      return
+    }
+    if (this.connection !== null) return this.lookAfter(this.connection, now)
+    if (this.cancelAttempt !== null) return
+    if (now < this.retryAt) return this.setTimer(this.retryAt)
+    if (this.isLazy && this.owed < this.parts.settings.lazyMessages) {
+      this.enter("idle", "no messages wait")
+      return this.setTimer(now + lookMillis)
+    }
+    this.attempt()
+  }
+
+  private get addressInUse(): string {
+    return this.parts.settings.addresses[this.address] ?? ""
+  }
+
+  private get isLazy(): boolean {
+    return this.parts.settings.start === "lazy"
+  }
+
+  private get owed(): number {
+    return this.session?.owed ?? 0
+  }
+
+  private lookAfter(connection: PeerConnection, now: number): void {
+    const { lazyIdleMillis } = this.parts.settings
+    if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
+      this.pause.reset()
+      if (connection.isCautious) {
+        this.barren = 0
+        this.strikes = 0
+        return connection.disconnect("no message is in doubt any more")
+      }
+    }
+    if (this.isLazy) {
+      if (this.owed > 0) this.usedAt = now
+      if (now - this.usedAt >= lazyIdleMillis) return connection.disconnect("no messages wait")
+    }
+    if (connection.isAccepted) this.lookForFirst(connection, now)
+    this.setTimer(now + (this.isLazy ? lookMillis : goodAfterMillis))
+  }
+
+  /**
+   * While another address is in use, looks now and then whether the first one answers again. The bridge then goes back
+   * to it.
+   */
+  private lookForFirst(connection: PeerConnection, now: number): void {
+    const { addresses: [first], connectTimeoutMillis, retryMaxMillis, roundRobin } = this.parts.settings
+    if (this.address === 0 || first === undefined || roundRobin || this.tls === undefined) return
+    if (now - Math.max(this.lookedAt, connection.connectedAt) < retryMaxMillis) return
+    this.lookedAt = now
+    const answered = (socket: TcpSocket): void => {
+      socket.destroy()
+      if (this.connection !== connection) return
+      this.address = 0
+      connection.disconnect(`${first} answers again`)
+    }
+    dial(
+      { address: first, timeoutMillis: connectTimeoutMillis, tls: this.tls },
+      { open: answered, data: () => {}, drain: () => {}, close: () => {} },
+      () => {}
+    )
+  }
+
+  private setTimer(deadline: number): void {
+    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    this.timer = this.services.wheel.schedule(deadline, this)
+  }
+
+  private enter(state: BridgeState, reason: string): void {
+    if (phaseOf(this.state) !== phaseOf(state)) this.since = this.scheduler.now
+    this.state = state
+    this.reason = reason
+    this.tell(state === "elsewhere" ? undefined : state === "connected")
+  }
+
+  private tell(isConnected: boolean | undefined): void {
+    if (this.told === isConnected) return
+    this.told = isConnected
+    this.parts.onState(this.parts.peerClientId, isConnected)
+    this.publishStatus(isConnected === true)
+  }
+
+  /** Only the first connection of a bridge speaks for it. */
+  private publishStatus(isConnected: boolean): void {
+    const { clientId, settings: { localStatusTopic, name } } = this.parts
+    if (localStatusTopic === "" || clientId !== bridgeClientId(name, 0)) return
+    const message = Message.make({
+      topic: localStatusTopic,
+      payload: statusPayload(isConnected),
+      qos: 1,
+      retain: true,
+      publisher: "",
+      properties: null,
+      now: this.scheduler.now
+    })
+    this.services.publish(message, brokerSource)
+  }
+
+  // --- an attempt --------------------------------------------------------------------------------------------------
+
+  private attempt(): void {
+    const { run, settings } = this.parts
+    this.enter("connecting", this.reason)
+    let isCancelled = false
+    const fiber = run(peerAccess(settings), (result) => {
+      if (isCancelled) return
+      if (result instanceof Error) return this.failed(result.message)
+      this.cancelAttempt = this.dial(result)
+    })
+    this.cancelAttempt = () => {
+      isCancelled = true
+      fiber.interruptUnsafe()
+    }
+  }
+
+  private dial(access: PeerAccess): () => void {
+    // The same object keeps its TLS context, which takes milliseconds to make (platform/dialTls.ts).
+    const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
+    const { connectTimeoutMillis } = this.parts.settings
+    return dial(
+      { address: this.addressInUse, timeoutMillis: connectTimeoutMillis, tls },
+      { ...handlers, open: (socket) => this.open(new PeerConnection(socket, this.connectionParts(access), this)) },
+      ({ reason, step }: DialFailure) => this.failed(`${step}: ${reason}`)
+    )
+  }
+
+  private open(connection: PeerConnection): PeerConnection {
+    this.cancelAttempt = null
+    this.connection = connection
+    const id = `${this.parts.clientId} ${++this.serial}`
+    this.parts.supervisor.startChild({ id, kind: "worker", restart: "temporary", start: connection })
+    return connection
+  }
+
+  private connectionParts(access: PeerAccess) {
+    const { filters, loops, mappings, peerClientId, settings, tally, ...consumer } = this.parts
+    const { scheduler, topics } = this.services
+    const limits = peerLimits(settings.peer)
+    const login = loginOf(settings, this.ways[this.way], peerClientId, access)
+    return {
+      ...consumer,
+      login,
+      translation: new BridgeTranslation({
+        mappings,
+        tally,
+        topics,
+        scheduler,
+        limits,
+        sendsRetain: settings.outgoingRetain,
+        maxHops: settings.maxHops,
+        version: login.version,
+        loops
+      }),
+      tally,
+      filters,
+      peerLimits: limits,
+      connectTimeoutMillis: settings.connectTimeoutMillis,
+      answerTimeoutMillis: settings.answerTimeoutMillis,
+      isCautious: this.barren >= barrenAllowed,
+      subscribed: this.subscribed.get(this.addressInUse)
+    }
+  }
+
+  private stopAttempt(): void {
+    this.cancelAttempt?.()
+    this.cancelAttempt = null
+  }
+
+  // --- PeerOwner ---------------------------------------------------------------------------------------------------
+
+  connectionReady(connection: PeerConnection): void {
+    this.tried = 0
+    this.usedAt = this.scheduler.now
+    if (this.isGuess) {
+      this.way = 0
+      this.isGuess = false
+      this.isAskedAgain = true
+      return connection.disconnect("the peer answers, so it is asked for the newest version of MQTT again")
+    }
+    this.isAskedAgain = false
+    this.subscribed.set(this.addressInUse, this.parts.filters)
+    if (this.way === 0) this.accepted.add(this.addressInUse)
+    this.enter("connected", "")
+    this.services.log.info("bridge connected", {
+      bridge: this.parts.settings.name,
+      address: this.addressInUse,
+      version: connection.version === 5 ? "5" : "3.1.1"
+    })
+    this.setTimer(this.scheduler.now + (this.isLazy ? lookMillis : goodAfterMillis))
+  }
+
+  connectionEnded(connection: PeerConnection, ending: PeerEnding): void {
+    if (this.connection !== connection) return
+    this.connection = null
+    this.judgeBarren(connection, ending)
+    if (!ending.isByPeer) {
+      this.enter("connecting", ending.reason)
+      return this.wake()
+    }
+    if (ending.step === "connack" && this.tryOtherWay(ending)) return this.wake()
+    this.failed(ending.reason)
+  }
+
+  /**
+   * A peer that does not know a version says so, or closes the connection without an answer. But one that knows it does
+   * the latter too, while it starts or behind a proxy. So its silence counts only until it has accepted the version.
+   */
+  private tryOtherWay({ reasonCode }: PeerEnding): boolean {
+    const isSilent = reasonCode === undefined
+    if (isSilent ? this.accepted.has(this.addressInUse) : reasonCode !== ReasonCode.UnsupportedProtocolVersion) {
+      return false
+    }
+    this.way = (this.way + 1) % this.ways.length
+    if (this.way === 0) this.isAskedAgain = false
+    this.isGuess = this.way > 0 && !this.isAskedAgain && (isSilent || this.isGuess)
+    return this.way > 0
+  }
+
+  private failed(reason: string): void {
+    const { settings, tally } = this.parts
+    const { log, scheduler } = this.services
+    this.cancelAttempt = null
+    this.failure = reason
+    this.failedAt = scheduler.refresh()
+    tally.reconnects++
+    const address = this.addressInUse
+    this.tried++
+    this.address = (this.address + 1) % settings.addresses.length
+    const isOver = this.tried >= settings.addresses.length
+    if (isOver) {
+      this.tried = 0
+      if (!settings.roundRobin) this.address = 0
+      this.retryAt = scheduler.refresh() + this.pause.next(settings)
+    }
+    log.warning("bridge not connected", {
+      bridge: settings.name,
+      address,
+      reason,
+      retry_seconds: isOver ? Math.round((this.retryAt - scheduler.now) / 100) / 10 : undefined
+    })
+    this.enter(isOver ? "waiting" : "connecting", reason)
+    this.wake()
+  }
+
+  // --- messages that the peer does not take ------------------------------------------------------------------------
+
+  /**
+   * A peer of the older versions cannot refuse a message. Some services close the connection instead, each time that
+   * they get it. A bad link looks similar, so a message is blamed only if it was alone on its way, over a link that had
+   * just answered a PINGREQ, and only if that happens several times.
+   */
+  private judgeBarren(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
+    if (connection.acknowledged > 0) {
+      this.barren = 0
+      this.strikes = 0
+      return
+    }
+    const { session } = this
+    const sent = session?.details.outgoing?.inflight.inOrder().find(({ written }) => written)
+    if (step !== "connected" || !mayBlameMessage || sent === undefined) return
+    if (!connection.isCautious) {
+      this.barren++
+      return
+    }
+    const topic = sent.message?.topic ?? ""
+    if (++this.strikes < strikesAllowed && !this.refusedTopics.has(topic)) return
+    this.strikes = 0
+    if (this.refusedTopics.size < maxRefusedTopics) this.refusedTopics.add(topic)
+    this.parts.tally.drop("refused", topic, "the peer closes the connection each time that it gets this message")
+    const answer = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback
+    session?.acknowledge(sent.packetIdentifier | ReasonCode.UnspecifiedError << 16 | answer << 24)
+  }
+
+  protected override closed(): void {
+    this.stopAttempt()
+    this.connection?.disconnect("the bridge ends")
+    this.tell(undefined)
+    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+  }
+}

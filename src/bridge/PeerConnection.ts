@@ -1,0 +1,579 @@
+// One connection to the peer of a bridge: CONNECT, the subscriptions at the peer, and then packets in both directions. It
+// is the client of the peer, and to the session of the bridge it is what a client's connection is to another session.
+// So the session writes its messages straight to the peer's socket, and messages of the peer enter the broker as those
+// of clients do. Invariants: the peer's messages are acknowledged as clients' are; packets are handled in their order.
+import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
+import { outletFor } from "../connection/ConnectionServices.ts"
+import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
+import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
+import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
+import { ByteReader } from "../mqtt/ByteReader.ts"
+import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
+import {
+  encodeConnect,
+  encodeDisconnect,
+  encodeSubscribe,
+  encodeUnsubscribe,
+  pingreq,
+  SubscriptionOption
+} from "../mqtt/encodeClient.ts"
+import { publishSize, writePublish } from "../mqtt/encodePublish.ts"
+import { FrameReader } from "../mqtt/FrameReader.ts"
+import { Message } from "../mqtt/Message.ts"
+import { noMaximumPacketSize, PacketType, type QoS } from "../mqtt/Packet.ts"
+import { Property } from "../mqtt/Properties.ts"
+import type { PropertyList } from "../mqtt/propertyList.ts"
+import { ProtocolError } from "../mqtt/ProtocolError.ts"
+import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import type { Timed, Timer } from "../otp/TimerWheel.ts"
+import { hostPort } from "../platform/hostPort.ts"
+import type { TcpSocket } from "../platform/Tcp.ts"
+import { whenAnswered } from "../publish/publish.ts"
+import type { Source } from "../publish/Source.ts"
+import type { InflightEntry } from "../session/outgoing/InflightWindow.ts"
+import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
+import type { BridgeTally } from "./BridgeTally.ts"
+import type { BridgeTranslation } from "./BridgeTranslation.ts"
+import { type PeerLogin, statusPayload } from "./peerLogin.ts"
+import { PacedOutlet } from "./PacedOutlet.ts"
+import type { PeerLimits } from "../config/peerLimits.ts"
+
+export interface PeerParts extends ConsumerParts {
+  readonly login: PeerLogin
+  readonly translation: BridgeTranslation
+  readonly tally: BridgeTally
+  /** What the bridge subscribes to at the peer. */
+  readonly filters: ReadonlyMap<string, QoS>
+  readonly peerLimits: PeerLimits
+  readonly connectTimeoutMillis: number
+  readonly answerTimeoutMillis: number
+  /** The peer gets one message at a time, because one of them may end the connection. */
+  readonly isCautious: boolean
+  /** What `filters` was when the bridge was last connected to this address. The peer may have kept them. */
+  readonly subscribed: ReadonlyMap<string, QoS> | undefined
+}
+
+/** How a connection ended. */
+export interface PeerEnding {
+  /** For the log and the status. */
+  readonly reason: string
+  /** The peer's reason code, if it gave one. */
+  readonly reasonCode: number | undefined
+  /** True if the peer or the network ended the connection, and not this broker. */
+  readonly isByPeer: boolean
+  /** True if the peer may have closed it because of a message. It has not done so if it was only silent. */
+  readonly mayBlameMessage: boolean
+  /** How far the connection came. */
+  readonly step: "connack" | "session" | "connected"
+}
+
+export interface PeerOwner {
+  connectionReady(connection: PeerConnection): void
+  connectionEnded(connection: PeerConnection, ending: PeerEnding): void
+}
+
+const Phase = { AwaitingConnack: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4 } as const
+type Phase = (typeof Phase)[keyof typeof Phase]
+
+/** Topic filters in one SUBSCRIBE, if the peer has no lower limit. */
+const filtersAtATime = 100
+const statusHop = {
+  qos: 0,
+  dup: false,
+  retain: true,
+  packetIdentifier: 0,
+  subscriptionIdentifiers: undefined,
+  remainingExpiry: 0,
+  topicAlias: 0,
+  omitTopic: false
+} as const
+const framesPerTurn = 512
+const stepsPerFrame = 8
+/** A peer that does not close its half of the connection is cut off after this time, ms. */
+const lingerMillis = 2_000
+/** The session counts its packet identifiers up from 1, so SUBSCRIBE takes them from the other end. */
+const firstSubscribeIdentifier = 65_535
+
+/** A DISCONNECT with one of these reasons may be about a message. */
+const blaming: ReadonlySet<number> = new Set([
+  ReasonCode.UnspecifiedError,
+  ReasonCode.MalformedPacket,
+  ReasonCode.ProtocolError,
+  ReasonCode.ImplementationSpecificError,
+  ReasonCode.NotAuthorized,
+  ReasonCode.TopicNameInvalid,
+  ReasonCode.PacketTooLarge,
+  ReasonCode.PayloadFormatInvalid,
+  ReasonCode.RetainNotSupported,
+  ReasonCode.QoSNotSupported
+])
+
+/** Reasons that may pass, so the message is sent again on a later connection. */
+const passing: ReadonlySet<number> = new Set([
+  ReasonCode.QuotaExceeded,
+  ReasonCode.ServerBusy,
+  ReasonCode.ServerUnavailable,
+  ReasonCode.MessageRateTooHigh
+])
+
+const connectProperties = (login: PeerLogin, topicAliasMaximum: number, receiveMaximum: number): PropertyList =>
+  login.version !== 5 ? [] : [
+    [Property.SessionExpiryInterval, login.sessionExpirySeconds],
+    [Property.ReceiveMaximum, receiveMaximum],
+    ...(topicAliasMaximum === 0 ? [] : [[Property.TopicAliasMaximum, topicAliasMaximum] as const])
+  ]
+
+/** [MQTT-7.0.0-1] The broker is a client of the peer. */
+export class PeerConnection extends SessionClient implements Publisher, Timed {
+  /** What the peer allows, from its CONNACK. */
+  limits: ReceivedConnack | undefined = undefined
+  /** The time from a PINGREQ or a message to the answer of the peer, in ms. */
+  roundTripMillis: number | undefined = undefined
+  /** Messages that the peer has acknowledged on this connection. */
+  acknowledged = 0
+  override translation: BridgeTranslation
+  protected override readonly parts: PeerParts
+  private readonly socket: TcpSocket
+  private readonly owner: PeerOwner
+  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly chunks: ChunkMailbox
+  private phase: Phase = Phase.AwaitingConnack
+  private incoming: Incoming | null = null
+  private timer: Timer<Timed> | undefined
+  private readonly begunAt: number
+  /** When PINGREQ was sent. 0: its answer is there. */
+  private pingedAt = 0
+  private nextPingAt = Infinity
+  private pingMillis = Infinity
+  private readonly paced: PacedOutlet | undefined
+  /** The peer takes no more messages until then. */
+  private pausedUntil = Infinity
+  private drained = false
+  private socketGone = false
+  private subscribeIdentifier = firstSubscribeIdentifier
+  /** The filters of each SUBSCRIBE that waits for its answer. */
+  private readonly subscribing = new Map<number, ReadonlyArray<string>>()
+
+  constructor(socket: TcpSocket, parts: PeerParts, owner: PeerOwner) {
+    const { peerLimits: { maxPublishRate }, services: all } = parts
+    const paced = maxPublishRate === Infinity
+      ? undefined
+      : new PacedOutlet(socket, all, all.arena, maxPublishRate, (until) => this.pauseUntil(until))
+    super("bridge connection", paced ?? outletFor(socket, all), parts)
+    this.paced = paced
+    const { login, services } = this.parts = parts
+    this.socket = socket
+    this.owner = owner
+    this.version = login.version
+    this.translation = parts.translation
+    this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
+    this.begunAt = services.scheduler.refresh()
+    const { receiveMaximum } = services.settings.connection
+    const properties = connectProperties(login, services.publishLimits.maximumTopicAlias, receiveMaximum)
+    this.outlet.appendBytes(encodeConnect({ ...login, properties }))
+    this.setTimer(this.begunAt + parts.connectTimeoutMillis)
+  }
+
+  get peer(): string {
+    return hostPort(this.socket.remoteAddress, this.socket.remotePort)
+  }
+
+  get isAccepted(): boolean {
+    return this.accepting
+  }
+
+  get isCautious(): boolean {
+    return this.parts.isCautious
+  }
+
+  // --- the mailbox -------------------------------------------------------------------------------------------------
+
+  onChunk(chunk: Buffer): void {
+    if (this.phase === Phase.Closed) return
+    this.chunks.push(chunk)
+    this.wake()
+  }
+
+  onDrain(): void {
+    this.drained = true
+    this.wake()
+  }
+
+  onSocketClosed(): void {
+    this.socketGone = true
+    this.wake()
+  }
+
+  onTimer(): void {
+    if (this.phase === Phase.Closed) this.socket.destroy()
+    this.wake()
+  }
+
+  // --- one turn ----------------------------------------------------------------------------------------------------
+
+  protected receive(): void {
+    if (this.phase === Phase.Closed) {
+      if (this.socketGone) this.stop()
+      return
+    }
+    if (this.drained) {
+      this.drained = false
+      this.outlet.drained()
+      this.session?.wake()
+    }
+    let isAllRead: boolean
+    try {
+      this.takeEvents()
+      if (this.incoming?.release() === false) return this.disconnect("the store of this broker takes no changes")
+      isAllRead = this.takeChunks()
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error
+      return this.disconnect(`the peer sent a packet that is not valid: ${error.message}`, error.reasonCode)
+    }
+    // `takeEvents` and `takeChunks` may have ended the connection.
+    if (this.isOver) return
+    if (this.socketGone && isAllRead && !this.isBusy) return this.endedByPeer("the peer closed the connection")
+    if (this.timer?.active === false) this.onDeadline(this.scheduler.now)
+  }
+
+  private get isOver(): boolean {
+    return this.phase === Phase.Closed
+  }
+
+  /** No packet is handled while the session is being opened or the access rules have to answer. */
+  private get isBusy(): boolean {
+    return this.phase === Phase.Opening || this.phase === Phase.Waiting
+  }
+
+  private get isHeld(): boolean {
+    return this.incoming?.isFull === true || this.session?.isBehind === true
+  }
+
+  /** Returns false if the turn ended before all packets were handled. */
+  private takeChunks(): boolean {
+    let budget = framesPerTurn
+    while (!this.isOver && !this.isBusy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
+      if (this.reader.next()) {
+        this.services.counters.packetReceived(this.reader.header >> 4)
+        this.onFrame()
+        if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
+        this.wake()
+        return false
+      }
+      const chunk = this.chunks.take()
+      if (chunk === undefined) {
+        this.chunks.workedOff()
+        return true
+      }
+      this.services.counters.bytes_received_total += chunk.length
+      this.reader.push(chunk)
+    }
+    return true
+  }
+
+  private onFrame(): void {
+    const type = this.reader.header >> 4
+    if (this.phase === Phase.AwaitingConnack) {
+      if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.reader, this.version))
+      return this.disconnect("the peer answered CONNECT with another packet", ReasonCode.ProtocolError)
+    }
+    switch (type) {
+      case PacketType.Publish:
+        return this.publishing.onPublish(this.reader)
+      case PacketType.Puback:
+      case PacketType.Pubrec:
+      case PacketType.Pubcomp:
+        return this.onAcknowledgement(type, decodeAcknowledgement(this.reader, this.version))
+      case PacketType.Pubrel:
+        return this.publishing.onPubrel(decodeAcknowledgement(this.reader, this.version))
+      case PacketType.Suback:
+        return this.onSuback()
+      case PacketType.Pingresp:
+        if (this.pingedAt !== 0) this.roundTripMillis = this.scheduler.refresh() - this.pingedAt
+        this.pingedAt = 0
+        if (!this.accepting) this.accept()
+        return
+      case PacketType.Disconnect: {
+        const { bodyStart, buffer, end } = this.reader
+        const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
+        return this.endedByPeer(`the peer ended the connection: ${reasonName(code)}`, code)
+      }
+    }
+  }
+
+  private get publishing(): Incoming {
+    const { session } = this
+    if (session === null) throw new ProtocolError(ReasonCode.ProtocolError, "MQTT-3.3.1", "a PUBLISH too early")
+    return this.incoming ??= new Incoming(this.services, session, this, this.services.settings.limits)
+  }
+
+  /** Part of `Publisher`: the access rules need time for the last packet. */
+  awaitAnswers(source: Source): void {
+    this.phase = Phase.Waiting
+    this.asking.wait(() => {
+      if (this.isOver) return
+      this.phase = Phase.Connected
+      this.onFrame()
+    }, (done) => whenAnswered(this.services.publish, source, done))
+  }
+
+  /** The peer may refuse a message for good. It is dropped, so that the others go on. */
+  private onAcknowledgement(type: number, packed: number): void {
+    const reasonCode = packed >>> 16
+    if (reasonCode >= 0x80 && type !== PacketType.Pubcomp) {
+      const reason = `the peer refuses it: ${reasonName(reasonCode)}`
+      if (passing.has(reasonCode)) return this.endedByPeer(reason, reasonCode)
+      this.parts.tally.drop("refused", this.topicOf(packed & 0xffff), reason)
+    }
+    this.acknowledged++
+    if (type !== PacketType.Pubcomp && this.parts.tally.measures(this.scheduler.now)) this.measure(packed & 0xffff)
+    this.session?.acknowledge(packed | type << 24)
+  }
+
+  private measure(packetIdentifier: number): void {
+    const exchange = this.exchangeOf(packetIdentifier)
+    if (exchange === undefined || !exchange.sent) return
+    this.roundTripMillis = this.scheduler.refresh() - exchange.sentAt
+    this.parts.tally.answers.record(this.roundTripMillis)
+  }
+
+  private topicOf(packetIdentifier: number): string {
+    return this.exchangeOf(packetIdentifier)?.message?.topic ?? ""
+  }
+
+  private exchangeOf(packetIdentifier: number): InflightEntry | undefined {
+    return this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight.get(packetIdentifier)
+  }
+
+  // --- CONNACK and the session -------------------------------------------------------------------------------------
+
+  private onConnack(connack: ReceivedConnack): void {
+    const { login, translation } = this.parts
+    if (connack.reasonCode !== ReasonCode.Success) {
+      const more = connack.reasonString === "" ? "" : ` (${connack.reasonString})`
+      return this.endedByPeer(
+        `the peer refuses the connection: ${reasonName(connack.reasonCode)}${more}`,
+        connack.reasonCode
+      )
+    }
+    this.limits = connack
+    const { isCautious, peerLimits } = this.parts
+    this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, peerLimits.maxUnacknowledged)
+    this.maximumPacketSize = Math.min(connack.maximumPacketSize, peerLimits.maxPacketBytes)
+    translation.limitTo(connack)
+    this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.services.settings.connection)
+    this.keepAliveSeconds = connack.serverKeepAlive ?? login.keepAliveSeconds
+    this.pingMillis = this.keepAliveSeconds === 0 ? Infinity : this.keepAliveSeconds * 500
+    this.phase = Phase.Opening
+    this.openSession()
+  }
+
+  protected ready(refused: ReadonlyArray<RefusedFilter>): void {
+    const { clientId, parts: { services } } = this
+    for (const { reasonCode, topicFilter } of refused) {
+      services.log.warning("bridge: this broker refuses a topic", {
+        client_id: clientId,
+        topic_filter: topicFilter,
+        reason: reasonName(reasonCode)
+      })
+    }
+    if (this.phase !== Phase.Opening) return
+    this.phase = Phase.Connected
+    this.subscribeAtPeer()
+    // A message in doubt goes only when the link has proved to work. Otherwise it would be blamed for a broken link.
+    if (this.parts.isCautious) this.ping()
+    else this.accept()
+    this.setTimer(this.nextCheckAt)
+    this.wake()
+  }
+
+  /** From now on the session sends its messages. */
+  private accept(): void {
+    this.accepting = true
+    this.connectedAt = this.scheduler.now
+    this.nextPingAt = this.connectedAt + this.pingMillis
+    this.session?.wake()
+    this.tellStatus(true)
+    this.owner.connectionReady(this)
+  }
+
+  /** The will says the same if the connection breaks. */
+  private tellStatus(isConnected: boolean): void {
+    const { will } = this.parts.login
+    if (will === undefined) return
+    const { output } = this.outlet.arena
+    const message = Message.make({
+      topic: will.topic,
+      payload: statusPayload(isConnected),
+      qos: 0,
+      retain: true,
+      publisher: "",
+      properties: null,
+      now: this.scheduler.now
+    })
+    const hop = { ...statusHop, version: this.version }
+    output.reserve(publishSize(message, hop))
+    const start = output.position
+    writePublish(output, message, hop, this.scheduler.now)
+    this.outlet.append(output.buffer, start, output.position)
+  }
+
+  protected lost(reason: string): void {
+    this.disconnect(reason)
+  }
+
+  // --- subscriptions at the peer -----------------------------------------------------------------------------------
+
+  /** A peer that has kept the session has its subscriptions too. */
+  private subscribeAtPeer(): void {
+    const { filters, peerLimits: { maxFiltersPerSubscribe }, subscribed } = this.parts
+    const known = this.limits?.sessionPresent === true ? subscribed : undefined
+    const filtersPerSubscribe = Math.min(maxFiltersPerSubscribe, filtersAtATime)
+    const unwanted = [...known?.keys() ?? []].filter((filter) => !filters.has(filter))
+    for (let from = 0; from < unwanted.length; from += filtersPerSubscribe) {
+      const topicFilters = unwanted.slice(from, from + filtersPerSubscribe)
+      this.outlet.appendBytes(encodeUnsubscribe(this.version, this.subscribeIdentifier--, topicFilters, []))
+    }
+    for (const qos of [0, 1, 2] as const) {
+      const wanted = [...filters].filter(([filter, its]) => its === qos && known?.get(filter) !== qos)
+      for (let from = 0; from < wanted.length; from += filtersPerSubscribe) {
+        const topicFilters = wanted.slice(from, from + filtersPerSubscribe).map(([filter]) => filter)
+        const options = SubscriptionOption.NoLocal | SubscriptionOption.RetainAsPublished |
+          SubscriptionOption.NewRetained
+        const identifier = this.subscribeIdentifier--
+        this.subscribing.set(identifier, topicFilters)
+        this.outlet.appendBytes(
+          encodeSubscribe(this.version, identifier, { topicFilters, qos, options, properties: [] })
+        )
+      }
+    }
+  }
+
+  private onSuback(): void {
+    const { bodyStart, buffer, end } = this.reader
+    const bytes = new ByteReader(buffer, bodyStart, end)
+    const identifier = bytes.uint16()
+    if (this.version === 5) {
+      const length = bytes.variableByteInteger()
+      bytes.position += length
+    }
+    const filters = this.subscribing.get(identifier) ?? []
+    this.subscribing.delete(identifier)
+    for (const [index, filter] of filters.entries()) {
+      const code = buffer[bytes.position + index] ?? ReasonCode.UnspecifiedError
+      if (code < 0x80) continue
+      this.services.log.warning("bridge: the peer refuses a subscription", {
+        client_id: this.clientId,
+        topic_filter: filter,
+        reason: reasonName(code)
+      })
+    }
+  }
+
+  // --- time --------------------------------------------------------------------------------------------------------
+
+  private setTimer(deadline: number): void {
+    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    this.timer = this.services.wheel.schedule(deadline, this)
+  }
+
+  private pauseUntil(time: number): void {
+    this.pausedUntil = time
+    this.setTimer(time)
+  }
+
+  private get nextCheckAt(): number {
+    return Math.min(this.nextPingAt, this.pausedUntil, this.scheduler.now + this.parts.answerTimeoutMillis / 2)
+  }
+
+  private onDeadline(now: number): void {
+    const { answerTimeoutMillis } = this.parts
+    if (this.phase !== Phase.Connected && this.phase !== Phase.Waiting) {
+      return this.endedByPeer(
+        this.phase === Phase.AwaitingConnack ? "the peer does not answer CONNECT" : "the session was not there in time"
+      )
+    }
+    if (now >= this.pausedUntil) {
+      this.pausedUntil = Infinity
+      this.paced?.goOn()
+      this.session?.wake()
+    }
+    if (this.pingedAt !== 0 && now - this.pingedAt >= answerTimeoutMillis) {
+      return this.endedByPeer("the peer does not answer any more")
+    }
+    if (this.hasUnanswered(now - answerTimeoutMillis)) {
+      return this.endedByPeer("the peer did not acknowledge a message in time (answer_timeout)")
+    }
+    if (now >= this.nextPingAt) {
+      this.nextPingAt = now + this.pingMillis
+      if (this.pingedAt === 0) this.ping()
+    }
+    this.setTimer(this.nextCheckAt)
+  }
+
+  private ping(): void {
+    this.pingedAt = this.scheduler.now
+    this.outlet.appendBytes(pingreq)
+  }
+
+  /** True if a message went out before `before` on this connection and is not acknowledged. */
+  private hasUnanswered(before: number): boolean {
+    if (this.connectedAt > before || this.outlet.congested) return false
+    const inflight = this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight
+    if (inflight === undefined || inflight.size === 0) return false
+    for (const { sent, sentAt, written } of inflight.unordered()) if (sent && written && sentAt < before) return true
+    return false
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /** The broker ends the connection. */
+  disconnect(reason: string, reasonCode: number = ReasonCode.NormalDisconnection): void {
+    const ending = { reason, reasonCode: undefined, isByPeer: false, mayBlameMessage: false, step: this.step }
+    this.finish(ending, reasonCode)
+  }
+
+  private endedByPeer(reason: string, reasonCode?: number): void {
+    const mayBlameMessage = reasonCode === undefined ? this.socketGone : blaming.has(reasonCode)
+    const ending = { reason, reasonCode, isByPeer: true, mayBlameMessage, step: this.step }
+    this.finish(ending, ReasonCode.NormalDisconnection)
+  }
+
+  private get step(): PeerEnding["step"] {
+    return this.accepting ? "connected" : this.phase === Phase.AwaitingConnack ? "connack" : "session"
+  }
+
+  private finish(ending: PeerEnding, reasonCode: number): void {
+    if (this.isOver) return
+    const wasAccepted = this.limits !== undefined
+    this.phase = Phase.Closed
+    if (!this.socketGone) {
+      if (this.accepting) this.tellStatus(false)
+      if (wasAccepted) this.outlet.appendBytes(encodeDisconnect(this.version, reasonCode, []))
+      this.outlet.flush()
+      this.chunks.discard()
+      this.socket.end()
+      this.setTimer(this.scheduler.now + lingerMillis)
+    }
+    this.detach()
+    this.owner.connectionEnded(this, ending)
+    this.wakeLast()
+  }
+
+  protected override closed(): void {
+    const crashed = !this.isOver
+    this.phase = Phase.Closed
+    super.closed()
+    this.incoming?.close()
+    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    if (!this.socketGone) this.socket.destroy()
+    if (!crashed) return
+    this.owner.connectionEnded(this, {
+      reason: "an error in the broker",
+      reasonCode: undefined,
+      isByPeer: false,
+      mayBlameMessage: false,
+      step: "connected"
+    })
+  }
+}

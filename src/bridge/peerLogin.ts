@@ -1,0 +1,64 @@
+// What a peer gets in CONNECT, by the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
+import type { BridgeSettings } from "../config/Settings.ts"
+import type { ClientWill } from "../mqtt/encodeClient.ts"
+import type { PeerAccess } from "./peerAccess.ts"
+import { peerLimits } from "../config/peerLimits.ts"
+
+/** What the peer gets in CONNECT. */
+export interface PeerLogin {
+  readonly version: 4 | 5
+  /** Sets bit 7 of the protocol level, by which brokers with 3.1.1 know a bridge. */
+  readonly asBridge: boolean
+  readonly clientId: string
+  readonly username: string | undefined
+  readonly password: string | undefined
+  readonly cleanStart: boolean
+  readonly keepAliveSeconds: number
+  readonly sessionExpirySeconds: number
+  readonly will: ClientWill | undefined
+}
+
+export type PeerWay = Pick<PeerLogin, "version" | "asBridge">
+
+/** The versions in which a peer is asked, in this order. 3.1.1 is tried as a bridge first. */
+const ways = [
+  { version: 5, asBridge: false },
+  { version: 4, asBridge: true },
+  { version: 4, asBridge: false }
+] as const
+
+export const waysTo = ({ peer, protocol }: BridgeSettings): ReadonlyArray<PeerWay> => {
+  const { knowsBridgeBit, speaksMqtt5 } = peerLimits(peer)
+  const usable = ways.filter(({ asBridge, version }) => {
+    if (version === 5) return protocol !== "3.1.1" && speaksMqtt5
+    return protocol !== "5" && (!asBridge || knowsBridgeBit)
+  })
+  return usable.length === 0 ? ways.slice(0, 1) : usable
+}
+
+/** The payload of the status topics, as Mosquitto's bridges write it. */
+export const statusPayload = (isConnected: boolean): Buffer => Buffer.from(isConnected ? "1" : "0")
+
+/** True if the peer gets the status of the bridge. Some services take no wills. */
+export const hasStatus = ({ peer, remoteStatusTopic }: BridgeSettings): boolean =>
+  remoteStatusTopic !== "" && peerLimits(peer).willAvailable
+
+/** Without a `way` it is the first one. */
+export const loginOf = (
+  settings: BridgeSettings,
+  way: PeerWay | undefined,
+  clientId: string,
+  { password, username }: Pick<PeerAccess, "password" | "username">
+): PeerLogin => ({
+  ...(way ?? ways[0]),
+  clientId,
+  username,
+  password,
+  cleanStart: settings.cleanStart,
+  keepAliveSeconds: Math.round(settings.keepAliveMillis / 1000),
+  sessionExpirySeconds: Math.min(Math.round(settings.sessionExpiryMillis / 1000), 0xffff_ffff),
+  // A client of the peer that looks at this topic learns that the bridge is away, also after a crash.
+  will: hasStatus(settings)
+    ? { topic: settings.remoteStatusTopic, payload: statusPayload(false), qos: 1, retain: true, properties: [] }
+    : undefined
+})

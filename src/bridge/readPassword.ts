@@ -1,0 +1,126 @@
+// Gets the password of a bridge for one connection: from the settings, from a file, or from the program in
+// `password_command`, which can print a fresh token. The bridge and `emqttd bridge test` use it.
+// Invariants: no error contains the password or the arguments of the program; a program that takes too long ends with
+// all processes that it has started.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Data, Effect, Redacted } from "effect"
+import { type ChildProcess, spawn } from "node:child_process"
+import { readSecret } from "../config/Secret.ts"
+import type { BridgeSettings } from "../config/Settings.ts"
+
+/** One line with the setting and the reason. */
+export class PasswordFailed extends Data.TaggedError("PasswordFailed")<{ readonly message: string }> {}
+
+/** The longest password that CONNECT can carry, in bytes. */
+const longestPassword = 65_535
+/** What an error shows of the program's own message. */
+const shownCharacters = 200
+
+export const readPassword = (settings: BridgeSettings): Effect.Effect<string | undefined, PasswordFailed> => {
+  const { name, password, passwordCommand } = settings
+  if (passwordCommand.length > 0) return runCommand(settings)
+  return readSecret(`bridges.${name}.password`, password).pipe(
+    Effect.map((secret) => Redacted.value(secret) || undefined),
+    Effect.mapError(({ message }) => new PasswordFailed({ message })),
+    Effect.provide(NodeFileSystem.layer)
+  )
+}
+
+const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSettings) =>
+  Effect.callback<string, PasswordFailed>((resume) => {
+    const [program = "", ...args] = passwordCommand
+    const failed = (reason: string) =>
+      resume(Effect.fail(new PasswordFailed({ message: `bridges.${name}.password_command: ${program} ${reason}` })))
+    const output = new Output(longestPassword + "\r\n".length)
+    const messages = new Output(longestPassword)
+    // Its own process group ends with it, also if the program has started others.
+    const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], detached: process.platform !== "win32" })
+    let isClosed = false
+    const kill = () => {
+      clearTimeout(timer)
+      if (!isClosed) killGroup(child)
+    }
+    const timer = setTimeout(() => {
+      kill()
+      failed(`did not end within ${connectTimeoutMillis / 1000} s (connect_timeout)`)
+    }, connectTimeoutMillis)
+    child.stdout.on("data", (chunk: Buffer) => {
+      output.add(chunk)
+      if (!output.isTooLong) return
+      kill()
+      failed(`printed more than ${longestPassword} bytes`)
+    })
+    child.stderr.on("data", (chunk: Buffer) => messages.add(chunk))
+    child.once("error", (error) => {
+      clearTimeout(timer)
+      failed(startFault(error))
+    })
+    child.once("close", (code, signal) => {
+      isClosed = true
+      clearTimeout(timer)
+      if (code !== 0) return failed(endFault(code, signal, messages.text, output.text))
+      const password = output.text?.replace(/\r?\n$/, "")
+      if (password === undefined) failed("printed text that is not UTF-8")
+      else if (password === "") failed("printed nothing")
+      else resume(Effect.succeed(password))
+    })
+    return Effect.sync(kill)
+  })
+
+class Output {
+  isTooLong = false
+  private readonly limit: number
+  private readonly chunks: Array<Buffer> = []
+  private length = 0
+
+  constructor(limit: number) {
+    this.limit = limit
+  }
+
+  add(chunk: Buffer): void {
+    if (this.length + chunk.length > this.limit) this.isTooLong = true
+    if (this.isTooLong) return
+    this.chunks.push(chunk)
+    this.length += chunk.length
+  }
+
+  /** Undefined if it is not UTF-8. */
+  get text(): string | undefined {
+    try {
+      return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(this.chunks))
+    } catch {
+      return undefined
+    }
+  }
+}
+
+const startFaults: ReadonlyMap<string, string> = new Map([
+  ["ENOENT", "does not exist. Write the whole path of the program"],
+  ["EACCES", "cannot be run: permission denied"]
+])
+
+const startFault = (error: Error): string =>
+  startFaults.get("code" in error ? String(error.code) : "") ?? `cannot be run: ${error.message}`
+
+/** The last line that the program wrote to stderr usually has the reason. */
+const endFault = (
+  code: number | null,
+  signal: string | null,
+  messages: string | undefined,
+  output: string | undefined
+): string => {
+  const how = code === null ? `was ended by ${signal ?? "a signal"}` : `ended with exit code ${code}`
+  const printed = output?.trim() ?? ""
+  const last = messages?.trim().split("\n").at(-1)?.trim() ?? ""
+  const shown = (printed === "" ? last : last.replaceAll(printed, "********")).slice(0, shownCharacters)
+  return shown === "" ? how : `${how}: ${shown}`
+}
+
+const killGroup = ({ pid }: ChildProcess): void => {
+  if (pid === undefined) return
+  try {
+    process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL")
+  } catch {
+    // The program has just ended.
+  }
+}

@@ -1,0 +1,68 @@
+// Says what to do about a step of `emqttd bridge test` that failed. Pure.
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { certificateRequired } from "../../platform/dialFailure.ts"
+import { authorityUnknown } from "../../platform/dialTls.ts"
+import type { PeerTrial, StepFailed } from "./tryPeer.ts"
+
+type Tried = Pick<PeerTrial, "clientId" | "isBridgesOwn" | "settings">
+
+const tlsAdvice = (code: string, table: string): string => {
+  if (code === "DEPTH_ZERO_SELF_SIGNED_CERT" || authorityUnknown.includes(code)) {
+    return `If you trust it, save its certificate as a PEM file and name the file in ${table}.ca.`
+  }
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
+    return `Use a name of the certificate in ${table}.addresses, or set ${table}.server_name to it.`
+  }
+  if (code === "CERT_HAS_EXPIRED") {
+    return "The operator of the peer has to renew it. Also check the clock of this machine."
+  }
+  if (code.endsWith("NO_APPLICATION_PROTOCOL")) return `Change ${table}.alpn to what the peer expects.`
+  if (code.endsWith("WRONG_VERSION_NUMBER")) return "Use the TLS port of the peer, or mqtt:// or ws:// without TLS."
+  if (code === "ECONNRESET" || code === "ETIMEDOUT") {
+    return "Check that this is the TLS port of the peer. Some peers do this if they do not know the server name."
+  }
+  return `Check ${table}.certificate and ${table}.key.`
+}
+
+const connackAdvice = ({ code, reason }: StepFailed, table: string, { clientId, isBridgesOwn }: Tried): string => {
+  if (reason === certificateRequired) return `Set ${table}.certificate and ${table}.key.`
+  if (code === reasonName(ReasonCode.BadUserNameOrPassword)) return `Check ${table}.username and ${table}.password.`
+  if (code === reasonName(ReasonCode.ServerBusy) || code === reasonName(ReasonCode.ServerUnavailable)) {
+    return "Try again later."
+  }
+  const rights = code === ""
+    ? "Check the port, and what the peer allows this client"
+    : "Check what the peer allows this client"
+  return isBridgesOwn
+    ? `${rights}: the client id ${clientId}, the user name and the password.`
+    : `${rights}. If it accepts only the client id of the bridge, add --same-id. That disconnects the running bridge.`
+}
+
+export const adviceFor = (failure: StepFailed, trial: Tried): string => {
+  const { code, step } = failure
+  const table = `bridges.${trial.settings.name}`
+  switch (step) {
+    case "settings":
+      return `Check the settings of ${table}, and run this command as the user of the broker.`
+    case "name":
+      return code === "EAI_AGAIN"
+        ? "Check the network and the name servers of this machine."
+        : `Check the host in ${table}.addresses.`
+    case "tcp":
+      return code === "ECONNREFUSED"
+        ? `Check the port in ${table}.addresses, and that the peer is running.`
+        : `Check ${table}.addresses, the network, and the firewalls on the way.`
+    case "tls":
+      return tlsAdvice(code, table)
+    case "websocket":
+      return code === "404"
+        ? `Check the path in ${table}.addresses. Many brokers use /mqtt.`
+        : "Check that this port of the peer accepts MQTT over WebSocket."
+    case "connack":
+      return connackAdvice(failure, table, trial)
+    case "suback":
+      return `Allow the client to subscribe to it at the peer, or change ${table}.topics. Some peers close the connection instead of a refusal.`
+    case "publish":
+      return "Allow the client to publish to it at the peer. Some peers close the connection instead of a refusal."
+  }
+}

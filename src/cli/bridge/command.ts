@@ -1,0 +1,42 @@
+// Defines the command `emqttd bridge` with its help. bridgeTest.ts does the work and is loaded only when the command
+// runs.
+import { Effect, Option } from "effect"
+import { Argument, Command, Flag } from "effect/cli"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import type { ExitWith } from "../Exit.ts"
+
+const truth = (name: string, description: string) =>
+  Flag.Boolean(name).pipe(Flag.withDescription(description), Flag.withDefault(false))
+
+export const bridgeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
+  const test = Command.make("test", {
+    publish: Flag.String("publish").pipe(
+      Flag.withMetavar("TOPIC"),
+      Flag.withDescription("Also publish one message to this topic at the peer"),
+      Flag.optional
+    ),
+    sameId: truth("same-id", "Use the client id of the bridge itself. The peer then disconnects the running bridge."),
+    json: truth("json", "Print JSON, for programs"),
+    name: Argument.String("name").pipe(Argument.withDescription("The name of the bridge, as in [bridges.<name>]"))
+  }, ({ publish, ...asked }) =>
+    Effect.gen(function* () {
+      const loaded = yield* settings
+      const { bridgeTest } = yield* Effect.promise(() => import("./bridgeTest.ts"))
+      yield* bridgeTest(loaded, { ...asked, publish: Option.getOrUndefined(publish) })
+    })).pipe(
+      Command.withDescription(
+        "Connect to each address of a bridge step by step: name, TCP, TLS, WebSocket, CONNACK, and SUBACK for each topic that comes in. " +
+          "The first step that fails says what is wrong and what to do, and the exit code is 69. A running broker is not needed, and its bridge stays connected."
+      ),
+      Command.withShortDescription("Connect to the peer of a bridge, and show which step fails"),
+      Command.withExamples([
+        { command: "emqttd bridge test cloud --config /etc/emqttd/emqttd.toml", description: "Test [bridges.cloud]" },
+        { command: "emqttd bridge test cloud --publish test/bridge", description: "Also send a message to the peer" }
+      ])
+    )
+
+  return Command.make("bridge").pipe(
+    Command.withDescription("Test the bridges to other brokers"),
+    Command.withSubcommands([test])
+  )
+}

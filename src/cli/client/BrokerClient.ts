@@ -1,0 +1,414 @@
+// This program as an ordinary client of a broker: it connects, subscribes and publishes. `emqttd pub`, `sub`, `bench`
+// and `copy` use it.
+// Invariant: each request gets exactly one answer or fails, at the latest when the broker has been silent for
+// `patienceMillis`.
+import type { Socket } from "node:net"
+import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
+import { ByteReader } from "../../mqtt/ByteReader.ts"
+import { decodeConnack } from "../../mqtt/decodeConnack.ts"
+import { Delivery } from "../../mqtt/Delivery.ts"
+import {
+  type ClientConnect,
+  type ClientSubscribe,
+  encodeConnect,
+  encodeDisconnect,
+  encodeSubscribe,
+  encodeUnsubscribe,
+  pingreq
+} from "../../mqtt/encodeClient.ts"
+import { publishSize, writePublish } from "../../mqtt/encodePublish.ts"
+import { FrameReader } from "../../mqtt/FrameReader.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { type AcknowledgementType, noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import type { PropertyList } from "../../mqtt/propertyList.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { codeOf } from "../../platform/dialFailure.ts"
+import { hostPort } from "../../platform/hostPort.ts"
+import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
+import { type BrokerPlace, socketTo } from "./BrokerPlace.ts"
+import { PacketWriter } from "./PacketWriter.ts"
+
+/** The CONNECT without user name and password, which belong to the place. */
+export type ClientSession = Omit<ClientConnect, "username" | "password">
+
+export interface ClientWatch {
+  /** Gets a line for each packet, in the words of mosquitto's `-d`. */
+  readonly trace?: ((line: string) => void) | undefined
+  /** Called for each message: with QoS 2 when its exchange is complete, else as it arrives. */
+  readonly onDelivery?: ((delivery: Delivery) => void) | undefined
+  /** Called once if the connection ends without `close` after the broker has accepted the client. */
+  readonly onLost?: ((failed: BrokerFailed) => void) | undefined
+}
+
+/** Reason codes: one for a message, one for each topic filter of a subscription. */
+type Answer = ReadonlyArray<number>
+
+const success: Answer = [0]
+
+interface Waiter {
+  readonly resolve: (answer: Answer) => void
+  readonly reject: (error: Error) => void
+}
+
+const patienceMillis = 30_000
+/** After DISCONNECT, the broker has this time to close the connection. */
+const farewellMillis = 1_000
+/** Acknowledgements are kept by their packet identifier, and CONNACK here. */
+const connackKey = -1
+
+export class BrokerClient {
+  /** See ClientWatch. */
+  onDelivery: (delivery: Delivery) => void
+  /** Own id, or the one that the broker has assigned. "" if both are unknown. */
+  clientId: string
+  /** How many unacknowledged QoS 1 and 2 messages the broker accepts. */
+  receiveMaximum = 65_535
+  private maximumPacketSize = noMaximumPacketSize
+  private readonly name: string
+  private readonly version: ProtocolVersion
+  private readonly watch: ClientWatch
+  private readonly trace: ((line: string) => void) | undefined
+  private readonly socket: Socket
+  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly waiting = new Map<number, Waiter>()
+  private pings: Array<Waiter> = []
+  private readonly released = new Map<number, Delivery>()
+  private readonly closed: Promise<void>
+  private readonly writer: PacketWriter
+  private keepAlive: ReturnType<typeof setInterval> | undefined
+  private failure: BrokerFailed | undefined
+  private lastIdentifier = 0
+  private isConnected = false
+  private hasAnswered = false
+  private isAccepted = false
+
+  private constructor(place: BrokerPlace, session: ClientSession, watch: ClientWatch) {
+    this.name = hostPort(place.host, place.port)
+    this.version = session.version
+    this.clientId = session.clientId
+    this.watch = watch
+    this.onDelivery = watch.onDelivery ?? (() => {})
+    const { trace } = watch
+    if (trace !== undefined) {
+      this.trace = (line) => trace(`Client ${this.clientId === "" ? "(null)" : this.clientId} ${line}`)
+    }
+    this.socket = socketTo(place)
+    this.writer = new PacketWriter(this.socket)
+    this.socket.once(place.tls === undefined ? "connect" : "secureConnect", () => this.isConnected = true)
+    this.socket.setTimeout(patienceMillis, () => {
+      if (this.waiting.size + this.pings.length > 0) this.end("the broker does not answer", "ETIMEDOUT")
+    })
+    this.socket.on("error", (error) => this.lost(error.message, codeOf(error)))
+    this.closed = new Promise((resolve) =>
+      this.socket.on("close", () => {
+        this.lost("the broker closed the connection", "")
+        resolve()
+      })
+    )
+    this.socket.on("data", (chunk: Buffer) => this.onData(chunk))
+  }
+
+  /** With MQTT 5 or else 3.1.1. The session ends with the connection. */
+  static async open(place: BrokerPlace): Promise<BrokerClient> {
+    const session = {
+      clientId: `emqttd-copy-${crypto.randomUUID().slice(0, 8)}`,
+      cleanStart: true,
+      keepAliveSeconds: 0,
+      will: undefined,
+      properties: []
+    }
+    try {
+      return await BrokerClient.connect(place, { ...session, version: 5 })
+    } catch (error) {
+      if (!(error instanceof BrokerFailed) || !isVersionRefused(error.failure)) throw error
+      return await BrokerClient.connect(place, { ...session, version: 4 })
+    }
+  }
+
+  /** Rejects with a BrokerFailed. */
+  static async connect(place: BrokerPlace, session: ClientSession, watch: ClientWatch = {}): Promise<BrokerClient> {
+    const { password, username } = place
+    const client = new BrokerClient(place, session, watch)
+    client.trace?.("sending CONNECT")
+    const [code = 0] = await client.ask(connackKey, encodeConnect({ ...session, username, password }))
+    if (code !== 0) {
+      void client.close()
+      throw new BrokerFailed(`${client.name} refuses the connection: ${reasonText(code)}`, {
+        _tag: "Refused",
+        reasonCode: code
+      })
+    }
+    if (session.keepAliveSeconds > 0) {
+      client.keepAlive = setInterval(() => {
+        // The connection is lost if there is no answer, and `onLost` says so.
+        client.ping().catch(() => {})
+      }, session.keepAliveSeconds * 1000)
+    }
+    return client
+  }
+
+  /** Returns a reason code for each topic filter: up to 2 it is the QoS that was granted. */
+  async subscribe(request: ClientSubscribe): Promise<ReadonlyArray<number>> {
+    const identifier = this.nextIdentifier()
+    for (const filter of request.topicFilters) {
+      const options = (this.version === 5 ? request.options : 0).toString(16).padStart(2, "0")
+      this.trace?.(
+        `sending SUBSCRIBE (Mid: ${identifier}, Topic: ${filter}, QoS: ${request.qos}, Options: 0x${options})`
+      )
+    }
+    return await this.ask(identifier, encodeSubscribe(this.version, identifier, request))
+  }
+
+  async unsubscribe(topicFilters: ReadonlyArray<string>, properties: PropertyList): Promise<void> {
+    const identifier = this.nextIdentifier()
+    for (const filter of topicFilters) this.trace?.(`sending UNSUBSCRIBE (Mid: ${identifier}, Topic: ${filter})`)
+    await this.ask(identifier, encodeUnsubscribe(this.version, identifier, topicFilters, properties))
+  }
+
+  /** Resolves when the broker has handled all earlier packets of this client. */
+  async ping(): Promise<void> {
+    this.trace?.("sending PINGREQ")
+    await new Promise<Answer>((resolve, reject) => {
+      if (this.failure !== undefined) return reject(this.failure)
+      this.pings.push({ resolve, reject })
+      this.writer.send(pingreq)
+    })
+  }
+
+  /**
+   * Returns the reason code. With QoS 0 there is no answer, and it is 0. `topicAlias` takes the place of the topic if
+   * `omitTopic` is true.
+   */
+  async publish(message: Message, now: number, topicAlias = 0, omitTopic = false): Promise<number> {
+    const { qos } = message
+    if (this.writer.isFull) await this.writer.drained()
+    if (this.failure !== undefined) throw this.failure
+    const packetIdentifier = this.nextIdentifier()
+    const hop = {
+      version: this.version,
+      qos,
+      dup: false,
+      retain: message.retain,
+      packetIdentifier: qos === 0 ? 0 : packetIdentifier,
+      subscriptionIdentifiers: undefined,
+      remainingExpiry: 0,
+      topicAlias,
+      omitTopic
+    }
+    const size = publishSize(message, hop)
+    if (size > this.maximumPacketSize) return ReasonCode.PacketTooLarge
+    this.trace?.(`sending PUBLISH (d0, ${described(message, packetIdentifier)})`)
+    writePublish(this.writer.room(size), message, hop, now)
+    if (qos === 0) return 0
+    const [code = 0] = await this.answerTo(packetIdentifier)
+    return code
+  }
+
+  /** True while the socket has more bytes than it should. Then `publish` waits. */
+  get isBehind(): boolean {
+    return this.writer.isFull
+  }
+
+  /** Stops reading, until `resume`. */
+  pause(): void {
+    this.socket.pause()
+  }
+
+  resume(): void {
+    this.socket.resume()
+  }
+
+  /** Sends DISCONNECT after everything else. Resolves when the broker has closed the connection, or after a second. */
+  async close(reasonCode = 0, properties: PropertyList = []): Promise<void> {
+    clearInterval(this.keepAlive)
+    if (this.failure !== undefined) return
+    this.trace?.("sending DISCONNECT")
+    this.onDelivery = () => {}
+    this.writer.end()
+    this.failure = new BrokerFailed(`${this.name}: closed`)
+    this.socket.resume()
+    this.socket.end(encodeDisconnect(this.version, reasonCode, properties))
+    this.socket.setTimeout(farewellMillis, () => this.socket.destroy())
+    await this.closed
+  }
+
+  private nextIdentifier(): number {
+    do this.lastIdentifier = this.lastIdentifier % 65_535 + 1
+    while (this.waiting.has(this.lastIdentifier))
+    return this.lastIdentifier
+  }
+
+  private ask(key: number, packet: Uint8Array): Promise<Answer> {
+    if (this.failure === undefined) this.writer.send(packet)
+    return this.answerTo(key)
+  }
+
+  private answerTo(key: number): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      if (this.failure !== undefined) return reject(this.failure)
+      this.waiting.set(key, { resolve, reject })
+    })
+  }
+
+  private answer(key: number, answer: Answer): void {
+    const waiter = this.waiting.get(key)
+    this.waiting.delete(key)
+    waiter?.resolve(answer)
+  }
+
+  private fail(error: BrokerFailed): void {
+    if (this.failure !== undefined) return
+    this.failure = error
+    clearInterval(this.keepAlive)
+    const all = [...this.waiting.values(), ...this.pings]
+    this.waiting.clear()
+    this.pings = []
+    this.writer.end()
+    this.socket.destroy()
+    for (const { reject } of all) reject(error)
+    if (this.isAccepted) this.watch.onLost?.(error)
+  }
+
+  private lost(reason: string, code: string): void {
+    // Old brokers close the connection of an MQTT 5 client without an answer.
+    if (this.version === 5 && this.isConnected && !this.hasAnswered) this.refuseVersion()
+    else this.end(reason, code)
+  }
+
+  private end(reason: string, code: string): void {
+    if (this.isConnected) this.fail(new BrokerFailed(`${this.name}: ${reason}`))
+    else this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Unreachable", code }, this.name))
+  }
+
+  private refuseVersion(): void {
+    const reasonCode = ReasonCode.UnsupportedProtocolVersion
+    this.fail(
+      new BrokerFailed(`${this.name} refuses the connection: ${reasonText(reasonCode)}`, {
+        _tag: "Refused",
+        reasonCode
+      })
+    )
+  }
+
+  private onData(chunk: Buffer): void {
+    this.hasAnswered = true
+    if (this.failure !== undefined) return
+    try {
+      this.reader.push(chunk)
+      while (this.failure === undefined && this.reader.next()) this.onPacket()
+    } catch (error) {
+      this.fail(new BrokerFailed(`${this.name}: ${error instanceof Error ? error.message : String(error)}`))
+    }
+  }
+
+  private onPacket(): void {
+    const { bodyStart, buffer, end, header } = this.reader
+    const type = header >> 4
+    switch (type) {
+      case PacketType.Connack:
+        return this.onConnack()
+      case PacketType.Publish:
+        return this.onPublish()
+      case PacketType.Suback:
+      case PacketType.Unsuback: {
+        this.trace?.(`received ${type === PacketType.Suback ? "SUBACK" : "UNSUBACK"}`)
+        const bytes = new ByteReader(buffer, bodyStart, end)
+        const identifier = bytes.uint16()
+        if (this.version === 5) {
+          const length = bytes.variableByteInteger()
+          bytes.position += length
+        }
+        const codes = [...buffer.subarray(bytes.position, end)]
+        if (type === PacketType.Suback) this.watch.trace?.(`Subscribed (mid: ${identifier}): ${codes.join(", ")}`)
+        return this.answer(identifier, codes)
+      }
+      case PacketType.Pingresp: {
+        this.trace?.("received PINGRESP")
+        const all = this.pings
+        this.pings = []
+        for (const { resolve } of all) resolve(success)
+        return
+      }
+      case PacketType.Disconnect: {
+        const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
+        this.trace?.(`received DISCONNECT (${code})`)
+        return this.fail(
+          new BrokerFailed(`${this.name} ends the connection: ${reasonText(code)}`, { _tag: "Ended", reasonCode: code })
+        )
+      }
+    }
+    this.onAcknowledgement()
+  }
+
+  private onAcknowledgement(): void {
+    const type = this.reader.header >> 4
+    const acknowledgement = decodeAcknowledgement(this.reader, this.version)
+    const identifier = acknowledgement & 0xffff
+    const code = acknowledgement >>> 16
+    if (type === PacketType.Pubrel) {
+      this.trace?.(`received PUBREL (Mid: ${identifier})`)
+      this.acknowledge(PacketType.Pubcomp, identifier)
+      const delivery = this.released.get(identifier)
+      this.released.delete(identifier)
+      if (delivery !== undefined) this.onDelivery(delivery)
+    } else if (type === PacketType.Pubrec && code < 0x80) {
+      this.trace?.(`received PUBREC (Mid: ${identifier})`)
+      this.acknowledge(PacketType.Pubrel, identifier)
+    } else {
+      const name = type === PacketType.Puback ? "PUBACK" : type === PacketType.Pubrec ? "PUBREC" : "PUBCOMP"
+      this.trace?.(`received ${name} (Mid: ${identifier}, RC:${code})`)
+      this.answer(identifier, code === 0 ? success : [code])
+    }
+  }
+
+  private onConnack(): void {
+    const { bodyStart, buffer, end } = this.reader
+    const code = buffer[bodyStart + 1] ?? ReasonCode.UnspecifiedError
+    // A broker of MQTT 3 answers in its own form.
+    const isOld = this.version === 5 && end - bodyStart === 2
+    if (this.version === 5 && !isOld) {
+      const connack = decodeConnack(this.reader, 5)
+      this.receiveMaximum = connack.receiveMaximum
+      this.maximumPacketSize = connack.maximumPacketSize
+      this.clientId = connack.assignedClientId ?? this.clientId
+    }
+    this.trace?.(`received CONNACK (${code})`)
+    if (isOld) return this.refuseVersion()
+    this.isAccepted = code === 0
+    this.answer(connackKey, [code])
+  }
+
+  private onPublish(): void {
+    const delivery = new Delivery(this.reader, this.version)
+    const { packetIdentifier, qos } = delivery
+    this.trace?.(`received PUBLISH (d${delivery.dup ? 1 : 0}, ${described(delivery, packetIdentifier)})`)
+    if (qos === 1) this.acknowledge(PacketType.Puback, packetIdentifier)
+    if (qos < 2) return this.onDelivery(delivery)
+    this.released.set(packetIdentifier, delivery)
+    this.acknowledge(PacketType.Pubrec, packetIdentifier)
+  }
+
+  private acknowledge(type: AcknowledgementType, packetIdentifier: number): void {
+    this.trace?.(`sending ${sentAcknowledgements.get(type)?.replace("$", String(packetIdentifier))}`)
+    writeAcknowledgement(this.writer.room(5), type, packetIdentifier, 0, this.version)
+  }
+}
+
+const sentAcknowledgements: ReadonlyMap<AcknowledgementType, string> = new Map([
+  [PacketType.Puback, "PUBACK (m$, rc0)"],
+  [PacketType.Pubrec, "PUBREC (m$, rc0)"],
+  [PacketType.Pubrel, "PUBREL (m$)"],
+  [PacketType.Pubcomp, "PUBCOMP (m$)"]
+])
+
+const described = (
+  message: { readonly qos: number; readonly retain: boolean; readonly topic: string; readonly payload: Uint8Array },
+  packetIdentifier: number
+): string =>
+  [
+    `q${message.qos}`,
+    `r${message.retain ? 1 : 0}`,
+    `m${packetIdentifier}`,
+    `'${message.topic}'`,
+    `... (${message.payload.length} bytes)`
+  ].join(", ")

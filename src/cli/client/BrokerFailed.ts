@@ -1,0 +1,46 @@
+// Describes why a connection to a broker failed: a line for the operator, and the reason as data for exit codes.
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+
+export type Failure =
+  /** There was no connection. `code` is the one of the system or of TLS, such as ECONNREFUSED. */
+  | { readonly _tag: "Unreachable"; readonly code: string }
+  /** CONNACK has this reason code, which is a return code of MQTT 3 below 128. */
+  | { readonly _tag: "Refused"; readonly reasonCode: number }
+  /** The broker has sent DISCONNECT with this reason code. */
+  | { readonly _tag: "Ended"; readonly reasonCode: number }
+  /** The connection ended without a reason, or the broker does not answer. */
+  | { readonly _tag: "Lost" }
+
+/** A failure with one line for the operator. */
+export class BrokerFailed extends Error {
+  readonly failure: Failure
+  /** The address of the broker. */
+  readonly place: string
+
+  constructor(message: string, failure: Failure = { _tag: "Lost" }, place = "") {
+    super(message)
+    this.failure = failure
+    this.place = place
+  }
+}
+
+const refusals: ReadonlyMap<number, string> = new Map([
+  [1, "it does not support this version of MQTT"],
+  [2, "it does not accept the client id"],
+  [3, "the server is unavailable"],
+  [4, "wrong user name or password"],
+  [5, "not authorized"],
+  // The only refusal of a subscription that MQTT 3.1.1 has.
+  [ReasonCode.UnspecifiedError, "no reason given"],
+  [ReasonCode.BadUserNameOrPassword, "wrong user name or password"],
+  [ReasonCode.NotAuthorized, "not authorized"],
+  [ReasonCode.ServerBusy, "the server is busy"],
+  [ReasonCode.UnsupportedProtocolVersion, "it does not support this version of MQTT"]
+])
+
+export const reasonText = (code: number): string => refusals.get(code) ?? reasonName(code).toLowerCase()
+
+/** The broker does not support the version of MQTT that the client speaks. */
+export const isVersionRefused = (failure: Failure): boolean =>
+  failure._tag === "Refused" &&
+  (failure.reasonCode === 1 || failure.reasonCode === ReasonCode.UnsupportedProtocolVersion)

@@ -1,0 +1,38 @@
+// Describes the address of a broker and opens a socket to it: TCP, TLS or Unix. BrokerClient uses it.
+import { connect as connectTcp, isIP, type Socket } from "node:net"
+import { connect as connectTls } from "node:tls"
+import { unixPath } from "../../platform/hostPort.ts"
+
+/** PEM texts. */
+export interface PlaceTls {
+  /** Undefined = the authorities that the system knows. */
+  readonly ca: string | undefined
+  readonly certificate?: string | undefined
+  readonly key?: string | undefined
+  /** The certificate may be for another host name. */
+  readonly isAnyHost?: boolean
+}
+
+export interface BrokerPlace {
+  /** An IP address, a host name, or `unix:` and a path. */
+  readonly host: string
+  readonly port: number
+  readonly tls: PlaceTls | undefined
+  readonly username: string | undefined
+  readonly password: string | undefined
+}
+
+/** The connection is not there yet: await `connect`, with TLS `secureConnect`. */
+export const socketTo = ({ host, port, tls }: BrokerPlace): Socket => {
+  const path = unixPath(host)
+  if (path !== undefined) return connectTcp({ path })
+  if (tls === undefined) return connectTcp({ host, port, noDelay: true })
+  return connectTls({
+    host,
+    port,
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+    ...(tls.ca === undefined ? {} : { ca: tls.ca }),
+    ...(tls.certificate === undefined ? {} : { cert: tls.certificate, key: tls.key }),
+    ...(tls.isAnyHost === true ? { checkServerIdentity: () => undefined } : {})
+  })
+}

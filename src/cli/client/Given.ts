@@ -1,0 +1,114 @@
+// Reads the options after `emqttd pub`, `sub` or `bench`. Effect's command line cannot read them: a message may begin
+// with "-", `-D` has three or four values, and `-h` and `-p` have another meaning elsewhere in emqttd.
+// Invariant: wrong usage throws a UsageFault with a message that says what to do.
+import { nearest } from "../../config/suggest.ts"
+import type { ClientOption } from "./options.ts"
+
+export class UsageFault extends Error {}
+
+/** Options of the mosquitto clients that emqttd does not have. */
+const notHere = new Set([
+  "-A",
+  "-S",
+  "--capath",
+  "--ciphers",
+  "--keyform",
+  "--pretty",
+  "--proxy",
+  "--psk",
+  "--psk-identity",
+  "--tls-alpn",
+  "--tls-engine",
+  "--tls-engine-kpass-sha1",
+  "--tls-version"
+])
+
+const unknown = (word: string, names: Iterable<string>): UsageFault => {
+  if (notHere.has(word)) {
+    return new UsageFault(`${word} is an option of the mosquitto clients that emqttd does not have`)
+  }
+  const near = word.startsWith("--") ? nearest(word, [...names].filter((name) => name.startsWith("--"))) : undefined
+  const kind = word.startsWith("-") ? "unknown option" : "unexpected argument"
+  return new UsageFault(`${kind} ${word}${near === undefined ? "" : `; did you mean ${near}?`}`)
+}
+
+/** `-D` has three values, and four for a user property. */
+const valuesOf = ({ value = "" }: ClientOption, words: ReadonlyArray<string>): number =>
+  value === "" ? 0 : value === "PACKET NAME VALUE" ? (words[1] === "user-property" ? 4 : 3) : 1
+
+export class Given<Name extends string> {
+  private readonly options: { readonly [K in Name]: ClientOption }
+  private readonly found = new Map<string, Array<ReadonlyArray<string>>>()
+
+  /** Throws a UsageFault. */
+  constructor(options: { readonly [K in Name]: ClientOption }, words: ReadonlyArray<string>) {
+    this.options = options
+    const byName = new Map(
+      Object.entries<ClientOption>(options).flatMap(([key, option]) =>
+        option.names.map((name) => [name, { key, option }] as const)
+      )
+    )
+    for (let at = 0; at < words.length;) {
+      const word = words[at++] ?? ""
+      // --host=example is the same as --host example.
+      const [, long = "", attached] = /^(--[^=]+)=(.*)$/s.exec(word) ?? []
+      const used = byName.get(attached === undefined ? word : long)
+      if (used === undefined) throw unknown(attached === undefined ? word : long, byName.keys())
+      const { key, option } = used
+      const rest = attached === undefined ? words.slice(at) : [attached]
+      const count = valuesOf(option, rest)
+      if (count === 0 && attached !== undefined) throw new UsageFault(`${long} has no value`)
+      if (rest.length < count) throw new UsageFault(`${word} needs a value: ${word} ${option.value}`)
+      if (attached === undefined) at += count
+      this.found.set(key, [...this.found.get(key) ?? [], rest.slice(0, count)])
+    }
+  }
+
+  has(name: Name): boolean {
+    return this.found.has(name)
+  }
+
+  /** If the option is repeated, the last one counts. */
+  text(name: Name): string | undefined {
+    return this.found.get(name)?.at(-1)?.[0]
+  }
+
+  all(name: Name): ReadonlyArray<string> {
+    return (this.found.get(name) ?? []).map(([value = ""]) => value)
+  }
+
+  /** The values of each use of an option that has several. */
+  groups(name: Name): ReadonlyArray<ReadonlyArray<string>> {
+    return this.found.get(name) ?? []
+  }
+
+  integer(name: Name, least: number, most: number): number | undefined {
+    return this.parsed(name, least, most, /^-?\d{1,12}$/, "a whole number")
+  }
+
+  decimal(name: Name, least: number, most: number): number | undefined {
+    return this.parsed(name, least, most, /^\d{1,12}(?:\.\d*)?$|^\.\d+$/, "a number")
+  }
+
+  qos(name: Name): 0 | 1 | 2 {
+    const text = this.text(name) ?? "0"
+    if (text === "0") return 0
+    if (text === "1") return 1
+    if (text === "2") return 2
+    throw new UsageFault(`${this.nameOf(name)} ${text}: expected 0, 1 or 2`)
+  }
+
+  /** As the user knows it: the letter. */
+  nameOf(name: Name): string {
+    return this.options[name].names[0]
+  }
+
+  private parsed(name: Name, least: number, most: number, form: RegExp, kind: string): number | undefined {
+    const text = this.text(name)
+    if (text === undefined) return undefined
+    const value = Number(text)
+    if (form.test(text) && value >= least && value <= most) return value
+    const range = most === Infinity ? `${least} or more` : `${least} to ${most}`
+    throw new UsageFault(`${this.nameOf(name)} ${text}: expected ${kind}, ${range}`)
+  }
+}

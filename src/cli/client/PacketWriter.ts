@@ -1,0 +1,68 @@
+// Writes the packets of a client to its socket. All packets of one turn of the event loop go out in one write.
+import type { Socket } from "node:net"
+import { Output } from "../../mqtt/Output.ts"
+
+export class PacketWriter {
+  /** True while the socket has more bytes than it should: `drained` says when to continue. */
+  isFull = false
+  private readonly socket: Socket
+  private readonly out = new Output()
+  private written = 0
+  private isFlushing = false
+  private isOver = false
+  private drains: Array<() => void> = []
+
+  constructor(socket: Socket) {
+    this.socket = socket
+    socket.on("drain", () => this.resume())
+  }
+
+  /** The caller writes `size` bytes at once. */
+  room(size: number): Output {
+    const { out } = this
+    const { buffer } = out
+    if (out.position + size > buffer.length) this.flush()
+    out.reserve(size)
+    if (out.buffer !== buffer) this.written = 0
+    if (!this.isFlushing) {
+      this.isFlushing = true
+      queueMicrotask(() => {
+        this.isFlushing = false
+        this.flush()
+      })
+    }
+    return out
+  }
+
+  send(packet: Uint8Array): void {
+    const out = this.room(packet.length)
+    out.buffer.set(packet, out.position)
+    out.position += packet.length
+  }
+
+  drained(): Promise<void> {
+    return this.isFull && !this.isOver ? new Promise((resolve) => this.drains.push(resolve)) : Promise.resolve()
+  }
+
+  /** Writes what there is. Later packets are dropped. */
+  end(): void {
+    this.flush()
+    this.isOver = true
+    this.resume()
+  }
+
+  private flush(): void {
+    const { buffer, position } = this.out
+    if (this.written === position || this.isOver) return
+    const bytes = buffer.subarray(this.written, position)
+    this.written = position
+    if (!this.socket.write(bytes)) this.isFull = true
+  }
+
+  private resume(): void {
+    this.isFull = false
+    const all = this.drains
+    this.drains = []
+    for (const go of all) go()
+  }
+}

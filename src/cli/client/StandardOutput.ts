@@ -1,0 +1,42 @@
+// Writes bytes to standard output, with one write for everything of one turn of the event loop.
+// Invariant: after `flush` the system has received everything.
+export class StandardOutput {
+  /** True while the reader is slower than the messages. `onDrain` follows. */
+  isFull = false
+  private waiting: Array<string> = []
+  /** How many writes the system has not accepted completely. */
+  private open = 0
+  private onWritten: () => void = () => {}
+  private readonly onDrain: () => void
+
+  constructor(handlers: { readonly onDrain: () => void; readonly onClosed: () => void }) {
+    this.onDrain = handlers.onDrain
+    process.stdout.on("error", handlers.onClosed)
+    process.stdout.on("drain", () => {
+      this.isFull = false
+      this.onDrain()
+    })
+  }
+
+  /** `text` holds a byte in each character (latin1). */
+  write(text: string): void {
+    if (this.waiting.push(text) === 1) queueMicrotask(() => this.send())
+  }
+
+  /** Bun calls the callback of an empty write before earlier writes are done, so this counts them. */
+  async flush(): Promise<void> {
+    this.send()
+    if (this.open > 0) await new Promise<void>((resolve) => this.onWritten = resolve)
+  }
+
+  private send(): void {
+    if (this.waiting.length === 0) return
+    const bytes = Buffer.from(this.waiting.join(""), "latin1")
+    this.waiting = []
+    this.open++
+    const isTaken = process.stdout.write(bytes, () => {
+      if (--this.open === 0) this.onWritten()
+    })
+    if (!isTaken) this.isFull = true
+  }
+}

@@ -1,0 +1,34 @@
+// Finds out whether the load generator limited a measurement, and not the broker: it used its whole processor core, or
+// other programs kept it waiting.
+import { performance } from "node:perf_hooks"
+
+const tickMillis = 20
+const fullCore = 0.9
+const lateMillis = 10
+
+export class GeneratorLoad {
+  private readonly startedAt = performance.now()
+  private readonly cpuBefore = process.cpuUsage()
+  private readonly timer: ReturnType<typeof setInterval>
+  private lastTick = performance.now()
+  private ticks = 0
+  private late = 0
+
+  constructor() {
+    this.timer = setInterval(() => {
+      const now = performance.now()
+      this.late += Math.max(0, now - this.lastTick - tickMillis)
+      this.lastTick = now
+      this.ticks++
+    }, tickMillis)
+  }
+
+  /** `cores`: how many it used on average. */
+  stop(): { readonly cores: number; readonly limit: "none" | "core" | "machine" } {
+    clearInterval(this.timer)
+    const { system, user } = process.cpuUsage(this.cpuBefore)
+    const cores = (system + user) / 1000 / (performance.now() - this.startedAt)
+    const isLate = this.late / Math.max(1, this.ticks) > lateMillis
+    return { cores, limit: cores > fullCore ? "core" : isLate ? "machine" : "none" }
+  }
+}

@@ -1,0 +1,160 @@
+// Measures for `emqttd bench` how fast a broker delivers, with which latency, and how many messages it loses.
+import { performance } from "node:perf_hooks"
+import { hostPort } from "../../../platform/hostPort.ts"
+import { onSignals } from "../../../platform/Signals.ts"
+import { type Given, UsageFault } from "../Given.ts"
+import { givenPlace, givenVersion } from "../givenPlace.ts"
+import type { benchOptions } from "../options.ts"
+import { printError } from "../printError.ts"
+import { pause } from "../reconnecting.ts"
+import { GeneratorLoad } from "./GeneratorLoad.ts"
+import { Load, type LoadRequest } from "./Load.ts"
+
+type BenchGiven = Given<keyof typeof benchOptions>
+
+const requestOf = (given: BenchGiven): LoadRequest => {
+  const clients = given.integer("clients", 1, 60_000) ?? 10
+  const publishers = given.integer("publishers", 1, 60_000) ?? clients
+  const topics = given.integer("topics", 1, 60_000) ?? clients
+  if (publishers > clients) throw new UsageFault(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
+  if (topics > clients) throw new UsageFault(`-t ${topics}: there are only ${clients} clients (-n)`)
+  return {
+    place: givenPlace(given),
+    version: givenVersion(given),
+    clients,
+    publishers,
+    topics,
+    qos: given.qos("qos"),
+    sizeBytes: given.integer("size", 8, 200_000_000) ?? 64,
+    rate: given.integer("rate", 1, 100_000_000)
+  }
+}
+
+const whole = (value: number): string => Math.round(value).toLocaleString("en-US")
+const rounded = (value: number): number => Number(value.toPrecision(3))
+const millis = (value: number): string => `${rounded(value)} ms`
+
+/** Messages that take longer are lost. */
+const patienceMillis = 3_000
+
+/** Waits for the messages under way. */
+const settle = async (load: Load): Promise<void> => {
+  for (let last = load.received, quietSince = performance.now(); load.received < load.expected;) {
+    await pause(20)
+    if (load.received !== last) quietSince = performance.now()
+    else if (performance.now() - quietSince > patienceMillis) return
+    last = load.received
+  }
+}
+
+const showProgress = (load: Load): () => void => {
+  const startedAt = performance.now()
+  let before = 0
+  const timer = setInterval(() => {
+    const { latencies, received } = load
+    const second = String(Math.round((performance.now() - startedAt) / 1000)).padStart(4)
+    const median = millis(latencies.percentile(0.5))
+    printError(`${second} s  ${whole(received - before).padStart(11)} messages/s  median latency ${median}`)
+    before = received
+  }, 1_000)
+  return () => clearInterval(timer)
+}
+
+const measure = async (load: Load, seconds: number) => {
+  const generator = new GeneratorLoad()
+  const startedAt = performance.now()
+  const hideProgress = process.stderr.isTTY ? showProgress(load) : () => {}
+  let offSignals = () => {}
+  load.start()
+  await Promise.race([
+    pause(seconds * 1000),
+    // An interrupted measurement has a result too.
+    new Promise<void>((resolve) => offSignals = onSignals(["SIGINT", "SIGTERM"], () => resolve()))
+  ])
+  load.stopPublishing()
+  const elapsed = (performance.now() - startedAt) / 1000
+  const { received, sent } = load
+  const { cores, limit } = generator.stop()
+  hideProgress()
+  offSignals()
+  await settle(load)
+  return { elapsed, receivedPerSecond: received / elapsed, sentPerSecond: sent / elapsed, cores, limit }
+}
+
+const limits = {
+  none: [],
+  core: [
+    "The load generator was the limit, not the broker: it used its whole processor core, and the broker can do more.",
+    "Start several at once, on other machines if you can, or set a lower --rate to measure latency."
+  ],
+  machine: [
+    "The load generator was the limit, not the broker: this machine did not run it in time.",
+    "Measure on a machine with less to do, or set a lower --rate."
+  ]
+}
+
+/** Returns the exit code. Rejects with a BrokerFailed if no client gets in. */
+export const bench = async (given: BenchGiven): Promise<number> => {
+  const request = requestOf(given)
+  const seconds = given.integer("seconds", 1, 2_000_000) ?? 10
+  const load = new Load(request)
+  await load.connect()
+  const { cores, elapsed, limit, receivedPerSecond, sentPerSecond } = await measure(load, seconds)
+  const { connections, failures, latencies } = load
+  const lost = Math.max(0, load.expected - load.received)
+  const connectionsLost = load.lost
+  await load.close()
+  if (given.has("json")) {
+    console.log(JSON.stringify({
+      clients: request.clients,
+      publishers: request.publishers,
+      topics: request.topics,
+      qos: request.qos,
+      size_bytes: request.sizeBytes,
+      rate: request.rate ?? null,
+      seconds: rounded(elapsed),
+      sent: load.sent,
+      received: load.received,
+      lost,
+      refused: load.refused,
+      sent_per_second: Math.round(sentPerSecond),
+      received_per_second: Math.round(receivedPerSecond),
+      latency_ms: {
+        p50: rounded(latencies.percentile(0.5)),
+        p90: rounded(latencies.percentile(0.9)),
+        p99: rounded(latencies.percentile(0.99)),
+        p999: rounded(latencies.percentile(0.999)),
+        max: rounded(latencies.highest)
+      },
+      connections,
+      connections_failed: failures.length,
+      connections_lost: connectionsLost,
+      generator_cores: rounded(cores),
+      generator_is_limit: limit !== "none"
+    }))
+    return 0
+  }
+  const { host, port } = request.place
+  const shares = [["median", 0.5], ["90 %", 0.9], ["99 %", 0.99], ["99.9 %", 0.999]] as const
+  const latencyTexts = shares.map(([name, share]) => `${name} ${millis(latencies.percentile(share))}`)
+  const lines = [
+    `${
+      hostPort(host, port)
+    }, QoS ${request.qos}, ${request.sizeBytes} bytes, ${connections} clients, ${request.topics} topics, ${
+      rounded(elapsed)
+    } s`,
+    `sent         ${whole(load.sent)}, ${whole(sentPerSecond)} a second`,
+    `received     ${whole(load.received)}, ${whole(receivedPerSecond)} a second`,
+    `lost         ${whole(lost)}`,
+    `latency      ${[...latencyTexts, `highest ${millis(latencies.highest)}`].join(", ")}`
+  ]
+  if (load.refused > 0) lines.push(`refused      ${whole(load.refused)} messages`)
+  if (failures[0] !== undefined) lines.push(`not connected  ${failures.length} clients: ${failures[0].message}`)
+  if (connectionsLost > 0) lines.push(`disconnected ${connectionsLost} clients`)
+  if (request.rate !== undefined && sentPerSecond < request.rate * 0.95) {
+    lines.push(`The publishers could not send the ${whole(request.rate)} messages a second that --rate asks for.`)
+  }
+  lines.push(...limits[limit])
+  console.log(lines.join("\n"))
+  return 0
+}

@@ -1,0 +1,153 @@
+// Turns options into the address of the broker, TLS settings, the session and the will. `emqttd pub`, `sub` and `bench`
+// use it. Options that do not fit together throw a UsageFault.
+import { readFileSync } from "node:fs"
+import type { ClientWill } from "../../mqtt/encodeClient.ts"
+import type { ProtocolVersion } from "../../mqtt/Packet.ts"
+import { Property } from "../../mqtt/Properties.ts"
+import type { PropertyList } from "../../mqtt/propertyList.ts"
+import { validateTopicName } from "../../mqtt/Topic.ts"
+import type { ClientSession } from "./BrokerClient.ts"
+import type { BrokerPlace, PlaceTls } from "./BrokerPlace.ts"
+import { type Given, UsageFault } from "./Given.ts"
+import type { GivenProperties } from "./givenProperties.ts"
+import type { benchOptions, pubOptions, subOptions } from "./options.ts"
+
+type PlaceName = Extract<keyof typeof benchOptions, keyof typeof pubOptions>
+type SessionName = Extract<keyof typeof subOptions, keyof typeof pubOptions>
+
+export const contentOf = (file: string): Buffer => {
+  try {
+    return readFileSync(file)
+  } catch (error) {
+    throw new Error(`cannot read ${file}: ${error instanceof Error ? error.message : String(error)}`, { cause: error })
+  }
+}
+
+interface GivenUrl {
+  readonly isSecure: boolean
+  readonly username: string | undefined
+  readonly password: string | undefined
+  readonly host: string
+  readonly port: number | undefined
+  readonly topic: string
+}
+
+/** User name and password stand in it as they are, without percent encoding. */
+export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
+  if (url === undefined) return undefined
+  const parts = /^mqtt(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?(\[[^\]/]+\]|[^:/]+)(?::(\d{1,5}))?\/(.+)$/is.exec(url)
+  if (parts === null) {
+    throw new UsageFault(`-L ${url}: expected mqtt://[USER[:PASSWORD]@]HOST[:PORT]/TOPIC, or mqtts:// for TLS`)
+  }
+  const [, secure = "", username, password, host = "", port, topic = ""] = parts
+  return {
+    isSecure: secure !== "",
+    username,
+    password,
+    host: host.replace(/^\[(.*)\]$/, "$1"),
+    port: port === undefined ? undefined : Number(port),
+    topic
+  }
+}
+
+const givenTls = (given: Given<PlaceName>, isSecure: boolean): PlaceTls | undefined => {
+  const [caFile, certificate, key] = [given.text("caFile"), given.text("certificate"), given.text("key")]
+  if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
+  if (caFile === undefined && !given.has("systemCa") && !isSecure) {
+    if (certificate === undefined && !given.has("insecure")) return undefined
+    throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
+  }
+  const read = (file: string | undefined) => file === undefined ? undefined : contentOf(file).toString()
+  return { ca: read(caFile), certificate: read(certificate), key: read(key), isAnyHost: given.has("insecure") }
+}
+
+export const givenPlace = (given: Given<PlaceName>, url?: GivenUrl): BrokerPlace => {
+  const port = given.integer("port", 1, 65_535) ?? url?.port
+  const tls = givenTls(given, url?.isSecure === true || port === 8883)
+  const path = given.text("unix")
+  return {
+    host: path === undefined ? given.text("host") ?? url?.host ?? "localhost" : `unix:${path}`,
+    port: port ?? (tls === undefined ? 1883 : 8883),
+    tls: path === undefined ? tls : undefined,
+    username: given.text("username") ?? url?.username,
+    password: given.text("password") ?? url?.password
+  }
+}
+
+const versions: ReadonlyMap<string, ProtocolVersion> = new Map<string, ProtocolVersion>([
+  ["5", 5],
+  ["mqttv5", 5],
+  ["311", 4],
+  ["mqttv311", 4],
+  ["31", 3],
+  ["mqttv31", 3]
+])
+
+export const givenVersion = (given: Given<"version">): ProtocolVersion => {
+  const text = given.text("version") ?? "311"
+  const version = versions.get(text)
+  if (version === undefined) throw new UsageFault(`-V ${text}: expected 5, 311 or 31`)
+  return version
+}
+
+const givenWill = (given: Given<SessionName>, properties: PropertyList): ClientWill | undefined => {
+  const topic = given.text("willTopic")
+  if (topic === undefined) {
+    if (given.has("willPayload") || given.has("willQoS") || given.has("willRetain") || properties.length > 0) {
+      throw new UsageFault("a will needs --will-topic")
+    }
+    return undefined
+  }
+  if (!validateTopicName(topic)) throw new UsageFault(`--will-topic ${topic}: not a topic name`)
+  return {
+    topic,
+    payload: Buffer.from(given.text("willPayload") ?? ""),
+    qos: given.qos("willQoS"),
+    retain: given.has("willRetain"),
+    properties
+  }
+}
+
+const forever = 0xffff_ffff
+
+/** -1 and ∞ are the words of mosquitto for a session that does not expire. */
+const givenExpiry = (given: Given<SessionName>, isPersistent: boolean): number => {
+  if (given.text("expiry") === "∞") return forever
+  const seconds = given.integer("expiry", -1, forever) ?? (isPersistent ? forever : 0)
+  return seconds === -1 ? forever : seconds
+}
+
+export const givenSession = (
+  given: Given<SessionName>,
+  properties: GivenProperties,
+  receiveMaximum?: number
+): ClientSession => {
+  // A property makes it MQTT 5, as with mosquitto.
+  const version = given.has("property") ? 5 : givenVersion(given)
+  const [id, prefix] = [given.text("clientId"), given.text("idPrefix")]
+  if (id !== undefined && prefix !== undefined) throw new UsageFault("use either -i or -I")
+  if (version !== 5 && given.has("password") && !given.has("username") && !given.has("url")) {
+    throw new UsageFault("-P needs -u, except with MQTT 5 (-V 5)")
+  }
+  const isPersistent = given.has("persistent")
+  const expiry = givenExpiry(given, isPersistent)
+  if (id === undefined && (version === 5 ? expiry === forever : isPersistent)) {
+    throw new UsageFault("a session that stays needs a client id: add -i ID")
+  }
+  const has = (identifier: number) => properties.connect.some(([found]) => found === identifier)
+  const own: PropertyList = [
+    ...(expiry === 0 || has(Property.SessionExpiryInterval) ? [] : [[Property.SessionExpiryInterval, expiry] as const]),
+    ...(receiveMaximum === undefined || has(Property.ReceiveMaximum)
+      ? []
+      : [[Property.ReceiveMaximum, receiveMaximum] as const])
+  ]
+  return {
+    version,
+    // MQTT 3.1 has no empty client id.
+    clientId: id ?? (prefix !== undefined || version === 3 ? `${prefix ?? "emqttd-"}${process.pid}` : ""),
+    cleanStart: !isPersistent,
+    keepAliveSeconds: given.integer("keepAlive", 5, 65_535) ?? 60,
+    will: givenWill(given, properties.will),
+    properties: [...own, ...properties.connect]
+  }
+}

@@ -1,0 +1,105 @@
+// Publishes messages for `emqttd pub`. The exit codes are those of mosquitto_pub.
+import { Message } from "../../mqtt/Message.ts"
+import { Property } from "../../mqtt/Properties.ts"
+import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
+import { validateTopicName } from "../../mqtt/Topic.ts"
+import { BrokerClient } from "./BrokerClient.ts"
+import { reasonText } from "./BrokerFailed.ts"
+import { type Given, UsageFault } from "./Given.ts"
+import { contentOf, givenPlace, givenSession, givenUrl } from "./givenPlace.ts"
+import { givenProperties } from "./givenProperties.ts"
+import type { pubOptions } from "./options.ts"
+import { publishLines } from "./publishLines.ts"
+import { pause } from "./reconnecting.ts"
+import { StandardOutput } from "./StandardOutput.ts"
+
+type PubGiven = Given<keyof typeof pubOptions>
+
+const sources = ["message", "file", "lines", "input", "empty"] as const
+
+/** Everything that the options say, checked before anything happens. */
+const requestOf = (given: PubGiven) => {
+  const url = givenUrl(given.text("url"))
+  const topic = given.text("topic") ?? url?.topic
+  if (topic === undefined) throw new UsageFault("say where to publish: -t TOPIC")
+  if (!validateTopicName(topic)) throw new UsageFault(`-t ${topic}: not a topic name; only filters can have + and #`)
+  const [source, ...others] = sources.filter((name) => given.has(name))
+  if (source === undefined) {
+    throw new UsageFault("say what to publish: -m TEXT, -f FILE, -n, or -l or -s for standard input")
+  }
+  if (others.length > 0) throw new UsageFault(`use only one of ${sources.map((name) => given.nameOf(name)).join(", ")}`)
+  const properties = givenProperties(given.groups("property"))
+  const alias = properties.publish.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
+  return {
+    place: givenPlace(given, url),
+    session: givenSession(given, properties),
+    properties,
+    topic,
+    topicAlias: typeof alias === "number" ? alias : 0,
+    source,
+    message: given.text("message") ?? "",
+    file: given.text("file") ?? "",
+    qos: given.qos("qos"),
+    retain: given.has("retain"),
+    repeat: given.integer("repeat", 1, Number.MAX_SAFE_INTEGER) ?? 1,
+    repeatDelaySeconds: given.decimal("repeatDelay", 0, 2_000_000) ?? 0,
+    inflight: given.integer("inflight", 1, 65_535) ?? 20,
+    debug: given.has("debug")
+  }
+}
+
+const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer> => {
+  const chunks: Array<Buffer> = []
+  for await (const chunk of input) chunks.push(Buffer.from(chunk))
+  return Buffer.concat(chunks)
+}
+
+/**
+ * Returns the exit code. Rejects with a BrokerFailed or a UsageFault, or if a file cannot be read. `warn` gets lines
+ * for people.
+ */
+export const pub = async (given: PubGiven, warn: (line: string) => void): Promise<number> => {
+  const request = requestOf(given)
+  const { place, properties, qos, retain, session, source, topic, topicAlias } = request
+  const payload = source === "file"
+    ? contentOf(request.file)
+    : source === "input"
+    ? await everything(process.stdin)
+    : Buffer.from(source === "message" ? request.message : "")
+  const output = new StandardOutput({ onDrain: () => {}, onClosed: () => {} })
+  const trace = request.debug ? (line: string) => output.write(`${Buffer.from(line).toString("latin1")}\n`) : undefined
+  let aliasKnownBy: BrokerClient | undefined
+
+  const publish = async (client: BrokerClient, content: Uint8Array): Promise<void> => {
+    const now = Date.now()
+    const message = Message.make({
+      topic,
+      payload: content,
+      qos,
+      retain,
+      publisher: "",
+      properties: publishPropertiesOf(properties.publish),
+      now
+    })
+    const omitTopic = topicAlias !== 0 && aliasKnownBy === client
+    aliasKnownBy = client
+    const code = await client.publish(message, now, topicAlias, omitTopic)
+    if (code >= 0x80) warn(`the broker refuses the message: ${reasonText(code)}`)
+  }
+
+  const publishRepeatedly = async (): Promise<BrokerClient> => {
+    const client = await BrokerClient.connect(place, session, { trace })
+    for (let sent = 1; sent <= request.repeat; sent++) {
+      await publish(client, payload)
+      if (sent < request.repeat && request.repeatDelaySeconds > 0) await pause(request.repeatDelaySeconds * 1000)
+    }
+    return client
+  }
+
+  const client = source === "lines"
+    ? await publishLines(process.stdin, { place, session, trace, warn, inflight: request.inflight, publish })
+    : await publishRepeatedly()
+  await client.close(0, properties.disconnect)
+  await output.flush()
+  return 0
+}

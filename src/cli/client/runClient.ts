@@ -1,0 +1,110 @@
+// Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts.
+// Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
+// mosquitto clients.
+import { BrokerFailed, type Failure } from "./BrokerFailed.ts"
+import { Given, UsageFault } from "./Given.ts"
+import { printError } from "./printError.ts"
+import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
+
+const exitCodeOf = (failure: Failure): number => {
+  switch (failure._tag) {
+    case "Unreachable":
+      return 1
+    case "Refused":
+    case "Ended":
+      return failure.reasonCode
+    case "Lost":
+      return 7
+  }
+}
+
+const advice: ReadonlyMap<string, string> = new Map([
+  ["ECONNREFUSED", 'nothing listens there. Is the broker running? "emqttd" starts one'],
+  ["ENOENT", 'there is no such socket. Is the broker running? "emqttd" starts one'],
+  ["ENOTFOUND", "no such host"],
+  ["EAI_AGAIN", "the host name cannot be resolved now"],
+  ["ETIMEDOUT", "no answer"],
+  ["DEPTH_ZERO_SELF_SIGNED_CERT", "its certificate signs itself. Name it with --cafile if you trust it"],
+  ["SELF_SIGNED_CERT_IN_CHAIN", "its certificate is from an unknown authority. Name the authority with --cafile"],
+  ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "its certificate is from an unknown authority. Name the authority with --cafile"],
+  [
+    "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+    "its certificate is from an unknown authority. Name the authority with --cafile"
+  ],
+  ["ERR_TLS_CERT_ALTNAME_INVALID", "its certificate is for another host name"],
+  ["CERT_HAS_EXPIRED", "its certificate has expired"]
+])
+
+/** The reason codes of CONNACK, in MQTT 3 and 5, that another user name or password may change. */
+const unauthorized = [4, 5, 0x86, 0x87]
+
+const textOf = ({ failure, message, place }: BrokerFailed): string => {
+  if (failure._tag === "Refused" && unauthorized.includes(failure.reasonCode)) {
+    return `${message}. -u NAME and -P PASSWORD say who you are`
+  }
+  const known = failure._tag === "Unreachable" ? advice.get(failure.code) : undefined
+  return known === undefined ? message : `cannot connect to ${place}: ${known}`
+}
+
+const tell = (name: string) => (line: string): void => printError(`emqttd ${name}: ${line}`)
+
+/** `warn` does nothing with --quiet. */
+const orFailed = async (command: () => Promise<number>, warn: (line: string) => void): Promise<number> => {
+  try {
+    return await command()
+  } catch (error) {
+    if (!(error instanceof BrokerFailed)) throw error
+    warn(textOf(error))
+    return exitCodeOf(error.failure)
+  }
+}
+
+/** Undefined: the help was wanted and printed. */
+const givenFor = async <Name extends string>(
+  command: ClientCommandName,
+  options: { readonly [K in Name | "help"]: ClientOption },
+  words: ReadonlyArray<string>
+): Promise<Given<Name> | undefined> => {
+  const given = new Given<Name | "help">(options, words)
+  if (!given.has("help")) return given
+  const { clientHelp } = await import("./clientHelp.ts")
+  console.log(clientHelp(command))
+  return undefined
+}
+
+const commands: {
+  readonly [name in ClientCommandName]: (words: ReadonlyArray<string>) => Promise<number>
+} = {
+  pub: async (words) => {
+    const given = await givenFor("pub", pubOptions, words)
+    if (given === undefined) return 0
+    const warn = given.has("quiet") ? () => {} : tell("pub")
+    const { pub } = await import("./pub.ts")
+    return await orFailed(() => pub(given, warn), warn)
+  },
+  sub: async (words) => {
+    const given = await givenFor("sub", subOptions, words)
+    if (given === undefined) return 0
+    const warn = given.has("quiet") ? () => {} : tell("sub")
+    const [{ sub }, { subRequest }] = await Promise.all([import("./sub.ts"), import("./subRequest.ts")])
+    return await orFailed(() => sub(subRequest(given), warn), warn)
+  },
+  bench: async (words) => {
+    const given = await givenFor("bench", benchOptions, words)
+    if (given === undefined) return 0
+    const { bench } = await import("./bench/bench.ts")
+    return await orFailed(() => bench(given), tell("bench"))
+  }
+}
+
+/** Returns the exit code. */
+export const runClient = async (name: ClientCommandName, words: ReadonlyArray<string>): Promise<number> => {
+  try {
+    return await commands[name](words)
+  } catch (error) {
+    tell(name)(error instanceof Error ? error.message : String(error))
+    if (!(error instanceof UsageFault)) return 1
+    printError(`Try 'emqttd ${name} --help'.`)
+    return 2
+  }
+}

@@ -1,0 +1,150 @@
+// Subscribes and prints messages for `emqttd sub`. The output and the exit codes are those of mosquitto_sub.
+import { performance } from "node:perf_hooks"
+import type { Delivery } from "../../mqtt/Delivery.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { Property } from "../../mqtt/Properties.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { matches } from "../../mqtt/Topic.ts"
+import { onSignals } from "../../platform/Signals.ts"
+import { BrokerClient, type ClientWatch } from "./BrokerClient.ts"
+import { type BrokerFailed, reasonText } from "./BrokerFailed.ts"
+import { reconnect } from "./reconnecting.ts"
+import { StandardOutput } from "./StandardOutput.ts"
+import type { SubRequest } from "./subRequest.ts"
+
+/** The exit code of mosquitto_sub after -W. */
+const timedOut = 27
+
+/** Returns the exit code. Rejects with a BrokerFailed. `warn` gets lines for people. */
+export const sub = async (request: SubRequest, warn: (line: string) => void): Promise<number> => {
+  const { count = Infinity, debug, place, properties, session, share } = request
+  /** Undefined while there is no connection. */
+  let client: BrokerClient | undefined
+  let connecting: Promise<BrokerClient> | undefined
+  let printed = 0
+  let isOver = false
+  const removals: Array<Promise<unknown>> = []
+  let end: (code: number) => void = () => {}
+  let fail: (error: unknown) => void = () => {}
+  const ended = new Promise<number>((resolve, reject) => {
+    end = resolve
+    fail = reject
+  })
+  const output = new StandardOutput({ onDrain: () => client?.resume(), onClosed: () => finish(0) })
+
+  const finish = (code: number, reasonCode = 0): void => {
+    if (isOver) return
+    isOver = true
+    const closed = async () => {
+      await Promise.allSettled(removals)
+      await (await connecting)?.close(reasonCode, properties.disconnect)
+    }
+    closed().then(() => end(code), fail)
+  }
+
+  /** Also ends while there is no connection. */
+  const interrupt = (code: number, reasonCode = 0): void => {
+    if (client === undefined) {
+      isOver = true
+      end(code)
+    } else finish(code, reasonCode)
+  }
+
+  const remove = (topic: string): void => {
+    const message = Message.make({
+      topic,
+      payload: new Uint8Array(0),
+      qos: 1,
+      retain: true,
+      publisher: "",
+      properties: null,
+      now: Date.now()
+    })
+    if (client !== undefined) removals.push(client.publish(message, Date.now()))
+  }
+
+  const aliases = new Map<unknown, string>()
+  /** The broker uses topic aliases only if the user allows them with -D. */
+  const topicOf = (delivery: Delivery): string => {
+    const { topic } = delivery
+    if (session.version !== 5) return topic
+    const alias = delivery.properties.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
+    if (alias === undefined) return topic
+    if (topic !== "") aliases.set(alias, topic)
+    return aliases.get(alias) ?? topic
+  }
+
+  const onDelivery = (delivery: Delivery): void => {
+    if (isOver) return
+    const { packetIdentifier, payload, properties, qos, retain } = delivery
+    if (request.retainedOnly && !retain) return finish(0)
+    if (request.noRetained && retain) return
+    const topic = topicOf(delivery)
+    if (request.filterOut.some((filter) => matches(filter, topic))) return
+    if (request.removeRetained && retain) remove(topic)
+    if (share === 1 || Math.random() < share) {
+      const time = performance.timeOrigin + performance.now()
+      const text = request.format({ topic, payload, qos, retain, packetIdentifier, properties }, time, warn)
+      if (text !== undefined) output.write(text)
+      if (output.isFull) client?.pause()
+    }
+    if (++printed === count) finish(0)
+  }
+
+  const subscribe = async (connected: BrokerClient): Promise<void> => {
+    if (request.topics.length > 0) {
+      const { qos, subscriptionOptions: options, topics: topicFilters } = request
+      const codes = await connected.subscribe({ topicFilters, qos, options, properties: properties.subscribe })
+      for (const [index, code] of codes.entries()) {
+        if (code >= 0x80) warn(`the broker refuses the subscription to ${topicFilters[index]}: ${reasonText(code)}`)
+      }
+      if (codes.every((code) => code >= 0x80)) return finish(0)
+    }
+    if (request.unsubscribe.length > 0) await connected.unsubscribe(request.unsubscribe, properties.unsubscribe)
+    if (request.exitAfterSubscribe) finish(0)
+  }
+
+  const start = async (connection: Promise<BrokerClient>): Promise<void> => {
+    connecting = connection
+    const connected = await connection
+    // After a lost connection, `onLost` has started again.
+    if (connecting !== connection) return
+    client = connected
+    if (!isOver) await subscribe(connected).catch(() => {})
+  }
+
+  const onLost = (failed: BrokerFailed): void => {
+    if (isOver) return
+    client = undefined
+    const { failure } = failed
+    // Two clients with the same id would disconnect each other again and again.
+    if (failure._tag === "Ended" && failure.reasonCode === ReasonCode.SessionTakenOver) return fail(failed)
+    warn(`${failed.message}; connecting again every second`)
+    start(reconnect(place, session, watch, () => isOver)).catch(fail)
+  }
+
+  const trace = debug ? (line: string) => output.write(`${Buffer.from(line).toString("latin1")}\n`) : undefined
+  const watch: ClientWatch = { trace, onDelivery, onLost }
+  const offSignals = onSignals(
+    ["SIGINT", "SIGTERM"],
+    () => interrupt(0, session.version === 5 ? ReasonCode.DisconnectWithWillMessage : 0)
+  )
+  let timer: ReturnType<typeof setTimeout> | undefined
+  try {
+    const connected = BrokerClient.connect(place, session, watch)
+    start(connected).catch(fail)
+    await Promise.race([connected, ended])
+    if (request.timeoutSeconds !== undefined) {
+      timer = setTimeout(() => {
+        if (isOver) return
+        warn("timed out")
+        interrupt(timedOut)
+      }, request.timeoutSeconds * 1000)
+    }
+    return await ended
+  } finally {
+    clearTimeout(timer)
+    offSignals()
+    await output.flush()
+  }
+}

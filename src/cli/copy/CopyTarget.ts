@@ -1,0 +1,153 @@
+// The destination of `emqttd copy retained`: a running node, through an MQTT connection, or the store of a stopped
+// node.
+import { Clock, Effect, type Scope } from "effect"
+import { adminSocketPath } from "../../admin/AdminSocket.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { probeSocket } from "../../platform/HttpSocket.ts"
+import { hostPort } from "../../platform/Tcp.ts"
+import { growingChanges, type StoreFailure } from "../../store/Engine.ts"
+import { openEngine } from "../../store/openEngine.ts"
+import { contentOf } from "../../store/storedMessage.ts"
+import { ask } from "../ctl/askNode.ts"
+import { prepareDataDirectory } from "../dataDirectory.ts"
+import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
+import { BrokerClient } from "../client/BrokerClient.ts"
+import { reasonText } from "../client/BrokerFailed.ts"
+import type { BrokerPlace } from "../client/BrokerPlace.ts"
+import { findRetained } from "./collectRetained.ts"
+
+export interface Refusal {
+  readonly topic: string
+  readonly reason: string
+}
+
+export interface CopyTarget {
+  readonly name: string
+  /** Topics that already have a retained message. */
+  readonly topics: ReadonlySet<string>
+  /** Returns the messages that the node did not retain. */
+  readonly put: (messages: ReadonlyArray<Message>) => Effect.Effect<ReadonlyArray<Refusal>, ExitWith>
+}
+
+/** Runs work of an MQTT client. A failure prints one line and ends the program. */
+export const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =>
+  Effect.catch(
+    Effect.tryPromise({ try: work, catch: (error) => error instanceof Error ? error.message : String(error) }),
+    (message) => exitWith(ExitCode.Unavailable, [`emqttd: ${message}`])
+  )
+
+/** Connects to a broker. The connection closes with the scope. */
+export const connected = (place: BrokerPlace): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
+  Effect.acquireRelease(talking(() => BrokerClient.open(place)), (client) => Effect.promise(() => client.close()))
+
+const mostUnderWay = 100
+
+const publishAll = async (client: BrokerClient, messages: ReadonlyArray<Message>, now: number) => {
+  const refused: Array<Refusal> = []
+  const atOnce = Math.min(client.receiveMaximum, mostUnderWay)
+  for (let from = 0; from < messages.length; from += atOnce) {
+    await Promise.all(
+      messages.slice(from, from + atOnce).map(async (message) => {
+        const code = await client.publish(message, now)
+        if (code >= 0x80) refused.push({ topic: message.topic, reason: reasonText(code) })
+      })
+    )
+  }
+  await client.ping()
+  return refused
+}
+
+/** `topicFilter` selects the messages that are copied. */
+export const runningNode = Effect.fnUntraced(function* (place: BrokerPlace, topicFilter: string) {
+  const reader = yield* connected(place)
+  const writer = yield* connected(place)
+  const before = yield* talking(() => findRetained(reader, topicFilter))
+  const target: CopyTarget = {
+    name: `the node on ${hostPort(place.host, place.port)}`,
+    topics: new Set(before.messages.keys()),
+    put: (messages) =>
+      Effect.gen(function* () {
+        const now = yield* Clock.currentTimeMillis
+        const refused = yield* talking(() => publishAll(writer, messages, now))
+        // A broker cannot refuse a QoS 0 or MQTT 3 message. So read the retained messages again, and find the missing
+        // ones.
+        const after = yield* talking(() => findRetained(reader, topicFilter))
+        const told = new Set(refused.map(({ topic }) => topic))
+        const lost = messages.filter(({ topic }) => !told.has(topic) && !after.messages.has(topic))
+        return [
+          ...refused,
+          ...lost.map(({ topic }) => ({ topic, reason: "the node did not retain it. Its log may name the reason." }))
+        ]
+      })
+  }
+  return target
+})
+
+const told = <A, R>(work: Effect.Effect<A, StoreFailure, R>) =>
+  Effect.catch(work, ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
+
+const pageSize = 1_000
+const groupBytes = 4 * 1024 * 1024
+
+export const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
+  const { cluster, node, store } = settings
+  if (store.engine === "memory" || store.durability === "memory") {
+    const why =
+      "no node runs here, and with these values of store.engine and store.durability it has no store. Start the node first."
+    return yield* exitWith(ExitCode.Unavailable, [`emqttd: ${why}`])
+  }
+  if (isClustered(cluster)) {
+    return yield* exitWith(ExitCode.Unavailable, [
+      "emqttd: start the node first. In a cluster, it has to send retained messages to the other nodes."
+    ])
+  }
+  yield* prepareDataDirectory(node.dataDir).pipe(
+    Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
+  )
+  const engine = yield* told(openEngine(store, node.dataDir, (_, message) => console.error(message)))
+  const topics = new Set<string>()
+  for (let after = "", more = true; more;) {
+    const page = yield* told(engine.readRetained(after, pageSize))
+    for (const { topic } of page) topics.add(topic)
+    after = page.at(-1)?.topic ?? after
+    more = page.length > 0
+  }
+  const target: CopyTarget = {
+    name: engine.description,
+    topics,
+    put: (messages) =>
+      Effect.gen(function* () {
+        const now = yield* Clock.currentTimeMillis
+        let group = growingChanges()
+        let bytes = 0
+        for (const [index, message] of messages.entries()) {
+          group.retained.push({ topic: message.topic, message: contentOf(message) })
+          bytes += message.end - message.start
+          if (bytes < groupBytes && index < messages.length - 1) continue
+          yield* told(engine.commit(group, now))
+          group = growingChanges()
+          bytes = 0
+        }
+        return []
+      })
+  }
+  return target
+})
+
+/** Returns an address of the running node that this machine can reach. Returns undefined if no node runs. */
+export const ownListener = Effect.fnUntraced(function* (settings: Settings) {
+  const socket = adminSocketPath(settings)
+  const found = socket === undefined ? "nothing" : yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")
+  if (socket === undefined || found !== "alive") return undefined
+  const listeners = yield* ask({ socket, json: false }, (node) => node.listeners.list())
+  const plain = listeners.find(({ state, type }) => type === "tcp" && state === "running")
+  if (plain === undefined) {
+    return yield* exitWith(ExitCode.Unavailable, [
+      "emqttd: the node has no open listener of type tcp. Name an address of the node with --to."
+    ])
+  }
+  const { address, port } = plain
+  return { host: address === "0.0.0.0" ? "127.0.0.1" : address === "::" ? "::1" : address, port }
+})

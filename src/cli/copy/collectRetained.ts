@@ -1,0 +1,132 @@
+// Reads all retained messages of a broker through subscriptions. `emqttd copy retained` uses it for the other broker
+// and for the running node. Mosquitto drops retained messages that do not fit into the client's queue
+// (max_queued_messages). With QoS 0 these are the messages that the connection cannot take at once, with QoS 1 and 2
+// those above 1,000. So the first step finds the topics with QoS 0, in several passes. The second step reads each
+// message with its own QoS, a few at a time.
+import type { Delivery } from "../../mqtt/Delivery.ts"
+import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
+import { Message } from "../../mqtt/Message.ts"
+import type { QoS } from "../../mqtt/Packet.ts"
+import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
+import type { BrokerClient } from "../client/BrokerClient.ts"
+import { BrokerFailed, reasonText } from "../client/BrokerFailed.ts"
+
+/** The keys are topics. */
+export type RetainedMessages = ReadonlyMap<string, Message>
+
+export interface Found {
+  readonly messages: RetainedMessages
+  /** How many more retained messages the broker reports. 0 if it does not report a number. */
+  readonly missing: number
+}
+
+/**
+ * MQTT does not mark the last retained message, and some brokers send them in portions. After this many steps without a
+ * message, all have arrived.
+ */
+const quietSteps = 4
+const stepMillis = 250
+
+/**
+ * Waits until the broker has answered a PINGREQ and then sent nothing for a while, or until `isDone`. Mosquitto drops
+ * the PINGRESP if the client's queue is full, so this repeats the PINGREQ.
+ */
+const untilQuiet = async (client: BrokerClient, arrived: () => number, isDone = () => false): Promise<void> => {
+  let isAnswered = false
+  let failure: unknown
+  let before = -1
+  for (let quiet = 0, step = 0; !isDone() && (!isAnswered || quiet < quietSteps); step++) {
+    if (!isAnswered && step % quietSteps === 0) {
+      client.ping().then(() => isAnswered = true, (error: unknown) => failure = error)
+    }
+    await new Promise<void>((resolve) => setTimeout(resolve, stepMillis))
+    if (failure !== undefined) throw failure
+    quiet = arrived() === before ? quiet + 1 : 0
+    before = arrived()
+  }
+}
+
+/**
+ * Returns the highest reason code. Messages that are published later keep their RETAIN flag, so the last one counts.
+ */
+const subscribe = async (client: BrokerClient, topicFilters: ReadonlyArray<string>, qos: QoS): Promise<number> =>
+  Math.max(
+    ...await client.subscribe({ topicFilters, qos, options: SubscriptionOption.RetainAsPublished, properties: [] })
+  )
+
+const messageOf = ({ payload, properties, qos, retain, topic }: Delivery): Message =>
+  Message.make({
+    topic,
+    payload,
+    qos,
+    retain,
+    publisher: "",
+    properties: publishPropertiesOf(properties),
+    now: Date.now()
+  })
+
+const mostPasses = 20
+const mostPassesInVain = 3
+const countTopic = "$SYS/broker/retained messages/count"
+
+export const findRetained = async (client: BrokerClient, topicFilter: string): Promise<Found> => {
+  const messages = new Map<string, Message>()
+  // The number that the broker reports includes its own messages under $SYS.
+  const system = new Set<string>()
+  let count: number | undefined
+  let arrived = 0
+  client.onDelivery = (delivery) => {
+    const { payload, retain, topic } = delivery
+    if (!retain) return
+    arrived++
+    if (topic === countTopic) count = Number(payload.toString("latin1"))
+    if (topic.startsWith("$SYS/")) system.add(topic)
+    else if (payload.length === 0) messages.delete(topic)
+    else messages.set(topic, messageOf(delivery))
+  }
+  const missing = () =>
+    topicFilter !== "#" || count === undefined ? 0 : Math.max(0, count - messages.size - system.size)
+  if (topicFilter === "#") {
+    // This subscription may fail: not every broker has or shows $SYS.
+    await subscribe(client, ["$SYS/#"], 0)
+    await client.ping()
+  }
+  for (let pass = 0, inVain = 0; pass < mostPasses && inVain < mostPassesInVain; pass++) {
+    const before = messages.size
+    const granted = await subscribe(client, [topicFilter], 0)
+    if (granted >= 0x80) throw new BrokerFailed(`the broker refuses to send ${topicFilter}: ${reasonText(granted)}`)
+    await untilQuiet(client, () => arrived)
+    if (missing() === 0) break
+    inVain = messages.size === before ? inVain + 1 : 0
+  }
+  return { messages, missing: missing() }
+}
+
+const topicsAtOnce = 200
+
+/** Reads the found messages again, now each with its own QoS. */
+export const withOwnQoS = async (client: BrokerClient, found: RetainedMessages): Promise<RetainedMessages> => {
+  const all = new Map(found)
+  const awaited = new Set<string>()
+  let allThere: () => void = () => {}
+  client.onDelivery = (delivery) => {
+    const { payload, retain, topic } = delivery
+    if (!retain || payload.length === 0 || topic.startsWith("$SYS/")) return
+    all.set(topic, messageOf(delivery))
+    if (awaited.delete(topic) && awaited.size === 0) allThere()
+  }
+  const topics = [...found.keys()]
+  for (let from = 0; from < topics.length; from += topicsAtOnce) {
+    const some = topics.slice(from, from + topicsAtOnce)
+    for (const topic of some) awaited.add(topic)
+    const complete = new Promise<void>((resolve) => allThere = resolve)
+    await subscribe(client, some, 2)
+    // A message that was deleted in the meantime does not arrive. So the wait also ends when the broker sends nothing
+    // more.
+    let isOver = false
+    await Promise.race([complete, untilQuiet(client, () => awaited.size, () => isOver)])
+    isOver = true
+    awaited.clear()
+  }
+  return all
+}

@@ -1,0 +1,74 @@
+// Defines the command `emqttd copy` with its help. copyRetained.ts does the work and is loaded only when the command
+// runs.
+import { Effect, Option } from "effect"
+import { Command, Flag } from "effect/cli"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import type { ExitWith } from "../Exit.ts"
+
+const text = (name: string, metavar: string, description: string) =>
+  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description))
+const optional = (name: string, metavar: string, description: string) =>
+  text(name, metavar, description).pipe(Flag.optional)
+const truth = (name: string, description: string) =>
+  Flag.Boolean(name).pipe(Flag.withDescription(description), Flag.withDefault(false))
+
+/** `settings` lead to the node that gets the messages. */
+export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
+  const retained = Command.make("retained", {
+    from: text("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),
+    tls: truth("tls", "Connect to the other broker with TLS"),
+    ca: optional("ca", "FILE", "Trust the certificate authority in this file (default: those of the system)"),
+    user: optional("user", "NAME", "Log in to the other broker with this user name"),
+    passwordFile: optional(
+      "password-file",
+      "FILE",
+      "Read the password for the other broker from the first line of this file"
+    ),
+    topic: text("topic", "FILTER", "Copy only topics that match this filter (default #)").pipe(Flag.withDefault("#")),
+    to: optional(
+      "to",
+      "HOST[:PORT]",
+      "Connect to this node at this address (default: a tcp listener that the running node reports)"
+    ),
+    toUser: optional("to-user", "NAME", "Log in to this node with this user name"),
+    toPasswordFile: optional(
+      "to-password-file",
+      "FILE",
+      "Read the password for this node from the first line of this file"
+    ),
+    replace: truth("replace", "Also replace retained messages that this node already has"),
+    json: truth("json", "Print JSON, for programs")
+  }, (asked) =>
+    Effect.gen(function* () {
+      const { copyRetained } = yield* Effect.promise(() => import("./copyRetained.ts"))
+      yield* copyRetained((yield* settings).settings, {
+        ...asked,
+        ca: Option.getOrUndefined(asked.ca),
+        user: Option.getOrUndefined(asked.user),
+        passwordFile: Option.getOrUndefined(asked.passwordFile),
+        to: Option.getOrUndefined(asked.to),
+        toUser: Option.getOrUndefined(asked.toUser),
+        toPasswordFile: Option.getOrUndefined(asked.toPasswordFile)
+      })
+    })).pipe(
+      Command.withDescription(
+        "Copy the retained messages of another broker to the running node, or to the store of a stopped node"
+      ),
+      Command.withExamples([
+        {
+          command: "emqttd copy retained --from 10.0.0.5",
+          description: "Copy everything that an anonymous client may read there"
+        },
+        { command: "emqttd copy retained --from old.example:8883 --tls --user admin --password-file secret" },
+        {
+          command: "emqttd copy retained --from 10.0.0.5 --topic 'zigbee2mqtt/#'",
+          description: "Copy only some topics"
+        }
+      ])
+    )
+
+  return Command.make("copy").pipe(
+    Command.withDescription("Copy data from another broker"),
+    Command.withSubcommands([retained])
+  )
+}

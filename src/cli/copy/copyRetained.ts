@@ -1,0 +1,112 @@
+// `emqttd copy retained`: copies the retained messages of another broker to this node.
+// Invariant: without --replace, a retained message that this node already has stays, because it is newer.
+import { Console, Effect } from "effect"
+import { readFileSync } from "node:fs"
+import type { Settings } from "../../config/Settings.ts"
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { hostPort } from "../../platform/Tcp.ts"
+import { plain } from "../ctl/render.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
+import type { BrokerPlace } from "../client/BrokerPlace.ts"
+import { fileErrorReason } from "../fileErrorReason.ts"
+import { findRetained, withOwnQoS } from "./collectRetained.ts"
+import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
+
+/** The flags of the command. Undefined means that the flag is missing. */
+export interface CopyAsked {
+  readonly from: string
+  readonly tls: boolean
+  readonly ca: string | undefined
+  readonly user: string | undefined
+  readonly passwordFile: string | undefined
+  readonly topic: string
+  readonly to: string | undefined
+  readonly toUser: string | undefined
+  readonly toPasswordFile: string | undefined
+  readonly replace: boolean
+  readonly json: boolean
+}
+
+/** Accepts `HOST`, `HOST:PORT`, `[IPv6]:PORT` or `unix:PATH`. */
+const addressOf = (text: string, defaultPort: number): { readonly host: string; readonly port: number } | undefined => {
+  if (text.startsWith("unix:")) return { host: text, port: 0 }
+  const [, bracketed, name, port = String(defaultPort)] =
+    /^(?:\[([0-9a-fA-F:.]+)\]|([\w.-]+|[0-9a-fA-F:]*::[0-9a-fA-F:.]*))(?::(\d{1,5}))?$/.exec(text) ?? []
+  const host = bracketed ?? name
+  return host === undefined || Number(port) > 65_535 ? undefined : { host, port: Number(port) }
+}
+
+const usage = (line: string) => exitWith(ExitCode.Usage, [`emqttd: ${line}`])
+
+const textOf = (file: string) =>
+  Effect.catch(
+    Effect.try({
+      try: () => readFileSync(file, "utf8"),
+      catch: fileErrorReason
+    }),
+    (reason) => exitWith(ExitCode.InputOutput, [`emqttd: cannot read ${file}: ${reason}`])
+  )
+
+const placeOf = Effect.fnUntraced(function* (
+  flag: string,
+  text: string,
+  tls: BrokerPlace["tls"],
+  username: string | undefined,
+  passwordFile: string | undefined
+) {
+  const address = addressOf(text, tls === undefined ? 1883 : 8883)
+  if (address === undefined) return yield* usage(`${flag} ${text}: expected HOST or HOST:PORT`)
+  const password = passwordFile === undefined ? undefined : (yield* textOf(passwordFile)).split(/\r?\n/)[0]
+  const place: BrokerPlace = { ...address, tls, username, password }
+  return place
+})
+
+const shownRefusals = 10
+
+export const copyRetained = Effect.fnUntraced(function* (settings: Settings, asked: CopyAsked) {
+  const { ca, json, replace, to, tls, topic } = asked
+  if (!validateTopicFilter(topic)) return yield* usage(`--topic: expected a topic filter, got ${topic}`)
+  if (ca !== undefined && !tls) return yield* usage("--ca only works with --tls. Add --tls.")
+  const secured = tls ? { ca: ca === undefined ? undefined : yield* textOf(ca) } : undefined
+  const from = yield* placeOf("--from", asked.from, secured, asked.user, asked.passwordFile)
+  const own = to === undefined ? yield* ownListener(settings) : undefined
+  const named = to ?? (own === undefined ? undefined : hostPort(own.host, own.port))
+  const node = named === undefined
+    ? undefined
+    : yield* placeOf("--to", named, undefined, asked.toUser, asked.toPasswordFile)
+
+  yield* Effect.scoped(Effect.gen(function* () {
+    const source = yield* connected(from)
+    const found = yield* talking(() => findRetained(source, topic))
+    const messages = yield* talking(() => withOwnQoS(source, found.messages))
+    const target = yield* node === undefined ? stoppedNode(settings) : runningNode(node, topic)
+    const chosen = [...messages.values()].filter((message) => replace || !target.topics.has(message.topic))
+    const refused = yield* target.put(chosen)
+    const summary = {
+      copied: chosen.length - refused.length,
+      already_there: messages.size - chosen.length,
+      refused: refused.length,
+      missing: found.missing
+    }
+    if (json) yield* Console.log(JSON.stringify({ ...summary, refusals: refused }, null, 2))
+    else {
+      yield* Console.log(`retained messages from ${hostPort(from.host, from.port)} to ${target.name}:`)
+      yield* Console.log(`copied         ${summary.copied}`)
+      yield* Console.log(
+        `already there  ${summary.already_there}${
+          summary.already_there === 0 ? "" : ", not replaced (use --replace to replace them)"
+        }`
+      )
+      if (summary.refused > 0) yield* Console.log(`refused        ${summary.refused}`)
+    }
+    const faults = refused.slice(0, shownRefusals).map(({ reason, topic }) => `not copied: ${plain(topic)}: ${reason}`)
+    if (refused.length > shownRefusals) faults.push(`not copied: ${refused.length - shownRefusals} more`)
+    if (found.missing > 0) {
+      faults.push(
+        `the other broker has about ${found.missing} more retained messages, but did not send them. Run the command again, ` +
+          "copy fewer topics at a time with --topic, or raise max_queued_messages in mosquitto.conf."
+      )
+    }
+    if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+  }))
+})

@@ -1,0 +1,93 @@
+// Carries out `emqttd ctl message-rules`: each function sends requests to the node and prints the answer.
+import { Effect } from "effect"
+import { combinedCount, combinedMessageRules, combinedSetAside } from "../../admin/allNodes/messageRules.ts"
+import type { ListedMessageRule, MessageRulesList, SetAsideList } from "../../admin/messageRulesApi.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
+import { askEach, type Target } from "./askNode.ts"
+import { gathered, print, type Told } from "./questions.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "./render.ts"
+
+const stateText = ({ reason, state }: ListedMessageRule): string => reason === "" ? state : `${state}: ${plain(reason)}`
+
+const sinkText = ({ sink }: ListedMessageRule): string => sink === "" ? "(published again)" : plain(sink)
+
+const droppedCount = ({ dropped }: ListedMessageRule): number =>
+  Object.values(dropped).reduce((total, count) => total + count, 0)
+
+const listLines = ({ rules }: MessageRulesList): ReadonlyArray<string> =>
+  rules.length === 0 ? ["no message rules: the settings have no table [message_rules.<name>]"] : aligned([
+    ["RULE", "SINK", "MATCHED", "WRITTEN", "STORED", "OLDEST", "SET ASIDE", "DROPPED", "STATE"],
+    ...rules.map((rule) => [
+      plain(rule.name),
+      sinkText(rule),
+      String(rule.matched),
+      String(rule.written),
+      String(rule.stored),
+      rule.oldest_seconds === null ? "-" : spanText(rule.oldest_seconds),
+      String(rule.set_aside),
+      String(droppedCount(rule)),
+      stateText(rule)
+    ])
+  ])
+
+const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
+  const dropped = Object.entries(rule.dropped)
+  const oldest = rule.oldest_seconds === null ? "" : `, the oldest for ${spanText(rule.oldest_seconds)}`
+  return aligned([
+    ["rule", plain(rule.name)],
+    ["state", stateText(rule)],
+    ["sink", sinkText(rule)],
+    ["matched", `${rule.matched} results`],
+    ["written", String(rule.written)],
+    ["stored", rule.stored === 0 ? "none" : `${rule.stored}, ${bytesText(rule.stored_bytes)}${oldest}`],
+    ["set aside", String(rule.set_aside)],
+    ["dropped", dropped.length === 0 ? "none" : dropped.map(([reason, count]) => `${count} ${reason}`).join(", ")],
+    ["failed attempts", String(rule.retried)],
+    ["without a result", `${rule.without_result} messages`],
+    ["left out", `${rule.left_out} results`]
+  ])
+}
+
+/** The rules of all workers. Over HTTP, the node answers for the whole cluster. */
+const known = (target: Target) => Effect.map(gathered(target, (node) => node.messageRules.list()), combinedMessageRules)
+
+export const rulesList = (target: Target): Told =>
+  Effect.flatMap(known(target), (answer) => print(target, answer, listLines))
+
+export const ruleShow = (target: Target, name: string): Told =>
+  Effect.gen(function* () {
+    const { rules } = yield* known(target)
+    const found = rules.find((one) => one.name === name)
+    if (found === undefined) {
+      const names = rules.length === 0 ? "" : `. It has ${rules.map((one) => plain(one.name)).join(", ")}`
+      return yield* exitWith(ExitCode.Refused, [`emqttd: the node has no message rule ${plain(name)}${names}.`])
+    }
+    yield* print(target, found, detailLines)
+  })
+
+const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =>
+  results.length === 0 ? ["no refused results"] : [
+    ...results.flatMap(({ at, reason, result, topic }) => [
+      `${timeText(at)} ${plain(topic)}: ${plain(reason)}`,
+      `  ${plain(JSON.stringify(result))}`
+    ]),
+    ...(total > results.length ? [`and ${total - results.length} more`] : [])
+  ]
+
+export const ruleRefused = (target: Target, name: string): Told =>
+  Effect.gen(function* () {
+    const all = yield* gathered(target, (node) => node.messageRules.setAside({ params: { name } }))
+    yield* print(target, combinedSetAside(all), refusedLines)
+  })
+
+export const ruleRetry = (target: Target, name: string): Told =>
+  Effect.gen(function* () {
+    const count = combinedCount(yield* askEach(target, (node) => node.messageRules.retry({ params: { name } })))
+    yield* print(target, count, ({ results }) => [`results tried again: ${results}`])
+  })
+
+export const ruleDiscard = (target: Target, name: string): Told =>
+  Effect.gen(function* () {
+    const count = combinedCount(yield* askEach(target, (node) => node.messageRules.discard({ params: { name } })))
+    yield* print(target, count, ({ results }) => [`results deleted: ${results}`])
+  })

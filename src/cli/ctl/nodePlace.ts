@@ -1,0 +1,48 @@
+// Finds the data directory and the socket of the node for `emqttd ctl`, even if other settings have faults.
+// A typing error in the file does not affect a running broker, so it must not break a health check either.
+import { Effect, Result } from "effect"
+import { decodeSettings } from "../../config/decodeSettings.ts"
+import { environmentSource, processEnvironment } from "../../config/environment.ts"
+import { settingsFile } from "../../config/loadSettings.ts"
+import { parseSettings } from "../../config/parseSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
+import {
+  type Assignment,
+  assignmentSource,
+  type Path,
+  type SettingsSource,
+  valueAt
+} from "../../config/SettingsSource.ts"
+
+const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
+
+const withNeeded = (source: SettingsSource): SettingsSource =>
+  assignmentSource(needed.flatMap((path): ReadonlyArray<Assignment> => {
+    const value = valueAt(source.tree, path)
+    return value === undefined ? [] : [{ path, value, origin: source.originOf(path) ?? "" }]
+  }))
+
+const mostBadLines = 10
+
+/** Parses the file without the lines that have syntax errors. Returns undefined if there are too many of them. */
+const readableSource = (name: string, text: string): SettingsSource | undefined => {
+  const lines = text.split("\n")
+  for (let removed = 0; removed <= mostBadLines; removed++) {
+    const parsed = parseSettings(name, lines.join("\n"))
+    if (Result.isSuccess(parsed)) return parsed.success
+    const line = Number(/:(\d+)$/.exec(parsed.failure.origin ?? "")?.[1] ?? 0)
+    if (line === 0 || line > lines.length) return undefined
+    lines[line - 1] = ""
+  }
+  return undefined
+}
+
+/** Returns undefined if the data directory or the socket themselves have invalid values. */
+export const nodePlace = Effect.fnUntraced(function* (file: string | undefined, flags: ReadonlyArray<Assignment>) {
+  const environment = processEnvironment()
+  const found = yield* Effect.orElseSucceed(settingsFile(file, environment), () => undefined)
+  const source = found === undefined ? undefined : readableSource(found.name, found.text)
+  const sources = [...(source === undefined ? [] : [source]), environmentSource(environment), assignmentSource(flags)]
+  const settings: Settings | undefined = Result.getOrElse(decodeSettings(sources.map(withNeeded)), () => undefined)
+  return settings
+})

@@ -1,0 +1,141 @@
+// Finds the node that `emqttd ctl --url` asks, and sends requests to its HTTP API. The flags come first, then the
+// variables EMQTTD_CTL_….
+// Invariant: no message contains the secret of the key.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Console, Data, Effect } from "effect"
+import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"
+import { remoteEnvironment } from "../../config/environment.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
+import { fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
+import { plain } from "./render.ts"
+
+export interface RemoteFlags {
+  readonly url: string | undefined
+  /** NAME:SECRET */
+  readonly key: string | undefined
+  readonly keyFile: string | undefined
+  readonly cacert: string | undefined
+}
+
+export interface RemoteNode {
+  readonly url: string
+  readonly key: { readonly name: string; readonly secret: string } | undefined
+  /** The PEM of the authority that has signed the node's certificate. Undefined = those of the system. */
+  readonly authority: string | undefined
+}
+
+/** `message` is one line without "emqttd:". */
+export class RemoteFailed extends Data.TaggedError("RemoteFailed")<{
+  readonly message: string
+  readonly exitCode: number
+}> {}
+
+const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])
+
+const textOf = (file: string, flag: string): Effect.Effect<string, ExitWith> =>
+  readTextFile(file).pipe(
+    Effect.provide(NodeFileSystem.layer),
+    Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${flag}: ${message}`]))
+  )
+
+/** The variables count for the parts that the flags do not name. */
+export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effect.fn.Return<RemoteNode, ExitWith> {
+  const variables = remoteEnvironment()
+  const url = flags.url ?? variables.url ?? ""
+  const parsed = URL.canParse(url) ? new URL(url) : undefined
+  if (parsed === undefined || !/^https?:$/.test(parsed.protocol)) {
+    return yield* badUsage(`--url ${plain(url)}: expected a URL such as https://host:18083`)
+  }
+  if (parsed.username !== "") return yield* badUsage("--url: the key does not belong into the URL. Use --key.")
+  const given = flags.key === undefined && flags.keyFile === undefined ? variables : flags
+  const file = given.key === undefined ? given.keyFile : undefined
+  const text = file === undefined ? given.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()
+  // A line of `http.keys_file` may have a role after the secret.
+  const [, name, secret] = /^([^:]+):([^:]+)/.exec(text ?? "") ?? []
+  if (text !== undefined && (name === undefined || secret === undefined)) {
+    return yield* badUsage("the API key has the form NAME:SECRET. emqttd ctl keys add NAME prints one.")
+  }
+  const cacert = flags.cacert ?? variables.cacert
+  return {
+    url: parsed.origin + parsed.pathname.replace(/\/+$/, ""),
+    key: name === undefined || secret === undefined ? undefined : { name, secret },
+    authority: cacert === undefined ? undefined : yield* textOf(cacert, "--cacert")
+  }
+})
+
+/** An HTTP client that fails with `RemoteFailed` if the answer does not come from the API. */
+export const overHttp = ({ authority, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
+  Effect.gen(function* () {
+    const client = yield* HttpClient.HttpClient
+    // The process ends after the command, and the connections with it.
+    const { init } = fetchTrusting(authority)
+    return HttpClient.make((request) => {
+      const failed = (cause: RemoteFailed) =>
+        new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
+      const withKey = key === undefined ? request : HttpClientRequest.basicAuth(request, key.name, key.secret)
+      return client.execute(withKey).pipe(
+        Effect.mapError((error) => failed(unreached(url, error))),
+        Effect.flatMap((response) => Effect.mapError(checked(url, response), failed)),
+        Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "manual" }),
+        Effect.provideService(HttpClient.TracerPropagationEnabled, false)
+      )
+    })
+  }).pipe(Effect.provide(FetchHttpClient.layer))
+
+const reasons: ReadonlyMap<string, string> = new Map([
+  ["ECONNREFUSED", "nothing listens there"],
+  ["ENOTFOUND", "there is no such host"],
+  ["ECONNRESET", "the connection was closed. Perhaps the other side expects http instead of https, or the reverse"],
+  ["ERR_TLS_CERT_ALTNAME_INVALID", "its certificate is for another name"],
+  ["CERT_HAS_EXPIRED", "its certificate has expired"],
+  ...[
+    "DEPTH_ZERO_SELF_SIGNED_CERT",
+    "SELF_SIGNED_CERT_IN_CHAIN",
+    "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+    "UNABLE_TO_GET_ISSUER_CERT",
+    "UNABLE_TO_GET_ISSUER_CERT_LOCALLY"
+  ].map((code) => [code, "its certificate is not trusted. Name its authority with --cacert FILE"] as const)
+])
+
+/** Bun gives a code. Deno only gives a text, which is in the cause of its error. */
+const unreached = (url: string, { reason }: HttpClientError.HttpClientError): RemoteFailed => {
+  const cause = reason._tag === "TransportError" ? reason.cause : undefined
+  const code = cause instanceof Error && "code" in cause ? String(cause.code) : undefined
+  const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause
+  const text = inner instanceof Error ? inner.message : reason._tag
+  return new RemoteFailed({
+    message: `cannot reach ${url}: ${reasons.get(code ?? "") ?? plain(code ?? text)}`,
+    exitCode: ExitCode.Unavailable
+  })
+}
+
+/** Passes on what the client of the API understands. Names the nodes that have not answered on stderr. */
+const checked = (
+  url: string,
+  response: HttpClientResponse.HttpClientResponse
+): Effect.Effect<HttpClientResponse.HttpClientResponse, RemoteFailed> =>
+  Effect.gen(function* () {
+    const { headers, status } = response
+    const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
+    if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
+      for (const { node, reason } of missingIn(headers["emqttd-missing"])) {
+        yield* Console.error(`emqttd: ${plain(node)} has not answered: ${plain(reason)}`)
+      }
+      return response
+    }
+    const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
+    const message = typeof body === "object" && body !== null && "message" in body ? plain(String(body.message)) : ""
+    return yield* new RemoteFailed({
+      message: message === "" ? `${url} answered with the status ${status}` : message,
+      exitCode: status >= 500 ? ExitCode.Unavailable : ExitCode.Refused
+    })
+  })
+
+const missingIn = (header: string | undefined): ReadonlyArray<{ readonly node: string; readonly reason: string }> => {
+  try {
+    return JSON.parse(header ?? "[]")
+  } catch {
+    return []
+  }
+}

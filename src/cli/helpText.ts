@@ -1,0 +1,14 @@
+// The text of --help. Used by the command line and by `emqttd pub`, `sub` and `bench`, which have their own.
+import { CliOutput, type HelpDoc } from "effect/cli"
+import { noColour } from "../config/environment.ts"
+
+/**
+ * The library's help with two corrections: `emqttd` itself needs no subcommand, and a blank line before EXAMPLES is
+ * missing.
+ */
+export const helpText = (doc: HelpDoc.HelpDoc): string => {
+  const usage = doc.commandPath?.length === 1 ? doc.usage.replace("<subcommand>", "[subcommand]") : doc.usage
+  return CliOutput.defaultFormatter({ colors: process.stdout.isTTY && !noColour() })
+    .formatHelpDoc({ ...doc, usage })
+    .replace(/([^\n])\n((?:\u001b\[\d+m)*EXAMPLES)/, "$1\n\n$2")
+}

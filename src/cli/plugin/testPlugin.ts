@@ -1,0 +1,125 @@
+// `emqttd plugin test`: gives one message to a plugin, in a thread as in the broker, and prints what it does.
+import { Console, Effect } from "effect"
+import { Buffer } from "node:buffer"
+import { basename, extname, resolve } from "node:path"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { matches, validateTopicName } from "../../mqtt/Topic.ts"
+import type { Deed, MessageInput, Outcome, PluginFacts, PluginStart } from "../../plugin/calls.ts"
+import { ThreadHost } from "../../plugin/ThreadHost.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
+
+export interface PluginTest {
+  readonly file: string
+  readonly topic: string
+  readonly message: string
+  readonly qos: "0" | "1" | "2"
+  readonly retain: boolean
+  readonly client: string
+  readonly user: string | undefined
+}
+
+interface Tried {
+  readonly facts: PluginFacts
+  readonly outcome: Outcome | undefined
+}
+
+const levels = { "0": 0, "1": 1, "2": 2 } as const
+
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8")
+
+const deedLine = (deed: Deed): string => {
+  switch (deed._tag) {
+    case "Log":
+      return `log ${deed.level}: ${deed.text}`
+    case "State":
+      return deed.json === null ? `state: ${deed.key} is deleted` : `state: ${deed.key} = ${deed.json}`
+    case "Publish":
+      return `publishes: ${deed.topic} ${textOf(deed.payload)}`
+  }
+}
+
+const changeLines = (input: MessageInput, { change }: Extract<Outcome, { readonly _tag: "Change" }>) => [
+  "changed: the message goes on as",
+  `  topic    ${change.topic ?? input.topic}`,
+  `  payload  ${textOf(change.payload ?? input.payload)}`,
+  `  qos      ${change.qos ?? input.qos}`,
+  `  retain   ${change.retain ?? input.retain}`,
+  ...Object.entries(change.properties ?? {}).map(([name, value]) =>
+    `  ${name} ${value instanceof Uint8Array ? textOf(value) : JSON.stringify(value)}`
+  )
+]
+
+export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSettings, asked: PluginTest) {
+  const { client, file, message, qos, retain, topic, user } = asked
+  if (!validateTopicName(topic)) {
+    return yield* exitWith(ExitCode.Usage, [`emqttd: --topic: expected a topic name without wildcards, got ${topic}`])
+  }
+  const name = basename(file, extname(file))
+  const { maxStateBytes, timeLimitMillis } = settings.plugins
+  const start = {
+    file: resolve(file),
+    name,
+    node: settings.node.name,
+    settings: settings.plugin_settings.find((one) => one.name === name)?.values ?? {},
+    state: new Map<string, string>(),
+    maxStateBytes,
+    timeLimitMillis
+  }
+  const input: MessageInput = {
+    topic,
+    payload: new TextEncoder().encode(message),
+    qos: levels[qos],
+    retain,
+    clientId: client,
+    userName: user,
+    receivedAt: Date.now(),
+    properties: null
+  }
+  const tried = yield* Effect.result(Effect.tryPromise({
+    try: () => tryIt(start, input),
+    catch: (fault) => fault instanceof Error ? fault.message : String(fault)
+  }))
+  if (tried._tag === "Failure") {
+    return yield* exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${tried.failure}`])
+  }
+  const { facts, outcome } = tried.success
+  if (outcome === undefined) {
+    const wanted = facts.topics.length === 0 ? "it has no onMessage" : `its topics are ${facts.topics.join(", ")}`
+    return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin does not get this message: ${wanted}`])
+  }
+  switch (outcome._tag) {
+    case "Pass":
+      return yield* Console.log("unchanged: the message goes on as it is")
+    case "Drop":
+      return yield* Console.log("dropped: nobody gets the message, but its publisher gets an acknowledgement")
+    case "Change":
+      return yield* Console.log(changeLines(input, outcome).join("\n"))
+    case "Refuse": {
+      const code = (outcome.reasonCode ?? 0x83).toString(16)
+      yield* Console.log(`refused: nobody gets the message, and its publisher gets the reason code 0x${code}`)
+      return yield* exitWith(ExitCode.Refused, [`emqttd: the reason is: ${outcome.reason}`])
+    }
+    case "Failed":
+      return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin has failed: ${outcome.reason}`])
+    case "Late":
+      return yield* exitWith(ExitCode.Refused, [
+        `emqttd: the plugin has not answered within plugins.time_limit (${timeLimitMillis} ms)`
+      ])
+  }
+})
+
+/** Rejects if the plugin cannot be loaded. */
+const tryIt = async (start: PluginStart, input: MessageInput): Promise<Tried> => {
+  const host = await ThreadHost.open(() => start, start.timeLimitMillis, {
+    deed: (deed) => console.log(deedLine(deed)),
+    crashed: () => {},
+    gone: () => {}
+  })
+  const { facts } = host
+  const isWanted = facts.hooks.includes("onMessage") && facts.topics.some((filter) => matches(filter, input.topic))
+  const outcome = isWanted
+    ? await new Promise<Outcome>((done) => host.ask({ hook: "onMessage", input }, done))
+    : undefined
+  host.end()
+  return { facts, outcome }
+}

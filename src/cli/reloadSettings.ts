@@ -1,0 +1,45 @@
+// Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
+// Invariant: no failure, not even a crash in this code, stops the broker or prevents the next reload.
+import { Cause, Effect, Semaphore } from "effect"
+import type { Reloaded } from "../admin/Api.ts"
+import { type LoadedSettings, lostSettings, type SettingsInvalid } from "../config/loadSettings.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { Systemd } from "./systemd.ts"
+
+/**
+ * Returns the effect that reloads. `first` has the settings that the broker started with; `again` reads them from the
+ * same sources. Reloads run one after the other.
+ */
+export const reloadSettings = <R>(
+  reload: (settings: Settings) => Effect.Effect<Reloaded>,
+  manager: Systemd,
+  first: LoadedSettings,
+  again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
+): Effect.Effect<Reloaded, never, R> => {
+  let inForce = first
+  const read = Effect.gen(function* () {
+    const next = yield* again
+    const lost = lostSettings(inForce, next)
+    if (lost !== undefined) return yield* notChanged([lost])
+    const reloaded = yield* reload(next.settings)
+    inForce = next
+    return reloaded
+  }).pipe(
+    Effect.catchTag("SettingsInvalid", ({ faults }) => notChanged(faults)),
+    Effect.catchCause((cause) =>
+      Cause.hasInterruptsOnly(cause)
+        ? Effect.failCause(cause)
+        : Effect.as(Effect.logError("reading the settings again failed", cause), {
+          faults: [`reading the settings again failed: ${String(Cause.squash(cause))}`],
+          need_restart: []
+        })
+    )
+  )
+  const told = manager.reloading.pipe(Effect.andThen(read), Effect.tap(manager.ready("settings read again")))
+  return Semaphore.makeUnsafe(1).withPermits(1)(told)
+}
+
+const notChanged = (faults: ReadonlyArray<string>): Effect.Effect<Reloaded> => {
+  const lines = faults.map((fault) => `settings not changed: ${fault}`)
+  return Effect.as(Effect.forEach(lines, (line) => Effect.logError(line)), { faults: lines, need_restart: [] })
+}

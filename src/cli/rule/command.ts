@@ -1,0 +1,47 @@
+// Defines the command `emqttd rule` with its help. ruleTest.ts does the work and is loaded only when the command runs.
+import { Effect, Option } from "effect"
+import { Argument, Command, Flag } from "effect/cli"
+
+const text = (name: string, metavar: string, description: string) =>
+  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
+
+const test = Command.make("test", {
+  topic: text("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),
+  payload: text("payload", "TEXT", "The payload of the message"),
+  clientId: text("client-id", "ID", "The client id of the publisher"),
+  userName: text("username", "NAME", "The user name of the publisher"),
+  qos: Flag.Int("qos").pipe(Flag.withDescription("The QoS of the message: 0, 1 or 2"), Flag.withDefault(0)),
+  fields: text("fields", "JSON", "More fields, for example of an event"),
+  template: text("template", "TEXT", "Also print this template with the values of each result"),
+  sql: Argument.String("sql").pipe(Argument.withDescription("The rule, or @FILE for a file with it"))
+}, (given) =>
+  Effect.gen(function* () {
+    const { ruleTest } = yield* Effect.promise(() => import("./ruleTest.ts"))
+    yield* ruleTest({
+      sql: given.sql,
+      topic: Option.getOrUndefined(given.topic),
+      payload: Option.getOrElse(given.payload, () => ""),
+      clientId: Option.getOrElse(given.clientId, () => "test"),
+      userName: Option.getOrUndefined(given.userName),
+      qos: given.qos,
+      fields: Option.getOrUndefined(given.fields),
+      template: Option.getOrUndefined(given.template)
+    })
+  })).pipe(
+    Command.withDescription(
+      "Run the SQL of a message rule on one message and print its results as JSON, one line each. No broker is needed. " +
+        "A fault in the rule is shown with its line and column, and the exit code is 2."
+    ),
+    Command.withShortDescription("Run the SQL of a message rule on one message"),
+    Command.withExamples([
+      {
+        command: `emqttd rule test 'SELECT payload.temp AS temp FROM "sensors/#"' --payload '{"temp": 21}'`,
+        description: "Try a rule"
+      }
+    ])
+  )
+
+export const ruleCommand = Command.make("rule").pipe(
+  Command.withDescription("Test message rules"),
+  Command.withSubcommands([test])
+)

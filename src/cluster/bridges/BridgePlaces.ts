@@ -1,0 +1,228 @@
+// Decides which node of the cluster runs a bridge. Each node tells the others which bridges its settings have, and since
+// when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one. A part of
+// the cluster that runs in its turns; `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its frames.
+// Invariant: while all nodes see each other, one of them runs a bridge. After a split, the later one stays.
+import { BodyReader } from "../BodyReader.ts"
+import { BodyWriter } from "../BodyWriter.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  type Members,
+  type MembersListener,
+  type MemberStatus,
+  type Peer
+} from "../Bus.ts"
+import type { HybridClock } from "../HybridClock.ts"
+import { rendezvous } from "../sessions/rendezvous.ts"
+
+/** After its start, a node waits this long for the others, in ms. Earlier versions never say what they have. */
+const startMillis = 2_000
+/** Limit of nodes whose bridges are known. Membership has a limit too, but news of a node may come before the node. */
+const mostNodes = 10_000
+
+/** What a node has said. The greater epoch (a restart) is newer, then the greater version. */
+interface Offer {
+  readonly epoch: number
+  readonly version: number
+  /** The bridges in the settings of the node. The number is a stamp: since when it runs the bridge. 0: it does not. */
+  readonly bridges: ReadonlyMap<string, number>
+}
+
+export interface BridgePlacesOptions {
+  readonly bus: Bus
+  readonly members: Pick<Members, "present">
+  readonly clock: HybridClock
+  readonly now: () => number
+  /** True if this node was started with addresses of other nodes. */
+  readonly expectsPeers: () => boolean
+}
+
+export class BridgePlaces implements BusPart, MembersListener {
+  readonly kinds = [FrameKind.Bridges]
+  /** Called when answers of `nodeOf` may have changed. */
+  onChange: () => void = () => {}
+  /** The stamp since when this node has the session of the bridge, from before its start. 0: it has none. */
+  heldSince: (bridge: string) => number = () => 0
+  private readonly options: BridgePlacesOptions
+  private startedAt: number | undefined
+  private own: Offer
+  /** The bridges of the settings. They are not offered while this node stops or has left. */
+  private names: ReadonlyArray<string> = []
+  private isWithdrawn = false
+  private readonly others = new Map<string, Offer>()
+  /** By peer: the nodes of which it has to hear. */
+  private readonly due = new Map<string, Set<string>>()
+  private isSettled = false
+  private waiting: Array<() => void> = []
+  private readonly body = new BodyWriter(1024)
+
+  constructor(options: BridgePlacesOptions) {
+    this.options = options
+    this.own = { epoch: options.bus.self.epoch, version: 1, bridges: new Map() }
+  }
+
+  // --- what this node has ------------------------------------------------------------------------------------------
+
+  /** The settings have these bridges now. `done` is called once this node knows the others. */
+  offer(bridges: ReadonlyArray<string>, done: () => void): void {
+    this.names = bridges
+    this.waiting.push(done)
+    if (!this.isWithdrawn) this.announce()
+    if (this.isSettled) this.answerWaiting()
+    else this.settle()
+  }
+
+  private announce(): void {
+    const before = this.own.bridges
+    this.change(new Map(this.names.map((bridge) => [bridge, before.get(bridge) ?? this.heldSince(bridge)])))
+    this.decide()
+  }
+
+  /** This node stops or leaves. Returns its bridges that another node takes. */
+  withdraw(): ReadonlyArray<string> {
+    this.isWithdrawn = true
+    this.change(new Map())
+    this.decide()
+    return this.names.filter((bridge) => this.nodeOf(bridge) !== undefined)
+  }
+
+  /** This node is a member again. */
+  rejoin(): void {
+    if (!this.isWithdrawn) return
+    this.isWithdrawn = false
+    this.announce()
+  }
+
+  /** The node that has to run the bridge. Undefined: no node has it in its settings, or this node does not know yet. */
+  nodeOf(bridge: string): string | undefined {
+    const { self } = this.options.bus
+    const able: Array<string> = []
+    let runner: string | undefined
+    let latest = 0
+    for (const name of this.options.members.present) {
+      const since = (name === self.name ? this.own : this.others.get(name))?.bridges.get(bridge)
+      if (since === undefined) continue
+      able.push(name)
+      if (since === 0 || since < latest || (since === latest && name < (runner ?? ""))) continue
+      runner = name
+      latest = since
+    }
+    // At its start, this node may not know yet that another one has taken the bridge.
+    if (runner !== undefined && (runner !== self.name || this.isSettled)) return runner
+    return this.isSettled && able.length > 0 ? rendezvous(able, bridge) : undefined
+  }
+
+  private decide(): void {
+    const { bus: { self }, clock } = this.options
+    const decided = new Map<string, number>()
+    for (const [bridge, since] of this.own.bridges) {
+      const node = this.nodeOf(bridge)
+      // Until this node knows the others, it keeps what it has said.
+      decided.set(bridge, node === self.name ? since || clock.next() : node === undefined ? since : 0)
+    }
+    this.change(decided)
+    this.onChange()
+  }
+
+  private change(bridges: ReadonlyMap<string, number>): void {
+    const before = this.own.bridges
+    if (before.size === bridges.size && [...bridges].every(([bridge, since]) => before.get(bridge) === since)) return
+    this.own = { ...this.own, version: this.own.version + 1, bridges }
+    for (const peer of this.options.bus.peers.keys()) this.tell(peer, [this.options.bus.self.name])
+  }
+
+  /** True once this node has heard of all others, or has waited for long enough. */
+  private settle(): void {
+    if (this.isSettled) return
+    const { bus, expectsPeers, members, now } = this.options
+    this.startedAt ??= now()
+    const isDue = now() - this.startedAt >= startMillis
+    const isAlone = bus.peers.size === 0 && expectsPeers()
+    if (!isDue && (isAlone || members.present.some((name) => name !== bus.self.name && !this.others.has(name)))) return
+    this.isSettled = true
+    this.decide()
+    this.answerWaiting()
+  }
+
+  private answerWaiting(): void {
+    const { waiting } = this
+    this.waiting = []
+    for (const done of waiting) done()
+  }
+
+  // --- the bus -----------------------------------------------------------------------------------------------------
+
+  linkUp({ name }: Peer): void {
+    this.tell(name, [this.options.bus.self.name, ...this.others.keys()])
+  }
+
+  linkDown({ name }: Peer): void {
+    this.due.delete(name)
+  }
+
+  receive({ name: from }: Peer, _: FrameKind, bytes: Buffer): void {
+    const reader = new BodyReader(bytes)
+    const news: Array<string> = []
+    while (!reader.atEnd) {
+      const name = reader.text()
+      const offer = { epoch: reader.uint64(), version: reader.uint32(), bridges: readBridges(reader) }
+      if (this.isNews(name, offer)) news.push(name)
+    }
+    if (news.length === 0) return
+    // Two nodes may have no link to each other, so news travel on.
+    for (const peer of this.options.bus.peers.keys()) {
+      if (peer !== from) this.tell(peer, news.filter((name) => name !== peer))
+    }
+    this.settle()
+    this.decide()
+  }
+
+  private isNews(name: string, offer: Offer): boolean {
+    const known = this.others.get(name)
+    if (name === this.options.bus.self.name || (known === undefined && this.others.size >= mostNodes)) return false
+    if (known !== undefined && !isLater(offer, known)) return false
+    for (const since of offer.bridges.values()) this.options.clock.observe(since)
+    this.others.set(name, offer)
+    return true
+  }
+
+  writable({ name }: Peer): void {
+    this.tell(name, [])
+  }
+
+  tick(): void {
+    this.settle()
+    for (const peer of this.due.keys()) this.tell(peer, [])
+  }
+
+  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
+    if (status === "left" || status === "forgotten") this.others.delete(name)
+    this.decide()
+  }
+
+  private tell(peer: string, nodes: ReadonlyArray<string>): void {
+    const due = this.due.get(peer) ?? new Set<string>()
+    for (const node of nodes) due.add(node)
+    if (due.size === 0) return
+    const body = this.body.reset()
+    for (const node of due) {
+      const offer = node === this.options.bus.self.name ? this.own : this.others.get(node)
+      if (offer === undefined) continue
+      body.text(node).uint64(offer.epoch).uint32(offer.version).uint32(offer.bridges.size)
+      for (const [bridge, since] of offer.bridges) body.text(bridge).uint64(since)
+    }
+    // What has no room now is sent when the link has room.
+    if (this.options.bus.send(peer, FrameKind.Bridges, body.written())) this.due.delete(peer)
+    else this.due.set(peer, due)
+  }
+}
+
+const isLater = (one: Offer, other: Offer): boolean =>
+  one.epoch === other.epoch ? one.version > other.version : one.epoch > other.epoch
+
+const readBridges = (reader: BodyReader): ReadonlyMap<string, number> => {
+  const bridges = new Map<string, number>()
+  for (let left = reader.uint32(); left > 0; left--) bridges.set(reader.text(), reader.uint64())
+  return bridges
+}

@@ -1,0 +1,96 @@
+// The common part of tomlPositions.ts and yamlPositions.ts: a cursor that knows its line, and the lines of the keys
+// found so far. Pure.
+// Invariant: `steps` grows linearly with the length of the text. Tests check this.
+import { backslashAdvice } from "./syntaxAdvice.ts"
+
+/** Limit of nested tables and lists. The deepest setting has four levels. */
+export const maxDepth = 32
+
+/** No key of the settings is a tenth as long. Longer paths get no line, so that each key below them stays cheap. */
+const longestPath = 1_024
+
+/** The reason to reject a text before it is parsed, or an error of the parser. */
+export interface SyntaxFault {
+  readonly line: number | undefined
+  readonly message: string
+}
+
+export class SettingsScan {
+  readonly text: string
+  at = 0
+  line = 1
+  steps = 0
+  /** Key path (joined by dots; list items by their index) → line. The first line is 1. */
+  readonly positions = new Map<string, number>()
+  /** The first limit that the text exceeds. The scan ends there. */
+  refusal: SyntaxFault | undefined
+
+  constructor(text: string) {
+    this.text = text
+  }
+
+  get done(): boolean {
+    return this.at >= this.text.length
+  }
+
+  peek(ahead = 0): string {
+    return this.text[this.at + ahead] ?? ""
+  }
+
+  startsWith(part: string): boolean {
+    return this.text.startsWith(part, this.at)
+  }
+
+  advance(count = 1): void {
+    for (let i = 0; i < count && this.at < this.text.length; i++, this.at++, this.steps++) {
+      if (this.text[this.at] === "\n") this.line++
+    }
+  }
+
+  /** Skips all characters that are in `set`, and returns their number. */
+  skip(set: string): number {
+    const start = this.at
+    while (this.at < this.text.length && set.includes(this.peek())) this.advance()
+    return this.at - start
+  }
+
+  /** Skips all characters that are not in `set`. */
+  skipUntil(set: string): void {
+    while (this.at < this.text.length && !set.includes(this.peek())) this.advance()
+  }
+
+  /** Skips to the end of this line. */
+  skipLine(): void {
+    const end = this.text.indexOf("\n", this.at)
+    const next = end === -1 ? this.text.length : end
+    this.steps += next - this.at
+    this.at = next
+  }
+
+  /** Stores the line of a path, if the path has none yet. */
+  record(path: string, line: number): void {
+    if (path.length > longestPath) return
+    this.steps++
+    if (!this.positions.has(path)) this.positions.set(path, line)
+  }
+
+  /** Returns true if the text was rejected. The scan must end then. */
+  isTooDeep(depth: number): boolean {
+    if (depth > maxDepth) this.refuse(`nested deeper than ${maxDepth} levels`)
+    return this.refusal !== undefined
+  }
+
+  /**
+   * Rejects a Windows path in double quotes that begins at `start`. Otherwise "C:\temp" would become a tab and "emp".
+   */
+  refuseWindowsPath(start: number): void {
+    if (/^"[A-Za-z]:\\[^\\]/.test(this.text.slice(start, start + 5))) this.refuse(backslashAdvice)
+  }
+
+  refuse(message: string, line = this.line): void {
+    this.refusal ??= { line, message }
+    this.at = this.text.length
+  }
+}
+
+export const joinPath = (path: string, key: string | number): string => path === "" ? String(key) : `${path}.${key}`

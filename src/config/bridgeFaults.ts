@@ -1,0 +1,229 @@
+// Checks of `[bridges.<name>]` that need several settings: missing ones, topics that cannot work or would loop, and what
+// the cloud service at the far end refuses. Pure; used only by decodeSettings.
+import { Redacted } from "effect"
+import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
+import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
+import { loopsBetween } from "./bridgeLoops.ts"
+import { azureDevice } from "./bridgePresets.ts"
+import type { FaultAcross } from "./listenerFaults.ts"
+import { type PeerLimits, peerLimits, topicFault } from "./peerLimits.ts"
+import { formatDuration } from "./Quantity.ts"
+import type { BridgeSettings, BridgeTopic, Settings } from "./Settings.ts"
+import { describeValue } from "./settingCodecs.ts"
+import type { Path } from "./SettingsSource.ts"
+
+/** Each entry is compared with the others, so their number has a limit. */
+const mostTopics = 1000
+
+/** `causes` are other keys that contribute to the fault. If the user did not write the first one, they are blamed. */
+type Report = (key: string, message: string, ...causes: ReadonlyArray<string>) => void
+
+export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> => {
+  const found: Array<FaultAcross> = []
+  const names = new Map<string, string>()
+  const neighbours = new Map<string, Array<BridgeSettings>>()
+  for (const bridge of bridges) {
+    const { addresses, name, topics } = bridge
+    const table = ["bridges", name]
+    const report: Report = (key, message, ...causes) =>
+      found.push({ paths: [...[key, ...causes].map((one) => [...table, one]), table], message })
+    const other = names.get(name.toLowerCase())
+    names.set(name.toLowerCase(), name)
+    if (!/^[A-Za-z0-9_-]{1,64}$/.test(name)) {
+      found.push({ paths: [table], message: "a bridge's name has 1 to 64 letters, digits, - and _" })
+    } else if (other !== undefined) {
+      found.push({
+        paths: [table],
+        message: `differs from bridges.${other} only in capital letters; the environment only sets names without them`
+      })
+    }
+    const limits = peerLimits(bridge.peer)
+    checkConnection(bridge, limits, report)
+    checkTopics(bridge, limits, table, found)
+    if (topics.length > mostTopics) continue
+    const places = new Set(addresses.flatMap((address) => placeOf(address) ?? []))
+    const near = new Set([...places].flatMap((place) => neighbours.get(place) ?? []))
+    for (const neighbour of near) {
+      checkNeighbours(bridge, neighbour, found)
+      checkNeighbours(neighbour, bridge, found)
+    }
+    for (const place of places) neighbours.set(place, [...neighbours.get(place) ?? [], bridge])
+  }
+  return found
+}
+
+const placeOf = (address: string): string | undefined => {
+  const read = dialAddress(address)
+  return typeof read === "string" ? undefined : `${read.host.toLowerCase()} ${read.port}`
+}
+
+const checkConnection = (bridge: BridgeSettings, limits: PeerLimits, report: Report): void => {
+  const { addresses, keepAliveMillis, password, passwordCommand, protocol, retryMaxMillis, retryMinMillis } = bridge
+  if (addresses.length === 0) {
+    report("addresses", `missing: the address of the peer, as in ["mqtts://broker.example"]`)
+  }
+  const read: Array<DialAddress> = []
+  for (const address of addresses) {
+    const one = dialAddress(address)
+    if (typeof one !== "string") read.push(one)
+    else {
+      const advice = address.includes("@") ? "; user name and password have settings of their own" : ""
+      report("addresses", `${describeValue(address)}: ${one}${advice}`)
+    }
+  }
+  if (retryMinMillis > retryMaxMillis) report("retry_min", "is longer than retry_max", "retry_max")
+  for (const [given, missing] of [["certificate", "key"], ["key", "certificate"]] as const) {
+    if (bridge[given] !== "" && bridge[missing] === "") report(missing, `missing: ${given} needs it`, given)
+  }
+  const ofTls = (["ca", "certificate"] as const).find((key) => bridge[key] !== "")
+  if (read.some(({ isSecure }) => !isSecure)) {
+    if (limits.needsTls) report("addresses", `${limits.service} needs TLS: write mqtts:// or wss://`)
+    else if (ofTls !== undefined) report("addresses", `${ofTls} needs TLS: write mqtts:// or wss://`)
+  }
+  const hasPassword = Redacted.value(password) !== "" || passwordCommand.length > 0
+  if (Redacted.value(password) !== "" && passwordCommand.length > 0) {
+    report("password_command", "password is set too: remove one of them")
+  }
+  if (hasPassword && bridge.username === "" && protocol === "3.1.1") {
+    report("username", "missing: MQTT 3.1.1 has no password without a user name", "password", "password_command")
+  }
+  const { localStatusTopic, remoteStatusTopic } = bridge
+  if (localStatusTopic !== "" && (!validateTopicName(localStatusTopic) || isSystemTopic(localStatusTopic))) {
+    report("local_status_topic", "expected a topic without + and #, and not under $SYS")
+  }
+  if (remoteStatusTopic !== "") {
+    const fault = validateTopicName(remoteStatusTopic) ? topicFault(limits, remoteStatusTopic) : "a wildcard"
+    if (fault !== undefined) report("remote_status_topic", `${describeValue(remoteStatusTopic)} has ${fault}`)
+  }
+  const { maxClientIdBytes, maxConnections, maxKeepAliveSeconds, service } = limits
+  if (service === "") return
+  if (keepAliveMillis > maxKeepAliveSeconds * 1000) {
+    report("keep_alive", `${service} accepts at most "${formatDuration(maxKeepAliveSeconds * 1000)}"`)
+  }
+  if (protocol === "5" && !limits.speaksMqtt5) report("protocol", `${service} only speaks MQTT 3.1.1`)
+  if (bridge.connections > maxConnections) report("connections", `${service} accepts one connection of a client`)
+  if (Buffer.byteLength(bridge.clientId) > maxClientIdBytes) {
+    report("client_id", `${service} accepts at most ${maxClientIdBytes} bytes`)
+  }
+  if (bridge.peer === "azure-iot-hub") checkAzure(bridge, hasPassword, report)
+}
+
+const checkAzure = ({ certificate, clientId, username }: BridgeSettings, hasPassword: boolean, report: Report) => {
+  if (clientId === "") report("client_id", "missing: Azure IoT Hub needs the id of the device")
+  else if (azureDevice(username) !== clientId) {
+    report("username", `expected "HUB.azure-devices.net/${clientId}/?api-version=2021-04-12"`)
+  }
+  if (!hasPassword && certificate === "") {
+    report("password_command", "missing: Azure IoT Hub needs a SAS token as password, or a certificate")
+  }
+}
+
+const checkTopics = (
+  bridge: BridgeSettings,
+  limits: PeerLimits,
+  table: Path,
+  found: Array<FaultAcross>
+): void => {
+  const { connections, name, protocol, topics } = bridge
+  const list = [...table, "topics"]
+  if (topics.length === 0) {
+    found.push({ paths: [list, table], message: `missing: a bridge needs a table [[bridges.${name}.topics]]` })
+  }
+  if (topics.length > mostTopics) {
+    found.push({ paths: [list, table], message: `more than ${mostTopics} entries: use wildcards` })
+    return
+  }
+  const reportAt = (index: number): Report => (key, message) => {
+    const entry = [...list, String(index)]
+    found.push({ paths: [[...entry, key], entry, list, table], message })
+  }
+  for (const [index, topic] of topics.entries()) {
+    const report = reportAt(index)
+    const fault = filterFault(topic)
+    if (fault !== undefined) report(...fault)
+    else checkTopicOfService(bridge, topic, limits, report)
+  }
+  const filters = topics.filter(({ direction }) => direction !== "out").length
+  if (filters > limits.maxFilters) {
+    found.push({ paths: [list, table], message: `${limits.service} accepts at most ${limits.maxFilters} filters` })
+  }
+  // With MQTT 5, the peer does not send a connection its own messages, and a property marks those of other connections.
+  const isMarked = protocol !== "3.1.1" || (limits.knowsBridgeBit && connections === 1)
+  if (isMarked || bridge.peer === "azure-iot-hub") return
+  for (const index of loopsBetween(topics, topics)) {
+    reportAt(index)(
+      "direction",
+      `${
+        limits.service || "the peer"
+      } would send the bridge its own messages again, in a loop. Write protocol = "auto"${
+        limits.knowsBridgeBit ? " or connections = 1" : ""
+      }, or use one entry for each direction: remote_prefix = "${name}/out/" and remote_prefix = "${name}/in/"`
+    )
+  }
+}
+
+/** Returns the key to blame and what is wrong with it. */
+const filterFault = (
+  { direction, filter, localPrefix, maxAgeMillis, remotePrefix }: BridgeTopic
+): readonly [key: string, message: string] | undefined => {
+  if (filter === "" && (localPrefix === "" || remotePrefix === "")) {
+    return ["filter", `missing: a filter such as "sensors/#", or both prefixes to give one topic another name`]
+  }
+  const shared = parseSharedFilter(localPrefix + filter)
+  if (shared === undefined || shared.group !== undefined || shared.local) {
+    return ["filter", "a bridge has subscriptions of its own: write the filter without $share, $queue or $local"]
+  }
+  for (const [key, prefix] of [["local_prefix", localPrefix], ["remote_prefix", remotePrefix]] as const) {
+    if (hasWildcard(prefix)) return [key, "a prefix cannot contain + or #"]
+    if (validateTopicFilter(prefix + filter)) continue
+    const whole = describeValue(prefix + filter)
+    return prefix === "" || !validateTopicFilter(filter)
+      ? ["filter", `${whole} is not a valid topic filter`]
+      : [key, `${whole} is not a valid topic filter; a prefix usually ends with "/"`]
+  }
+  if (direction === "in" && maxAgeMillis !== Infinity) {
+    return ["max_age", "only counts for messages to the peer; session_expiry limits how long the peer keeps the others"]
+  }
+  return direction !== "out" && isSystemTopic(localPrefix + filter)
+    ? ["local_prefix", `only the broker publishes under $SYS: choose another prefix, such as "peer/"`]
+    : undefined
+}
+
+const checkTopicOfService = (
+  { clientId, peer }: BridgeSettings,
+  { direction, filter, qos, remotePrefix }: BridgeTopic,
+  limits: PeerLimits,
+  report: Report
+): void => {
+  const { maximumQoS, service } = limits
+  const remote = remotePrefix + filter
+  if (qos > maximumQoS) report("qos", `${service} accepts at most QoS ${maximumQoS}`)
+  // An outgoing "a/#" also stands for "a". All topics of an incoming filter count with it.
+  const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
+  if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
+  if (peer !== "azure-iot-hub" || clientId === "") return
+  const device = `devices/${clientId.replace("/", "/modules/")}`
+  const [from, to] = [`${device}/messages/devicebound/`, `${device}/messages/events/`]
+  const isFree = remote.startsWith("$iothub/")
+  if (direction !== "in" && !isFree && !remote.startsWith(to)) {
+    report("remote_prefix", `Azure IoT Hub only accepts messages to "${to}"`)
+  } else if (direction !== "out" && !isFree && !remote.startsWith(from)) {
+    report("remote_prefix", `Azure IoT Hub only sends messages from "${from}#"`)
+  }
+}
+
+/**
+ * Two bridges to one peer are two clients there, so the peer sends each the messages of the other. With MQTT 5, a
+ * property marks messages that have been here.
+ */
+const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<FaultAcross>): void => {
+  if (a.protocol !== "3.1.1" && b.protocol !== "3.1.1") return
+  const [index] = loopsBetween(a.topics, b.topics)
+  if (index === undefined) return
+  const list = ["bridges", a.name, "topics"]
+  found.push({
+    paths: [[...list, String(index), "filter"], [...list, String(index)], list, ["bridges", b.name, "topics"]],
+    message:
+      `bridges.${b.name} would send these messages back to the same peer, in a loop. Write protocol = "auto" for both, or put their topics into one bridge`
+  })
+}

@@ -1,0 +1,40 @@
+// Finds topic mappings of bridges that would send messages round and round. Pure; used only by bridgeFaults.
+import { intersection, overlaps } from "../mqtt/topicRelations.ts"
+import type { BridgeTopic } from "./sections/bridges.ts"
+
+const isIncoming = ({ direction }: BridgeTopic): boolean => direction !== "out"
+const isOutgoing = ({ direction }: BridgeTopic): boolean => direction !== "in"
+
+/** The topics that result if a mapping is applied to those that match `topics`. Undefined if it applies to none. */
+const carried = (topics: string | undefined, filter: string, from: string, to: string): string | undefined => {
+  const own = topics === undefined ? undefined : intersection(topics, from + filter)
+  // "a/#" also matches "a", which does not begin with the prefix "a/".
+  return own?.startsWith(from) ? to + own.slice(from.length) : undefined
+}
+
+/** A message that still returns after so many rounds always does. */
+const rounds = 4
+
+/** Says whether messages of the peer that come in by one mapping go out by the other and come in again, for ever. */
+const returns = (incoming: BridgeTopic, outgoing: BridgeTopic): boolean => {
+  let remote: string | undefined = incoming.remotePrefix + incoming.filter
+  for (let round = 0; round < rounds && remote !== undefined; round++) {
+    const local = carried(remote, incoming.filter, incoming.remotePrefix, incoming.localPrefix)
+    remote = carried(local, outgoing.filter, outgoing.localPrefix, outgoing.remotePrefix)
+  }
+  return remote !== undefined && intersection(remote, incoming.remotePrefix + incoming.filter) !== undefined
+}
+
+/** Returns the numbers of the incoming mappings of `a` whose messages `b` sends back to the same peer. */
+export const loopsBetween = (
+  a: ReadonlyArray<BridgeTopic>,
+  b: ReadonlyArray<BridgeTopic>
+): ReadonlyArray<number> => {
+  const outgoing = b.filter(isOutgoing).map((topic) => ({ topic, local: topic.localPrefix + topic.filter }))
+  return a.flatMap((topic, index) => {
+    if (!isIncoming(topic)) return []
+    const mine = topic.localPrefix + topic.filter
+    // Most pairs have nothing in common, and this comparison is much faster.
+    return outgoing.some((one) => overlaps(mine, one.local) && returns(topic, one.topic)) ? [index] : []
+  })
+}

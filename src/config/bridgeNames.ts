@@ -1,0 +1,21 @@
+// The names under which the sessions of a bridge are known within the broker. Pure.
+
+/** Each bridge has a zone of its own, whose name no [zones.<name>] can have. */
+export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
+
+export const isBridgeZone = (zone: string): boolean => zone.startsWith("bridge:")
+
+/** Limit of the setting `connections`. */
+export const mostBridgeConnections = 64
+
+/** The client id of a session of this bridge. Each of its connections has one. The first connection has the number 0. */
+export const bridgeClientId = (bridge: string, connection: number): string =>
+  connection === 0 ? `bridge:${bridge}` : `bridge:${bridge}:${connection + 1}`
+
+/** The client id at the peer if the settings have none. `identity` is the name of the broker or cluster. */
+export const peerClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
+
+export const isOfAnyBridge = (clientId: string): boolean => clientId.startsWith("bridge:")
+
+export const isOfBridge = (clientId: string, bridge: string): boolean =>
+  clientId.startsWith("bridge:") && (clientId === `bridge:${bridge}` || clientId.startsWith(`bridge:${bridge}:`))

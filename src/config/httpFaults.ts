@@ -1,0 +1,60 @@
+// Checks of the HTTP listeners that need several settings, such as a certificate without its key, or two listeners on
+// one address. Pure; used only by decodeSettings.
+import { type FaultAcross, isListenerName, listenerNameRule } from "./listenerFaults.ts"
+import type { HttpListenerSettings, Settings } from "./Settings.ts"
+import { givesWay, httpDefaults } from "./sections/http.ts"
+import { unixPathOf } from "./sections/listener.ts"
+
+interface Place {
+  /** Its table, such as ["http"] or ["listeners", "ws"]. */
+  readonly table: ReadonlyArray<string>
+  readonly address: string
+  readonly port: number
+}
+
+const everyAddress: ReadonlySet<string> = new Set(["0.0.0.0", "::"])
+
+const collides = (a: Place, b: Place): boolean => {
+  if (unixPathOf(a.address) !== undefined || unixPathOf(b.address) !== undefined) return a.address === b.address
+  return a.port !== 0 && a.port === b.port &&
+    (a.address === b.address || everyAddress.has(a.address) || everyAddress.has(b.address))
+}
+
+export const httpFaults = ({ http, http_listeners: others, listeners }: Settings): ReadonlyArray<FaultAcross> => {
+  const found: Array<FaultAcross> = []
+  const taken: Array<Place> = listeners.filter(({ enabled }) => enabled)
+    .map(({ address, name, port }) => ({ table: ["listeners", name], address, port }))
+  const check = (table: ReadonlyArray<string>, listener: HttpListenerSettings) => {
+    if (!listener.enabled) return
+    for (const [given, missing] of [["certificate", "key"], ["key", "certificate"]] as const) {
+      if (listener[given] === "" || listener[missing] !== "") continue
+      found.push({ paths: [[...table, missing], [...table, given]], message: `missing: ${given} needs it` })
+    }
+    if (listener.certificate !== "" && listener.tlsVersions.length === 0) {
+      found.push({ paths: [[...table, "tls_versions"]], message: "expected at least one version" })
+    }
+    const place = { table, address: listener.address, port: listener.port }
+    const other = taken.find((one) => collides(one, place))
+    if (other?.table[0] === "listeners" && listener === http && givesWay(http)) return
+    taken.push(place)
+    if (other === undefined) return
+    const where = unixPathOf(place.address) === undefined ? `port ${place.port}` : place.address
+    found.push({
+      paths: [[...table, "port"], [...table, "address"], table, [...other.table, "port"]],
+      message: `${where} is in use by ${other.table.join(".")}; give one of them another ${
+        unixPathOf(place.address) === undefined ? "port" : "path"
+      }`
+    })
+  }
+  // The default listener gives way to others, because the user did not ask for it.
+  if (http !== httpDefaults) check(["http"], http)
+  for (const { name, ...listener } of others) {
+    const table = ["http_listeners", name]
+    if (!isListenerName(name)) found.push({ paths: [table], message: `a listener's name ${listenerNameRule}` })
+    check(table, listener)
+  }
+  if (http.usersOf !== "" && !listeners.some(({ name }) => name === http.usersOf)) {
+    found.push({ paths: [["http", "users_of"]], message: `there is no table [listeners.${http.usersOf}]` })
+  }
+  return found
+}

@@ -1,0 +1,29 @@
+// The HTTP listeners of the settings, `[http]` and `[http_listeners]`, in the forms in which others need them. Pure.
+import { defaultListener, type ListenerSettings, type NamedHttpListener, type Settings } from "./Settings.ts"
+
+/** All that are enabled. The first one has the name "http". */
+export const enabledHttpListeners = ({ http, http_listeners: others }: Settings): ReadonlyArray<NamedHttpListener> =>
+  [{ ...http, name: "http" }, ...others].filter(({ enabled }) => enabled)
+
+/**
+ * Returns how many connections each HTTP listener may have. All together use at most an eighth of the files that the
+ * process may open, because MQTT clients need the others. `openFiles` is that number.
+ */
+export const httpConnections = (settings: Settings, openFiles: number): number => {
+  const listeners = Math.max(1, enabledHttpListeners(settings).length)
+  return Math.max(1, Math.min(settings.http.maxConnections, Math.floor(openFiles / 8 / listeners)))
+}
+
+/** Returns the table of a listener, such as "http_listeners.public". */
+export const httpTable = ({ name }: Pick<NamedHttpListener, "name">): string =>
+  name === "http" ? "http" : `http_listeners.${name}`
+
+/**
+ * The same listener for the parts that open MQTT listeners. What HTTP listeners have no settings for is as in
+ * `defaultListener`.
+ */
+export const asMqttListener = (listener: NamedHttpListener): ListenerSettings => {
+  const { path: _, ...shared } = listener
+  const type = listener.certificate === "" ? "tcp" : "tls"
+  return { ...defaultListener, ...shared, name: httpTable(listener), type }
+}

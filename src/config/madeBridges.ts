@@ -1,0 +1,77 @@
+// Bridges that an operator has made while the broker runs, with `emqttd ctl bridges start NODE TOPIC`. They carry one
+// topic filter to one address, as those of the original emqttd did. The store keeps what was asked for, and this file
+// makes the settings of a bridge of it. Pure.
+import { createHash } from "node:crypto"
+import { dialAddress } from "../platform/dialAddress.ts"
+import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./sections/bridges.ts"
+import type { Settings } from "./Settings.ts"
+
+export interface MadeBridge {
+  readonly address: string
+  readonly topic: string
+  readonly qos: 0 | 1 | 2
+  /** Put before and behind the topic at the peer. */
+  readonly prefix: string
+  readonly suffix: string
+  /** How many messages may wait for the peer. */
+  readonly queue: number
+}
+
+/**
+ * The address of a node: `name@host`, `host:port`, an IP address, a host name with a dot, or an address as in the
+ * settings. Undefined: the text is the name of a node at most.
+ */
+export const addressOfNode = (node: string): string | undefined => {
+  const place = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`
+  const isAddress = /[.:@]/.test(node) || node === "localhost"
+  return isAddress && typeof dialAddress(place) !== "string" ? place : undefined
+}
+
+/** The name says what the bridge is for. Its end keeps two names apart that are equal without their special characters. */
+export const madeBridgeName = ({ address, topic }: Pick<MadeBridge, "address" | "topic">): string => {
+  const place = dialAddress(address)
+  const plain = (text: string) => text.replace(/[^A-Za-z0-9]+/g, "-").replace(/^-|-$/g, "").slice(0, 24)
+  const sum = createHash("sha256").update(`${address} ${topic}`).digest("hex")
+  const host = typeof place === "string" ? "" : `${place.host} ${place.port}`
+  return `${plain(topic) || "all"}-to-${plain(host)}-${sum.slice(0, 6)}`
+}
+
+export const settingsOfMade = (made: MadeBridge): BridgeSettings => ({
+  ...bridgeDefaults,
+  name: madeBridgeName(made),
+  addresses: [made.address],
+  queueMessages: made.queue,
+  topics: [{
+    ...bridgeTopicDefaults,
+    filter: made.topic,
+    qos: made.qos,
+    remotePrefix: made.prefix,
+    remoteSuffix: made.suffix
+  }]
+})
+
+/** The settings with the bridges that were made. Those of the settings count first. */
+export const withMadeBridges = (settings: Settings, made: ReadonlyArray<MadeBridge>): Settings => {
+  if (made.length === 0) return settings
+  const names = new Set(settings.bridges.map(({ name }) => name))
+  const more = made.map(settingsOfMade).filter(({ name }) => !names.has(name))
+  return { ...settings, bridges: [...settings.bridges, ...more] }
+}
+
+export const encodeMade = (made: MadeBridge): string => JSON.stringify(made)
+
+/** Returns undefined for a text that a later version has written. */
+export const decodeMade = (text: string): MadeBridge | undefined => {
+  try {
+    const read: unknown = JSON.parse(text)
+    return isMade(read) ? read : undefined
+  } catch {
+    return undefined
+  }
+}
+
+const isMade = (value: unknown): value is MadeBridge => {
+  const { address, prefix, qos, queue, suffix, topic } = Object(value)
+  return [address, prefix, suffix, topic].every((text) => typeof text === "string") &&
+    [0, 1, 2].includes(qos) && Number.isInteger(queue) && queue > 0
+}

@@ -1,0 +1,38 @@
+// Recognises the settings files of other MQTT brokers, so that an error can name the command that converts them. Pure.
+
+export type OtherBroker = "mosquitto" | "emq" | "emqttd" | "emqx"
+
+/** The names by which people know these files. */
+export const otherBrokerNames: { readonly [Kind in OtherBroker]: string } = {
+  mosquitto: "Mosquitto",
+  emq: "EMQ 2 to EMQX 4 (emq.conf)",
+  emqttd: "the original emqttd (Erlang terms)",
+  emqx: "EMQX 5 and later"
+}
+
+const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
+  ["emqttd", /^\s*\[\s*\{\s*(?:kernel|sasl|emqttd|lager|esockd|mnesia|ssl)\s*,/],
+  [
+    "emq",
+    /^[ \t]*(?:listener\.(?:tcp|ssl|ws|wss)\.\w+|mqtt\.\w+(?:\.\w+)*|node\.cookie|cluster\.discovery|allow_anonymous|acl_nomatch)[ \t]*=/m
+  ],
+  [
+    "emqx",
+    /^[ \t]*(?:node|cluster|mqtt|dashboard|authentication|authorization|listeners(?:\.\w+)*)[ \t]*(?:=[ \t]*)?[{[][ \t]*$/m
+  ],
+  ["emqx", /^[ \t]*listeners\.(?:tcp|ssl|ws|wss)\.\w+\.(?:bind|enable)\b/m],
+  [
+    "mosquitto",
+    /^(?:# Config file for mosquitto)|^[ \t]*(?:listener \d+|port \d+|allow_anonymous (?:true|false)|persistence (?:true|false)|per_listener_settings (?:true|false)|(?:password_file|acl_file|include_dir|pid_file|log_dest|log_type|persistence_location|connection) \S)/m
+  ]
+]
+
+/**
+ * Returns undefined for other files. Call it only for files that are not valid settings of emqttd, because some lines
+ * are valid in both.
+ */
+export const otherBroker = (text: string): OtherBroker | undefined => {
+  if (/^[ \t]*\[{1,2}[\w.-]+\]/m.test(text)) return undefined // a table of TOML
+  const withoutErlangComments = text.replace(/^[ \t]*%.*$/gm, "")
+  return signs.find(([kind, sign]) => sign.test(kind === "emqttd" ? withoutErlangComments : text))?.[0]
+}

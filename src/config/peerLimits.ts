@@ -1,0 +1,145 @@
+// What the cloud services among the peers of bridges accept, as their documentation says. The check of the settings
+// refuses what can never work, and the connection of a bridge respects the rest. Plain data without I/O.
+// Invariant: a limit that an MQTT 5 peer names in CONNACK takes precedence over the one here.
+import { levelsOf } from "../mqtt/Topic.ts"
+import type { BridgePeer } from "./sections/bridges.ts"
+
+/** `Infinity` = no known limit. */
+export interface PeerLimits {
+  /** The name for messages. "" = any broker. */
+  readonly service: string
+  /** False = the service only speaks MQTT 3.1.1. */
+  readonly speaksMqtt5: boolean
+  /** True = it accepts no connection without TLS. */
+  readonly needsTls: boolean
+  /**
+   * The ALPN protocols that MQTT without WebSocket needs on port 443: with a client certificate, and without one.
+   * "" = none.
+   */
+  readonly alpnOfPort443: { readonly withCertificate: string; readonly withoutCertificate: string }
+  readonly maximumQoS: 0 | 1 | 2
+  readonly maxPayloadBytes: number
+  readonly maxPacketBytes: number
+  readonly maxTopicBytes: number
+  readonly maxTopicLevels: number
+  /** Topics that begin like this may have more levels: those of the matched text do not count. */
+  readonly uncountedLevels: RegExp | undefined
+  readonly maxClientIdBytes: number
+  /** Topic filters in one SUBSCRIBE, and all those of a connection. */
+  readonly maxFiltersPerSubscribe: number
+  readonly maxFilters: number
+  /** QoS 1 and 2 messages that the service has not acknowledged yet. */
+  readonly maxUnacknowledged: number
+  /** PUBLISH packets a second on one connection. */
+  readonly maxPublishRate: number
+  readonly maxKeepAliveSeconds: number
+  /** Connections that one bridge can have at the same time. */
+  readonly maxConnections: number
+  /** False = the bridge has to send its messages without RETAIN. */
+  readonly retainAvailable: boolean
+  readonly willAvailable: boolean
+  /** True = worth a try with 3.1.1. The peer then does not send the bridge its own messages. */
+  readonly knowsBridgeBit: boolean
+}
+
+const noLimits: PeerLimits = {
+  service: "",
+  speaksMqtt5: true,
+  needsTls: false,
+  alpnOfPort443: { withCertificate: "", withoutCertificate: "" },
+  maximumQoS: 2,
+  maxPayloadBytes: Infinity,
+  maxPacketBytes: Infinity,
+  maxTopicBytes: 65_535,
+  maxTopicLevels: Infinity,
+  uncountedLevels: undefined,
+  maxClientIdBytes: 65_535,
+  maxFiltersPerSubscribe: Infinity,
+  maxFilters: Infinity,
+  maxUnacknowledged: 65_535,
+  maxPublishRate: Infinity,
+  maxKeepAliveSeconds: 65_535,
+  maxConnections: Infinity,
+  retainAvailable: true,
+  willAvailable: true,
+  knowsBridgeBit: true
+}
+
+const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
+  "": noLimits,
+  // https://docs.aws.amazon.com/general/latest/gr/iot-core.html#message-broker-limits
+  // https://docs.aws.amazon.com/iot/latest/developerguide/protocols.html (ports and ALPN)
+  "aws": {
+    ...noLimits,
+    service: "AWS IoT Core",
+    needsTls: true,
+    alpnOfPort443: { withCertificate: "x-amzn-mqtt-ca", withoutCertificate: "mqtt" },
+    maximumQoS: 1,
+    maxPayloadBytes: 128 * 1024,
+    maxTopicBytes: 256,
+    maxTopicLevels: 8,
+    uncountedLevels: /^\$aws\/rules\/[^/]+\//i,
+    maxClientIdBytes: 128,
+    maxFiltersPerSubscribe: 8,
+    maxFilters: 50,
+    maxUnacknowledged: 100,
+    maxPublishRate: 100,
+    maxKeepAliveSeconds: 1200,
+    knowsBridgeBit: false
+  },
+  // https://learn.microsoft.com/azure/iot/iot-mqtt-connect-to-iot-hub
+  // https://learn.microsoft.com/azure/iot-hub/iot-hub-devguide-quotas-throttling
+  // Its limits of messages a second apply to the whole hub and depend on what was paid for.
+  "azure-iot-hub": {
+    ...noLimits,
+    service: "Azure IoT Hub",
+    speaksMqtt5: false,
+    needsTls: true,
+    maximumQoS: 1,
+    maxPayloadBytes: 256 * 1024,
+    maxClientIdBytes: 128,
+    maxFilters: 5,
+    maxKeepAliveSeconds: 1177,
+    maxConnections: 1,
+    retainAvailable: false,
+    knowsBridgeBit: false
+  },
+  // https://learn.microsoft.com/azure/event-grid/mqtt-support
+  // https://learn.microsoft.com/azure/event-grid/quotas-limits
+  // https://learn.microsoft.com/azure/event-grid/mqtt-retain
+  "event-grid": {
+    ...noLimits,
+    service: "Azure Event Grid",
+    needsTls: true,
+    maximumQoS: 1,
+    maxPayloadBytes: 512 * 1024,
+    maxPacketBytes: 512 * 1024,
+    maxTopicBytes: 256,
+    maxTopicLevels: 8,
+    maxClientIdBytes: 128,
+    maxFiltersPerSubscribe: 10,
+    maxFilters: 50,
+    maxUnacknowledged: 1000,
+    maxPublishRate: 1000,
+    maxKeepAliveSeconds: 1160,
+    knowsBridgeBit: false
+  },
+  // https://docs.hivemq.com/hivemq-cloud/ and https://community.hivemq.com/t/frequently-asked-questions-hivemq-cloud/514
+  // It supports all of MQTT. The packet size depends on the plan, and CONNACK names it.
+  "hivemq-cloud": { ...noLimits, service: "HiveMQ Cloud", needsTls: true, knowsBridgeBit: false }
+}
+
+export const peerLimits = (peer: BridgePeer): PeerLimits => limits[peer]
+
+/** Returns why the peer will never accept this topic or filter, such as "more than 8 levels". */
+export const topicFault = (
+  { maxTopicBytes, maxTopicLevels, uncountedLevels }: PeerLimits,
+  topic: string
+): string | undefined => {
+  if (topic.length * 3 > maxTopicBytes && Buffer.byteLength(topic) > maxTopicBytes) {
+    return `longer than ${maxTopicBytes} bytes`
+  }
+  if (maxTopicLevels === Infinity || levelsOf(topic) <= maxTopicLevels) return undefined
+  const counted = uncountedLevels === undefined ? topic : topic.replace(uncountedLevels, "")
+  return levelsOf(counted) <= maxTopicLevels ? undefined : `more than ${maxTopicLevels} levels`
+}

@@ -1,0 +1,15 @@
+// Facts about this process and its user from the environment, to judge a data directory and its links. The threads of
+// the store also load this file, so it has few imports.
+import { existsSync } from "node:fs"
+import type { ProcessFacts } from "../platform/directoryOwner.ts"
+import type { Environment } from "./environment.ts"
+
+/** Used by platform/directoryOwner.ts to decide whether a data directory is safe. */
+export const processFacts = (environment: Environment = process.env): ProcessFacts => {
+  const sudoUser = Number(environment["SUDO_UID"] || NaN)
+  const marks = ["/.dockerenv", "/run/.containerenv"]
+  return {
+    sudoUser: Number.isInteger(sudoUser) ? sudoUser : undefined,
+    isContainer: process.pid === 1 || environment["KUBERNETES_SERVICE_HOST"] !== undefined || marks.some(existsSync)
+  }
+}

@@ -1,0 +1,42 @@
+// Reads a text file that a person wrote: settings, rules, lists of users and clients.
+// Invariant: an error is one line with the file, the line number if there is one, and the cause.
+import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
+import { decodeText, type EncodingFault } from "./decodeText.ts"
+
+export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
+  readonly message: string
+  readonly why: "missing" | "unreadable" | "encoding"
+}> {}
+
+/** In the result every line ends in "\n". */
+export const readTextFile = Effect.fnUntraced(function* (
+  file: string,
+  decode: (bytes: Uint8Array) => Result.Result<string, EncodingFault> = decodeText
+): Effect.fn.Return<string, TextFileUnreadable, FileSystem.FileSystem> {
+  const fs = yield* FileSystem.FileSystem
+  const bytes = yield* fs.readFile(file).pipe(
+    Effect.mapError((error) =>
+      new TextFileUnreadable({
+        message: `${file}: ${reasonOf(error)}`,
+        why: error.reason._tag === "NotFound" ? "missing" : "unreadable"
+      })
+    )
+  )
+  const text = decode(bytes)
+  if (Result.isSuccess(text)) return text.success
+  const { line, message } = text.failure
+  return yield* new TextFileUnreadable({ message: `${file}:${line}: ${message}`, why: "encoding" })
+})
+
+const reasonOf = ({ reason }: PlatformError.PlatformError): string => {
+  switch (reason._tag) {
+    case "NotFound":
+      return "no such file"
+    case "PermissionDenied":
+      return "permission denied"
+    default: {
+      const code = reason.cause instanceof Error && "code" in reason.cause ? String(reason.cause.code) : undefined
+      return code === "EISDIR" ? "is a directory" : `cannot be read (${code ?? reason.message})`
+    }
+  }
+}

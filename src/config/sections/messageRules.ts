@@ -1,0 +1,68 @@
+// `[message_rules.<name>]`: SQL that picks messages and events, and what happens with its results.
+import { choice, duration, integer, mqttText, size, text, truth } from "../settingCodecs.ts"
+import type { Fields } from "../table.ts"
+import type { WhenQueueFull } from "./queue.ts"
+
+export interface MessageRuleSettings {
+  /** The name in `[message_rules.<name>]`: letters, digits, `_` and `-`. */
+  readonly name: string
+  readonly enabled: boolean
+  readonly sql: string
+  /** The table [sinks.<name>] that gets the results. "" = they are published again, under `publishTopic`. */
+  readonly sink: string
+  /**
+   * What the sink gets, with placeholders such as ${temp}: a statement of a database, a command of Redis, a line of
+   * InfluxDB, the body of an HTTP request, or the payload of the new message. "" = the result as JSON.
+   */
+  readonly template: string
+  readonly publishTopic: string
+  readonly publishQoS: 0 | 1 | 2
+  readonly publishRetain: boolean
+  /** True = what matches is on disk before its publisher gets the acknowledgement, and stays until it is written. */
+  readonly keep: boolean
+  /** Only results that differ from the last one of the same topic. */
+  readonly onChange: boolean
+  /** At most one result for each topic in this time. 0 = all. */
+  readonly everyMillis: number
+  /** The limits of what waits for the sink. */
+  readonly queueMessages: number
+  readonly queueBytes: number
+  readonly whenFull: WhenQueueFull
+  /** A message that has waited longer is dropped. */
+  readonly maxAgeMillis: number
+}
+
+export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
+  enabled: true,
+  sink: "",
+  template: "",
+  publishTopic: "",
+  publishQoS: 1,
+  publishRetain: false,
+  keep: true,
+  onChange: false,
+  everyMillis: 0,
+  queueMessages: 10_000_000,
+  queueBytes: 10 * 1024 ** 3,
+  whenFull: "drop_oldest",
+  maxAgeMillis: Infinity
+}
+
+const anyText = text("a text", (value) => !value.includes("\0"))
+
+export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
+  enabled: ["enabled", truth],
+  sql: ["sql", anyText],
+  sink: ["sink", anyText],
+  template: ["template", anyText],
+  publishTopic: ["publish_topic", mqttText],
+  publishQoS: ["publish_qos", choice([0, 1, 2])],
+  publishRetain: ["publish_retain", truth],
+  keep: ["keep", truth],
+  onChange: ["on_change", truth],
+  everyMillis: ["every", duration({ minimum: "10ms", maximum: "30d", zero: true })],
+  queueMessages: ["queue_messages", integer(1, 100_000_000)],
+  queueBytes: ["queue_bytes", size(64 * 1024, 16 * 1024 ** 4)],
+  whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
+  maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })]
+}

@@ -1,0 +1,51 @@
+// The parts of the broker that connections use: all that sessions use, and access control. The app makes this record
+// once, and each listener gets a copy with the settings of its zone.
+import type { AuthenticationInForce } from "../access/authentication/Authentication.ts"
+import type { Bans } from "../access/bans/Bans.ts"
+import type { Scram } from "../access/scram/Scram.ts"
+import type { Settings } from "../config/Settings.ts"
+import { zonedSettings } from "../config/zonedSettings.ts"
+import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
+import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
+import type { ClientHooks } from "./ClientHooks.ts"
+import type { Presence } from "../session/Presence.ts"
+import type { SessionServices } from "../session/SessionServices.ts"
+
+export interface ConnectionServices extends SessionServices {
+  readonly authentication: AuthenticationInForce
+  readonly scram: Scram
+  readonly bans: Bans
+  readonly arena: Arena
+  readonly publishLimits: PublishLimits
+  /** Called when clients connect and disconnect. Null: `sys.presence` is off. */
+  readonly presence: Presence | null
+  /** The plugins of this node put their hooks here. */
+  readonly clientHooks: ClientHooks
+}
+
+export const publishLimitsOf = ({ connection }: Settings): PublishLimits => ({
+  maximumTopicAlias: connection.topicAliasMaximum,
+  maximumTopicLevels: connection.maxTopicLevels,
+  maximumTopicLength: connection.maxTopicLength
+})
+
+/** `settings` are the settings of the node. */
+export const zonedConnectionServices = (
+  services: ConnectionServices,
+  settings: Settings,
+  zone: string
+): ConnectionServices => {
+  const zoned = zonedSettings(settings, zone)
+  return {
+    ...services,
+    zone,
+    settings: zoned,
+    publishLimits: publishLimitsOf(zoned),
+    drops: services.zoneDrops.of(zone)
+  }
+}
+
+export const outletFor = (
+  socket: OutletSocket,
+  { arena, counters, memory, scheduler, settings }: ConnectionServices
+): Outlet => new Outlet(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)

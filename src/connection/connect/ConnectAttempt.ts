@@ -1,0 +1,198 @@
+// One CONNECT until its CONNACK: what the checks (checks.ts) have found out about the client, and the question to
+// authentication. The connection drops it with CONNACK, so passwords and wills do not stay in memory. Invariant:
+// authentication is asked once, and no longer than the client stays.
+import {
+  type Authentication,
+  type Awaited,
+  chainFor,
+  type Verdict
+} from "../../access/authentication/Authentication.ts"
+import { checkedUserName, type Credentials } from "../../access/authentication/Authenticator.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
+import type { ListenerSettings } from "../../config/Settings.ts"
+import type { Auth, Connect } from "../../mqtt/Packet.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { TcpSocket } from "../../platform/Tcp.ts"
+import type { ConnectionServices } from "../ConnectionServices.ts"
+import type { Refusal } from "../Refusal.ts"
+import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
+
+/** The connection that has sent the CONNECT. */
+export interface Connecting {
+  readonly services: Pick<
+    ConnectionServices,
+    "authentication" | "bans" | "clientHooks" | "counters" | "log" | "scheduler" | "scram" | "settings"
+  >
+  readonly socket: Pick<TcpSocket, "remoteAddress" | "peerCertificate">
+  /** Set if the listener refuses this client. */
+  readonly refusal: Refusal | undefined
+  wake(): void
+}
+
+type Allowed = Extract<Verdict, { readonly _tag: "Allow" }>
+
+/**
+ * `Awaited` and `Send` say that the answer comes later: from an authenticator, or from the client in an AUTH packet.
+ */
+type Answer = Verdict | EnhancedStep | Awaited
+
+interface AskedPlugins {
+  waits: boolean
+  isAnswered: boolean
+  refusal: Refusal | undefined
+}
+
+export class ConnectAttempt {
+  readonly connection: Connecting
+  readonly listener: ListenerSettings
+  /** As the client has sent it, until a check puts in another name or will topic. */
+  connect: Connect
+  /** From the client, its certificate, the server or authentication, whichever came last. */
+  clientId: string
+  /** Undefined until authentication has checked a name. A name that the client only claims gives it no rights. */
+  userName: string | undefined = undefined
+  /** The user name in `connect` is from a certificate that the listener has verified. */
+  isNameCertified = false
+  /**
+   * For the log: the names that the client and its certificate claim. After all checks the connection puts the checked
+   * names here.
+   */
+  names: Pick<Subject, "clientId" | "userName">
+  allowed: Allowed | undefined = undefined
+  mountpoint = ""
+  expiryMillis = 0
+  keepAliveSeconds = 0
+  /** The number of checks that have passed. */
+  passed = 0
+  /** Set for a client that names an authentication method. The connection keeps it after CONNACK. */
+  enhanced: EnhancedAuth | null = null
+  /** An answer that has come later. */
+  private answer: Verdict | EnhancedStep | undefined = undefined
+  private chain: Authentication | undefined = undefined
+  private awaited: Awaited | undefined = undefined
+  /** The question to the plugins, once it was asked. `waits`: the checks go on when the answer is there. */
+  private asked: AskedPlugins | undefined = undefined
+
+  constructor(packet: Connect, listener: ListenerSettings, connection: Connecting) {
+    this.connect = packet
+    this.clientId = packet.clientId
+    this.names = { clientId: packet.clientId, userName: packet.username }
+    this.listener = listener
+    this.connection = connection
+  }
+
+  /** Asks who the client is. The check calls this again when a later answer is there. */
+  authenticate(): Answer {
+    if (this.answer === undefined) return this.ask()
+    this.awaited = undefined
+    return this.asOfNow(this.answer)
+  }
+
+  /** Asks the plugins whether the client may come in. The check calls this again when a later answer is there. */
+  askPlugins(): Refusal | Awaited | undefined {
+    const { clientHooks } = this.connection.services
+    if (this.asked === undefined) {
+      if (clientHooks.connecting === null) return undefined
+      const asked: AskedPlugins = this.asked = { waits: false, isAnswered: false, refusal: undefined }
+      clientHooks.connecting(this.subject, (refusal) => {
+        asked.refusal = refusal
+        asked.isAnswered = true
+        if (asked.waits) this.connection.wake()
+      })
+    }
+    this.asked.waits = !this.asked.isAnswered
+    return this.asked.waits ? { _tag: "Awaited", cancel: () => {} } : this.asked.refusal
+  }
+
+  /** The client has answered in an exchange of AUTH packets. Throws ProtocolError. */
+  onAuth(packet: Auth): void {
+    this.answer = this.enhanced?.onAuth(packet)
+  }
+
+  /** An authenticator or a plugin has not answered yet. */
+  get isAwaited(): boolean {
+    if (this.asked !== undefined) return this.asked.waits && !this.asked.isAnswered
+    return this.awaited !== undefined && this.answer === undefined
+  }
+
+  /** An authenticator or a plugin has answered, and the checks have not gone on yet. */
+  get isAnswered(): boolean {
+    if (this.asked !== undefined) return this.asked.waits && this.asked.isAnswered
+    return this.awaited !== undefined && this.answer !== undefined
+  }
+
+  /** The client id that the client or its certificate gives. "": the broker has made one. */
+  get claimedId(): string {
+    return this.connect.clientId === "" ? "" : this.names.clientId
+  }
+
+  /** The connection is over. */
+  cancel(): void {
+    this.awaited?.cancel()
+    this.awaited = undefined
+  }
+
+  /** The client as the access rules see it. */
+  get subject(): Subject {
+    const { allowed, clientId, connect, connection: { socket }, listener, userName } = this
+    return {
+      clientId,
+      userName,
+      address: socket.remoteAddress,
+      listener: listener.name,
+      certificateName: socket.peerCertificate?.commonName,
+      superuser: allowed?.superuser === true,
+      isBridge: connect.bridge,
+      rules: allowed?.rules,
+      by: allowed?.by
+    }
+  }
+
+  private ask(): Answer {
+    const { connect, connection: { services }, credentials } = this
+    this.names = credentials
+    if (connect.authenticationMethod !== undefined) {
+      this.enhanced = new EnhancedAuth(connect.authenticationMethod, services, { connect, credentials })
+      return this.enhanced.begin()
+    }
+    const chain = chainFor(services.authentication, this.listener.name)
+    const answer = chain.ask(credentials, (verdict) => {
+      this.answer = verdict
+      this.connection.wake()
+    })
+    if (answer._tag === "Awaited") {
+      this.chain = chain
+      this.awaited = answer
+    }
+    return answer
+  }
+
+  private get credentials(): Credentials {
+    const { clientId, connect, connection: { socket }, isNameCertified, listener } = this
+    const certificate = socket.peerCertificate
+    return {
+      clientId,
+      assigned: connect.clientId === "",
+      userName: connect.username,
+      isNameCertified,
+      password: connect.password,
+      address: socket.remoteAddress,
+      listener: listener.name,
+      certificateName: certificate?.commonName,
+      certificateSubject: certificate?.distinguishedName,
+      protocolVersion: connect.protocolVersion
+    }
+  }
+
+  /** A reload may have replaced the chain while it was answering. Then the new chain has to agree. */
+  private asOfNow(answer: Verdict | EnhancedStep): Verdict | EnhancedStep {
+    const chain = chainFor(this.connection.services.authentication, this.listener.name)
+    if (answer._tag !== "Allow" || this.chain === undefined || chain === this.chain) return answer
+    const { credentials } = this
+    const { by, superuser } = answer
+    const clientId = answer.clientId ?? credentials.clientId
+    const userName = checkedUserName(credentials, answer)
+    if (chain.stillAllows(by, { ...credentials, clientId, userName, superuser })) return answer
+    return { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason: `${by} does not allow it any more`, by: "" }
+  }
+}

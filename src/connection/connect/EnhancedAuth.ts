@@ -1,0 +1,181 @@
+// Enhanced authentication of MQTT 5 (section 4.12) for one connection: the exchange of AUTH packets at CONNECT, and the
+// re-authentication of a connected client. The connection sends the packets. Invariants: one exchange runs at a time,
+// each with the method of CONNECT. A client that proves another name than at CONNECT is disconnected.
+import { randomUUID } from "node:crypto"
+import { type Authentication, chainFor, type Verdict } from "../../access/authentication/Authentication.ts"
+import type { Credentials } from "../../access/authentication/Authenticator.ts"
+import { offersScram } from "../../access/scram/Scram.ts"
+import type { ScramExchange } from "../../access/scram/ScramExchange.ts"
+import { encodeAuth } from "../../mqtt/encodeControl.ts"
+import type { Auth, Connect, ControlPacket } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { ConnectionServices } from "../ConnectionServices.ts"
+import type { Refusal } from "../Refusal.ts"
+
+/** The client gets this AUTH packet, and has to answer it unless the exchange is over. */
+export interface AuthToSend {
+  readonly _tag: "Send"
+  readonly bytes: Uint8Array
+}
+
+/** A verdict ends the exchange at CONNECT. */
+export type EnhancedStep = AuthToSend | Verdict | Refusal & { readonly _tag: "Refused" }
+
+type Needs = Pick<ConnectionServices, "authentication" | "counters" | "log" | "scheduler" | "scram" | "settings">
+
+/** The data of the client from its CONNECT. */
+interface Claims {
+  readonly connect: Connect
+  readonly credentials: Credentials
+}
+
+/** The client is told the same for every fault. The log has the reason. */
+const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" }
+
+export class EnhancedAuth {
+  readonly method: string
+  /** The server's last data of the exchange at CONNECT. CONNACK carries it [MQTT5-4.12.0-5]. */
+  lastData: Uint8Array | undefined
+  /** In ms. A re-authentication that has begun has to be over by then. */
+  dueAt = Infinity
+  private readonly services: Needs
+  private claims: Claims
+  private exchange: ScramExchange | undefined
+  /** The name that the client has proved at CONNECT. Undefined: that exchange is not over. */
+  private name: string | undefined
+
+  constructor(method: string, services: Needs, claims: Claims) {
+    this.method = method
+    this.services = services
+    this.claims = claims
+  }
+
+  private get chain(): Authentication {
+    return chainFor(this.services.authentication, this.claims.credentials.listener)
+  }
+
+  /** Returns undefined if the listener does not offer the method. */
+  private newExchange(): ScramExchange | undefined {
+    const { scram, settings } = this.services
+    return offersScram(settings, this.claims.credentials.listener) ? scram.begin(this.method) : undefined
+  }
+
+  /** Begins the exchange at CONNECT. */
+  begin(): EnhancedStep {
+    const paused = this.chain.pauseOf(this.claims.credentials)
+    if (paused !== undefined) {
+      return { _tag: "Refused", reasonCode: paused.reasonCode, reason: paused.reason, told: "Server Busy" }
+    }
+    this.exchange = this.newExchange()
+    if (this.exchange !== undefined) return this.take(this.claims.connect.authenticationData)
+    const reason =
+      `authentication method ${this.method} is not offered (auth_scram.mechanisms, listeners.*.authentication)`
+    // [MQTT5-4.12.0-1]
+    const told = "Bad authentication method"
+    return { _tag: "Refused", reasonCode: ReasonCode.BadAuthenticationMethod, reason, told }
+  }
+
+  onAuth({ authenticationData, authenticationMethod, reasonCode }: Auth): EnhancedStep {
+    // [MQTT5-4.12.0-5] [MQTT5-4.12.1-1] the method of CONNECT, always
+    if (authenticationMethod !== this.method) {
+      throw protocolError("MQTT5-4.12.0-5", "AUTH with another method than CONNECT's")
+    }
+    if (this.exchange !== undefined) {
+      // [MQTT5-4.12.0-3]
+      if (reasonCode === ReasonCode.ContinueAuthentication) return this.take(authenticationData)
+      throw protocolError("MQTT5-4.12.0-3", "an AUTH that starts a new exchange before the current one has ended")
+    }
+    if (reasonCode !== ReasonCode.ReAuthenticate) {
+      throw protocolError("MQTT5-4.12.1-1", "an AUTH that continues what has not begun")
+    }
+    this.exchange = this.newExchange()
+    this.dueAt = this.services.scheduler.now + this.services.settings.authentication.timeoutMillis
+    return this.take(authenticationData)
+  }
+
+  /** The client has begun a re-authentication and has not finished it in time. */
+  late(): EnhancedStep {
+    return this.fail(this.name, "re-authentication not over within authentication.timeout")
+  }
+
+  private take(data: Uint8Array | undefined): EnhancedStep {
+    const step = this.exchange?.take(data)
+    if (step === undefined) return failed
+    // [MQTT5-4.12.0-2] AUTH 0x18 as long as there is more to say
+    if (step._tag === "Challenge") return this.send(ReasonCode.ContinueAuthentication, step.data)
+    this.exchange = undefined
+    this.dueAt = Infinity
+    const fault = step._tag === "Failure" ? step.reason : this.faultOf(step.userName)
+    if (step._tag === "Failure" || fault !== undefined) return this.fail(step.userName, fault)
+    const { counters, scram } = this.services
+    counters.authentications_allowed_total++
+    if (this.name !== undefined) return this.send(ReasonCode.Success, step.data)
+    this.name = step.userName
+    this.lastData = step.data
+    this.claims = withoutContent(this.claims)
+    const userName = this.isByClientId ? undefined : step.userName
+    const superuser = scram.isSuperuser(step.userName)
+    return { _tag: "Allow", superuser, userName, by: this.method }
+  }
+
+  private get isByClientId(): boolean {
+    return this.services.settings.auth_users.key === "client_id"
+  }
+
+  /** The proof was right. Returns a reason if it proves another name than the client's. */
+  private faultOf(name: string): string | undefined {
+    const { connect: { username }, credentials: { clientId } } = this.claims
+    // [MQTT5-4.12.1-2] A client keeps the name of its CONNECT.
+    if (this.name !== undefined) return name === this.name ? undefined : "another name than at CONNECT"
+    if (this.isByClientId) return name === clientId ? undefined : "another name than the client id"
+    return username === undefined || name === username ? undefined : "another name than the user name of CONNECT"
+  }
+
+  /** [MQTT5-4.12.0-4] [MQTT5-4.12.1-2] */
+  private fail(userName: string | undefined, reason: string | undefined): EnhancedStep {
+    const { counters, log } = this.services
+    const { address, clientId } = this.claims.credentials
+    counters.authentications_denied_total++
+    // The random text makes each exchange count as another guess, because no two exchanges are the same.
+    this.chain.countGuess(this.claims.credentials, randomUUID())
+    log.warning("enhanced authentication failed", () => ({
+      client_id: clientId,
+      user_name: userName,
+      address,
+      method: this.method,
+      reason
+    }))
+    return failed
+  }
+
+  private send(reasonCode: number, authenticationData: Uint8Array): EnhancedStep {
+    // [MQTT5-4.12.0-5]
+    const bytes = encodeAuth(reasonCode, { authenticationMethod: this.method, authenticationData })
+    if (bytes.length <= this.claims.connect.maximumPacketSize) return { _tag: "Send", bytes }
+    // [MQTT5-3.1.2-24]
+    return { _tag: "Refused", reasonCode: ReasonCode.PacketTooLarge, reason: "AUTH is larger than the client takes" }
+  }
+}
+
+/**
+ * Later exchanges need the names only. The will and the password must not stay in memory for the life of the
+ * connection.
+ */
+const withoutContent = ({ connect, credentials }: Claims): Claims => ({
+  connect: { ...connect, will: undefined, password: undefined, authenticationData: undefined, userProperties: [] },
+  credentials: { ...credentials, password: undefined }
+})
+
+/** [MQTT5-3.1.2-30] Before CONNACK the client may send AUTH and DISCONNECT only. Throws ProtocolError. */
+export const onlyAuth = (packet: ControlPacket): ControlPacket => {
+  if (packet._tag === "Auth" || packet._tag === "Disconnect") return packet
+  throw protocolError("MQTT5-3.1.2-30", `${packet._tag} while it is authenticated`)
+}
+
+/** [MQTT5-4.12.0-7] */
+export const withoutMethod = (): ProtocolError =>
+  protocolError("MQTT5-4.12.0-7", "AUTH without an authentication method in CONNECT")
+
+const protocolError = (clause: string, message: string): ProtocolError =>
+  new ProtocolError(ReasonCode.ProtocolError, clause, message)

@@ -1,0 +1,227 @@
+// Every CONNECT passes these checks, from top to bottom. A check returns the refusal that the client gets, or nothing.
+// It may also write into the attempt what later checks and the session need. The decoder has refused wrong protocol
+// names, levels and flags before (mqtt/decodeConnect.ts).
+import { randomUUID } from "node:crypto"
+import type { Awaited } from "../../access/authentication/Authentication.ts"
+import { checkedUserName } from "../../access/authentication/Authenticator.ts"
+import { isOfBridge } from "../../config/bridgeNames.ts"
+import { isOfRule } from "../../config/ruleNames.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { levelsOf } from "../../mqtt/Topic.ts"
+import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
+import type { Refusal } from "../Refusal.ts"
+import { expiryOfInterval } from "../sessionExpiry.ts"
+import type { ConnectAttempt } from "./ConnectAttempt.ts"
+import type { AuthToSend } from "./EnhancedAuth.ts"
+
+/** `Awaited` and `Send` stop the list until authentication has an answer. Then the same check runs again. */
+export type CheckResult = Refusal | Awaited | AuthToSend | undefined
+
+type Check = (attempt: ConnectAttempt) => CheckResult
+
+export const connectChecks: ReadonlyArray<Check> = [
+  checkPlace,
+  checkAddress,
+  takeCertificateName,
+  checkClientIdLength,
+  assignClientId,
+  checkWillQoS,
+  checkWillRetain,
+  checkWillTopic,
+  checkBans, // of the client id and the address
+  authenticate,
+  checkGivenClientId,
+  checkBans, // of the names that authentication has checked, and because the answer may have taken time
+  askPlugins,
+  chooseMountpoint,
+  mountWill,
+  limitSessionExpiry,
+  limitKeepAlive
+]
+
+/** Runs the checks that are left. Returns undefined when all have passed: then the client may have its session. */
+export const checkConnect = (attempt: ConnectAttempt): CheckResult => {
+  for (; attempt.passed < connectChecks.length; attempt.passed++) {
+    const result = connectChecks[attempt.passed]?.(attempt)
+    if (result !== undefined) return result
+  }
+  return undefined
+}
+
+/**
+ * The listener has checked limits, overload and shutdown when it accepted the socket. If it refused the client, the
+ * client gets the reason now.
+ */
+function checkPlace({ connection }: ConnectAttempt): CheckResult {
+  return connection.refusal
+}
+
+/**
+ * The address is unknown if the client disconnected at once. Such a client is refused, because the rules about
+ * addresses cannot be checked.
+ */
+function checkAddress({ connection: { socket } }: ConnectAttempt): CheckResult {
+  return socket.remoteAddress === "" ? refuse(ReasonCode.NotAuthorized, "its address is not known any more") : undefined
+}
+
+/** `listeners.*.certificate_as`: the name in the certificate replaces the one in CONNECT. */
+function takeCertificateName(attempt: ConnectAttempt): CheckResult {
+  const { connect, connection: { socket: { peerCertificate } }, listener: { certificateAs, clientCertificate } } =
+    attempt
+  if (certificateAs === "none") return undefined
+  if (peerCertificate === undefined) {
+    return clientCertificate === "required"
+      ? refuse(ReasonCode.NotAuthorized, "the client certificate is not known any more")
+      : undefined
+  }
+  const name = certificateAs.endsWith("_cn") ? peerCertificate.commonName : peerCertificate.distinguishedName
+  if (name === undefined || name === "") {
+    return refuse(ReasonCode.NotAuthorized, `no name in the client certificate for ${certificateAs}`)
+  }
+  attempt.isNameCertified = certificateAs.startsWith("user_name")
+  attempt.connect = attempt.isNameCertified ? { ...connect, username: name } : { ...connect, clientId: name }
+  return undefined
+}
+
+/**
+ * A client id may have more than 23 bytes and any characters [MQTT-3.1.3-5] [MQTT5-3.1.3-5]. Above the limit it is
+ * refused [MQTT-3.1.3-9] [MQTT5-3.1.3-8].
+ */
+function checkClientIdLength({ connect, connection }: ConnectAttempt): CheckResult {
+  return Buffer.byteLength(connect.clientId) > connection.services.settings.connection.maxClientIdLength
+    ? refuse(ReasonCode.ClientIdentifierNotValid, "client id longer than connection.max_client_id_length")
+    : undefined
+}
+
+/** A client without a client id gets one from the server [MQTT-3.1.3-6] [MQTT5-3.1.3-6] [MQTT5-3.1.3-7]. */
+function assignClientId(attempt: ConnectAttempt): CheckResult {
+  const { cleanStart, clientId, protocolVersion } = attempt.connect
+  // [MQTT-3.1.3-7] [MQTT-3.1.3-8] [MQTT-3.1.3-9] [MQTT31-4] A session that stays needs a client id. MQTT 3.1 always
+  // needs one.
+  if (clientId === "" && (protocolVersion === 3 || (protocolVersion === 4 && !cleanStart))) {
+    return refuse(ReasonCode.ClientIdentifierNotValid, "empty client id")
+  }
+  attempt.clientId = clientId === "" ? `emqttd-${randomUUID()}` : clientId
+  return undefined
+}
+
+/** [MQTT5-3.2.2-12] */
+function checkWillQoS({ connect: { will }, connection: { services: { settings } } }: ConnectAttempt): CheckResult {
+  return will !== undefined && will.qos > settings.connection.maximumQoS
+    ? refuse(ReasonCode.QoSNotSupported, "QoS of the will above connection.maximum_qos")
+    : undefined
+}
+
+/** [MQTT5-3.2.2-13] */
+function checkWillRetain({ connect: { will }, connection: { services: { settings } } }: ConnectAttempt): CheckResult {
+  return will?.retain === true && !settings.connection.retainAvailable
+    ? refuse(ReasonCode.RetainNotSupported, "a retained will, and connection.retain_available is false")
+    : undefined
+}
+
+function checkWillTopic({ connect: { will }, connection: { services: { settings } } }: ConnectAttempt): CheckResult {
+  const { maxTopicLength, maxTopicLevels } = settings.connection
+  if (will === undefined) return undefined
+  return levelsOf(will.topic) > maxTopicLevels || Buffer.byteLength(will.topic) > maxTopicLength
+    ? refuse(
+      ReasonCode.TopicNameInvalid,
+      "the will topic is above connection.max_topic_levels or connection.max_topic_length"
+    )
+    : undefined
+}
+
+function checkBans({ clientId, connection: { services, socket }, userName }: ConnectAttempt): CheckResult {
+  return services.bans.refusal({ clientId, userName, address: socket.remoteAddress })
+}
+
+/** [MQTT-3.1.4-2] [MQTT5-3.1.4-2] The client gets only the reason code and its name. The log has the details. */
+function authenticate(attempt: ConnectAttempt): CheckResult {
+  const answer = attempt.authenticate()
+  if (answer._tag === "Deny") return { ...answer, told: reasonName(answer.reasonCode) }
+  if (answer._tag !== "Allow") return answer
+  attempt.allowed = answer
+  attempt.userName = checkedUserName(
+    { userName: attempt.connect.username, isNameCertified: attempt.isNameCertified },
+    answer
+  )
+  attempt.clientId = answer.clientId ?? attempt.clientId
+  return undefined
+}
+
+/** `onConnect` of the plugins. */
+function askPlugins(attempt: ConnectAttempt): CheckResult {
+  return attempt.askPlugins()
+}
+
+function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): CheckResult {
+  // Otherwise a client could take the messages that wait for the peer of a bridge.
+  const { bridges, message_rules } = connection.services.settings
+  if (message_rules.some(({ name }) => isOfRule(clientId, name))) {
+    return refuse(ReasonCode.ClientIdentifierNotValid, "a message rule of this broker has this client id")
+  }
+  const bridge = bridges.find(({ name }) => isOfBridge(clientId, name))
+  if (bridge !== undefined) {
+    return refuse(ReasonCode.ClientIdentifierNotValid, `the bridge ${bridge.name} of this broker has this client id`)
+  }
+  return clientId === "" || Buffer.byteLength(clientId) > connection.services.settings.connection.maxClientIdLength
+    ? refuse(
+      ReasonCode.ClientIdentifierNotValid,
+      `${allowed?.by} gives it a client id that is empty or longer than connection.max_client_id_length`
+    )
+    : undefined
+}
+
+/** `listeners.*.mountpoint` may have the client's names in it. */
+function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
+  const { clientId, listener, userName } = attempt
+  const mounted = mountpointFor(listener.mountpoint, clientId, userName)
+  if (mounted !== undefined) {
+    attempt.mountpoint = mounted
+    return undefined
+  }
+  const setting = `listeners.${listener.name}.mountpoint`
+  if (!listener.mountpoint.includes("%u")) {
+    return refuse(ReasonCode.ClientIdentifierNotValid, `no name for ${setting}: ${badName}`)
+  }
+  return refuse(
+    ReasonCode.BadUserNameOrPassword,
+    userName === undefined ? `no checked user name for ${setting}` : `no name for ${setting}: ${badName}`
+  )
+}
+
+const badName = "empty, with /, + or #, or with $ in front"
+
+function mountWill(attempt: ConnectAttempt): CheckResult {
+  const { connect, mountpoint, userName } = attempt
+  if (Buffer.byteLength(mountpoint + (connect.will?.topic ?? "")) > 65_535) {
+    return refuse(ReasonCode.TopicNameInvalid, "the will topic is too long for the mount point")
+  }
+  attempt.connect = mountedConnect(
+    mountpoint,
+    userName === connect.username ? connect : { ...connect, username: userName }
+  )
+  return undefined
+}
+
+/** MQTT 5 gives an interval. The older versions only say whether the session ends with its connection. */
+function limitSessionExpiry(attempt: ConnectAttempt): CheckResult {
+  const { connect, connection: { services: { settings } } } = attempt
+  if (connect.protocolVersion === 5) {
+    attempt.expiryMillis = expiryOfInterval(settings, connect.sessionExpiryInterval ?? 0)
+  } else if (!connect.cleanStart) {
+    attempt.expiryMillis = Math.min(settings.session.persistentExpiryMillis, settings.session.maxExpiryMillis)
+  }
+  return undefined
+}
+
+/** [MQTT5-3.1.2-21] [MQTT5-3.2.2-22] The client's own Keep Alive applies, unless CONNACK gives it another one. */
+function limitKeepAlive(attempt: ConnectAttempt): CheckResult {
+  const asked = attempt.connect.keepAliveSeconds
+  const most = attempt.connection.services.settings.connection.maxKeepAliveSeconds
+  attempt.keepAliveSeconds = most > 0 && (asked === 0 || asked > most) ? most : asked
+  return undefined
+}
+
+function refuse(reasonCode: number, reason: string): Refusal {
+  return { reasonCode, reason }
+}

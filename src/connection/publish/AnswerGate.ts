@@ -1,0 +1,121 @@
+// The PUBACK, PUBREC and PUBCOMP packets of one connection that wait: for the store to commit what they acknowledge, or
+// for other nodes to have the message. Plain state of one Incoming. Invariant: PUBACKs and PUBRECs leave in the order
+// in which they came, and so do PUBCOMPs; none leaves before its batch is committed.
+import type { Recorded } from "../../mqtt/Message.ts"
+import { PacketType } from "../../mqtt/Packet.ts"
+import type { Forward } from "../../router/Forward.ts"
+import type { Journal, Waiter } from "../../store/Journal.ts"
+
+/** PUBACK, PUBREC or PUBCOMP. */
+export type AnswerType = 4 | 5 | 7
+
+export interface WaitingAnswer {
+  readonly type: AnswerType
+  readonly packetIdentifier: number
+  reasonCode: number
+  /** The batch of the store that has to be committed first; 0: none. */
+  batch: number
+  /** The message as the store gets it; undefined: it is not stored. */
+  readonly recorded: Recorded | undefined
+  /** The answers of other nodes that have to come first; null: none. */
+  forward: Forward | null
+  /** When the PUBLISH arrived, if its time is measured (metrics/PublishTimes.ts); otherwise 0. */
+  readonly arrivedAt: number
+}
+
+type GateJournal = Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
+
+/** A connection that holds no answers has this array. It is never pushed to. */
+const none: Array<WaitingAnswer> = []
+
+export class AnswerGate {
+  private readonly journal: GateJournal
+  private readonly owner: Waiter
+  private readonly capacity: number
+  private held = none
+
+  /** `capacity`: how many answers may wait before the client is no longer read. */
+  constructor(journal: GateJournal, owner: Waiter, capacity: number) {
+    this.journal = journal
+    this.owner = owner
+    this.capacity = capacity
+  }
+
+  get isEmpty(): boolean {
+    return this.held.length === 0
+  }
+
+  /** While the store fails, no answer waits for long: the client is told that its messages are refused. */
+  get isFull(): boolean {
+    return this.held.length >= this.capacity || (this.journal.isFull && this.journal.failing === null)
+  }
+
+  hold(answer: WaitingAnswer): void {
+    if (this.held === none) this.held = []
+    this.held.push(answer)
+    answer.forward?.wait(this.owner)
+    if (answer.batch > this.journal.committed) this.journal.wait(this.owner)
+    // The journal has reported the failure already: the owner refuses this answer in its next turn.
+    if (this.journal.failing !== null) this.owner.wake()
+  }
+
+  /** Calls `write` for each answer that may leave now. */
+  release(write: (type: AnswerType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void): void {
+    const { held } = this
+    const { committed } = this.journal
+    let kept = 0
+    let acknowledgementsWait = false
+    let completionsWait = false
+    let storeWaits = false
+    for (const one of held) {
+      const completes = one.type === PacketType.Pubcomp
+      if (isReady(one, committed) && !(completes ? completionsWait : acknowledgementsWait)) {
+        write(one.type, one.packetIdentifier, one.reasonCode, one.arrivedAt)
+        continue
+      }
+      if (completes) completionsWait = true
+      else acknowledgementsWait = true
+      if (one.batch > committed) storeWaits = true
+      held[kept++] = one
+    }
+    if (kept === 0) this.held = none
+    else {
+      held.length = kept
+      // An answer that waits for another node is woken by its Forward.
+      if (storeWaits) this.journal.wait(this.owner)
+    }
+  }
+
+  /**
+   * The store takes nothing. PUBACKs and PUBRECs that wait for it become refusals, which need not wait, and their
+   * messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet identifiers of
+   * the refused PUBRECs.
+   */
+  refuse(reasonCode: number): ReadonlyArray<number> {
+    const { committed } = this.journal
+    const pubrecs: Array<number> = []
+    for (const one of this.held) {
+      isReady(one, committed)
+      if (one.batch <= committed || one.type === PacketType.Pubcomp) continue
+      one.batch = 0
+      one.forward = null
+      one.reasonCode = reasonCode
+      if (one.recorded !== undefined) this.journal.withdraw(one.recorded)
+      if (one.type === PacketType.Pubrec) pubrecs.push(one.packetIdentifier)
+    }
+    return pubrecs
+  }
+}
+
+/**
+ * If another node did not answer in time, the journal has the message for it in a batch, and the answer waits for that
+ * batch.
+ */
+const isReady = (one: WaitingAnswer, committed: number): boolean => {
+  if (one.forward !== null) {
+    if (!one.forward.settled) return false
+    if (one.forward.batch > one.batch) one.batch = one.forward.batch
+    one.forward = null
+  }
+  return one.batch <= committed
+}

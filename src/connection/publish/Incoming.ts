@@ -1,0 +1,379 @@
+// The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
+// publishes it and acknowledges it, and makes sure that a QoS 2 message is published once. Plain code, owned by one
+// Connection and called inside its turn. Invariant: acknowledgements leave in the order of the packets that they answer
+// [MQTT-4.6.0-2] [MQTT-4.6.0-3].
+import type { Permissions } from "../../access/rules/Permissions.ts"
+import type { Decision, Subject } from "../../access/rules/Rule.ts"
+import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import type { LimitsSettings } from "../../config/Settings.ts"
+import type { PublishTimes } from "../../metrics/PublishTimes.ts"
+import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
+import type { FrameReader } from "../../mqtt/FrameReader.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { later, type PublishResult, refusedWith } from "../../publish/publish.ts"
+import { Answer, type Source } from "../../publish/Source.ts"
+import type { SessionHandle } from "../../session/ClientConnection.ts"
+import type { Outlet } from "../../session/outgoing/Outlet.ts"
+import type { Translation } from "../../session/Translation.ts"
+import type { Journal, Waiter } from "../../store/Journal.ts"
+import { AnswerGate, type AnswerType, type WaitingAnswer } from "./AnswerGate.ts"
+import type { ConnectionServices } from "../ConnectionServices.ts"
+import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
+
+/** The connection that an Incoming belongs to. */
+export interface Publisher {
+  readonly outlet: Outlet
+  readonly version: ProtocolVersion
+  readonly clientId: string
+  readonly subject: Subject
+  readonly mountpoint: string
+  readonly translation: Translation | undefined
+  readonly asking: { readonly permissions: Permissions }
+  /** Reads nothing until access rules and plugins have answered, then calls `onPublish` with the same frame. */
+  awaitAnswers(source: Source): void
+}
+
+const aboveRate = refusedWith(ReasonCode.QuotaExceeded)
+
+export class Incoming implements RateOwner, Source {
+  readonly permissions: Permissions
+  readonly mountpoint: string
+  readonly answer: Answer
+  readonly isLocal = false
+  /** Exists only while answers wait. */
+  private gate: AnswerGate | null = null
+  private readonly owner: Publisher & Waiter
+  private readonly journal: Journal
+  /** The store refuses a message of an MQTT 3 client. PUBACK cannot say so, and the client is disconnected. */
+  private refused = false
+  private awaitsRoom = false
+  /** The gate was full when the last answer was put into it. */
+  private heldUp = false
+  /** The last frame waits for access rules or plugins, and will be handled again. */
+  private repeats = false
+  private readonly times: PublishTimes
+  /** When the last PUBLISH arrived, if its time is measured; otherwise 0. */
+  private arrivedAt = 0
+  private readonly services: ConnectionServices
+  private readonly session: SessionHandle
+  private readonly outlet: Outlet
+  private readonly version: ProtocolVersion
+  private readonly clientId: string
+  private readonly decoder: PublishDecoder
+  /** The highest batch that a PUBREC has waited for. The acknowledgement of a duplicate waits for it too. */
+  private duplicateBatch = 0
+  private limits: LimitsSettings
+  /** Null: the client may publish as fast as it can. */
+  private rate: PublishRate | null
+
+  /** `connection` is woken when held answers may go: it calls `release`. */
+  constructor(
+    services: ConnectionServices,
+    session: SessionHandle,
+    connection: Publisher & Waiter,
+    limits: LimitsSettings
+  ) {
+    this.owner = connection
+    this.journal = services.journal
+    this.permissions = connection.asking.permissions
+    this.services = services
+    this.times = services.counters.times.publish
+    this.session = session
+    this.outlet = connection.outlet
+    this.version = connection.version
+    this.answer = connection.version === 5 ? Answer.ReasonCode : Answer.Acknowledgement
+    this.clientId = connection.clientId
+    this.mountpoint = connection.mountpoint
+    this.decoder = new PublishDecoder(services.topics, services.publishLimits)
+    this.limits = limits
+    this.rate = PublishRate.of(this, services.wheel, limits, services.scheduler.now)
+  }
+
+  get isDurable(): boolean {
+    return this.session.awaitingPubrel.isDurable
+  }
+
+  /** Sets the limits that hold from the next PUBLISH on. */
+  limit(limits: LimitsSettings): void {
+    if (sameRates(limits, this.limits)) return
+    this.close()
+    this.limits = limits
+    this.rate = PublishRate.of(this, this.services.wheel, limits, this.services.scheduler.now)
+    // A client that was above its old rate may be read again.
+    this.wake()
+  }
+
+  /** The connection is over. */
+  close(): void {
+    this.rate?.close()
+    this.rate = null
+  }
+
+  wake(): void {
+    this.owner.wake()
+  }
+
+  onExceeded(limit: string): void {
+    this.services.counters.publishers_rate_exceeded_total++
+    const fields = { client_id: this.clientId, limit, action: this.limits.whenExceeded }
+    this.services.log.warning("client publishes faster than its limit", fields)
+  }
+
+  /** Returns the topic of an alias that the client has set. */
+  topicOf(alias: number): string | undefined {
+    return this.decoder.topicOf(alias)
+  }
+
+  /** Throws ProtocolError: the connection ends. */
+  onPublish(reader: FrameReader): void {
+    const { services, decoder } = this
+    const decoded = decoder.decode(reader, this.version, this.clientId, services.scheduler.now)
+    const { translation } = this.owner
+    const message = translation === undefined ? decoded : translation.toBroker(decoded)
+    if (message === undefined) return this.passOver(decoded.qos, decoder.packetIdentifier)
+    const qos = message.qos
+    // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] A PUBLISH that the broker does not accept ends the connection,
+    // or its acknowledgement has the reason.
+    if (qos > services.settings.connection.maximumQoS) {
+      throw new ProtocolError(ReasonCode.QoSNotSupported, "MQTT5-3.2.2-11", "QoS above connection.maximum_qos")
+    }
+    if (message.retain && !services.settings.connection.retainAvailable) {
+      throw new ProtocolError(ReasonCode.RetainNotSupported, "MQTT5-3.2.2-14", "connection.retain_available is false")
+    }
+    let tooFast = false
+    if (this.repeats) this.repeats = false
+    else {
+      tooFast = this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)
+      this.count(qos)
+      this.arrivedAt = this.times.arrivedAt === 0 ? 0 : this.times.take(services.scheduler)
+    }
+    // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no answer, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
+    if (qos === 0) {
+      const { reasonCode } = this.publish(message, tooFast)
+      if (message.retain && reasonCode < 0x80 && this.journal.isFull) this.awaitRoom()
+    } else if (qos === 1) {
+      // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] Each PUBLISH is a new message, even if its DUP flag is set.
+      const result = this.publish(message, tooFast)
+      if (result !== later) this.acknowledge(message, decoder.packetIdentifier, result, result.batch)
+    } else {
+      this.onPublishQos2(message, decoder.packetIdentifier, tooFast)
+    }
+  }
+
+  /** `packed`: the packet identifier in the low 16 bits. */
+  onPubrel(packed: number): void {
+    const packetIdentifier = packed & 0xffff
+    const { awaitingPubrel } = this.session
+    const known = awaitingPubrel.release(packetIdentifier)
+    if (!known) this.services.counters.acknowledgementMissed(PacketType.Pubrel)
+    // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP with success. A
+    // client repeats PUBREL if PUBCOMP was lost, and it would report the publish as failed if the answer were 0x92.
+    // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
+    // leaves: otherwise the new message would count as a duplicate after a crash.
+    this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
+  }
+
+  /**
+   * Publishes the message at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier is a
+   * duplicate.
+   */
+  private onPublishQos2(message: Message, packetIdentifier: number, tooFast: boolean): void {
+    const { awaitingPubrel } = this.session
+    if (awaitingPubrel.has(packetIdentifier)) {
+      // [MQTT-4.3.3-2] [MQTT5-4.3.3-10] A duplicate is acknowledged again, but not published again.
+      this.services.counters.messages_duplicate_total++
+      return this.confirm(PacketType.Pubrec, packetIdentifier, this.duplicateBatch)
+    }
+    const { connection, session: limits } = this.services.settings
+    const { now } = this.services.scheduler
+    const bound = this.version === 5 ? connection.receiveMaximum : limits.maxAwaitingPubrel
+    if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
+      this.services.counters.pubrel_timed_out_total += awaitingPubrel.expire(now - limits.awaitPubrelTimeoutMillis)
+      if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
+        // [MQTT5-3.3.4-7] The client has more QoS 2 messages open than it may.
+        const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
+        throw new ProtocolError(
+          ReasonCode.ReceiveMaximumExceeded,
+          "MQTT5-3.3.4-7",
+          `more QoS 2 messages without PUBREL than ${setting} (${bound})`
+        )
+      }
+    }
+    const result = this.publish(message, tooFast)
+    if (result === later) return
+    let { batch } = result
+    // [MQTT5-4.3.3-8] [MQTT5-4.3.3-9] The identifier of a refused message is free again.
+    if (result.reasonCode < 0x80) {
+      awaitingPubrel.add(packetIdentifier, now)
+      batch = Math.max(batch, awaitingPubrel.changedIn)
+    }
+    if (batch > this.duplicateBatch) this.duplicateBatch = batch
+    this.acknowledge(message, packetIdentifier, result, batch)
+  }
+
+  /** Nobody gets the message, but its publisher gets the usual acknowledgement. It may be a copy of an earlier one. */
+  private passOver(qos: number, packetIdentifier: number): void {
+    this.count(qos)
+    if (qos === 0) return
+    this.confirm(qos === 1 ? PacketType.Puback : PacketType.Pubrec, packetIdentifier, this.journal.barrier())
+  }
+
+  private count(qos: number): void {
+    const { counters } = this.services
+    if (qos === 0) counters.messages_received_qos0_total++
+    else if (qos === 1) counters.messages_received_qos1_total++
+    else counters.messages_received_qos2_total++
+  }
+
+  /** Returns true if the message is refused. Throws if the limit ends the connection. */
+  private isTooFast(rate: PublishRate, { qos }: Message, size: number): boolean {
+    if (rate.judge(size, this.services.scheduler.now) === "read") return false
+    const { counters } = this.services
+    counters.messages_rate_refused_total++
+    counters.messages_refused_total++
+    counters.quota_exceeded_total++
+    // PUBACK and PUBREC of the older versions cannot say why.
+    if (this.limits.whenExceeded === "refuse" && (this.version === 5 || qos === 0)) return true
+    throw new ProtocolError(
+      ReasonCode.QuotaExceeded,
+      "limits.when_exceeded",
+      "publishes faster than its limit in [limits]"
+    )
+  }
+
+  /** Returns `later` if access rules or plugins have not answered yet. Then the same frame is handled again. */
+  private publish(message: Message, tooFast: boolean): PublishResult {
+    if (tooFast) return aboveRate
+    const result = this.services.publish(message, this)
+    if (result === later) {
+      this.repeats = true
+      this.owner.awaitAnswers(this)
+    } else if (result.denied !== undefined) this.deny(message, result.denied)
+    else {
+      const { arrivedAt, services: { scheduler }, times } = this
+      if (arrivedAt !== 0) times.published(arrivedAt, scheduler)
+      if (times.tracer !== null) times.tracer.published(message, result.receivers, scheduler)
+    }
+    return result
+  }
+
+  /** Throws if `authorization.deny_action` ends the connection. */
+  private deny({ topic }: Message, { by }: Decision): void {
+    const { counters, log, settings } = this.services
+    counters.messages_denied_total++
+    const asked = unmountedTopic(this.mountpoint, topic)
+    log.warning("message denied", {
+      client_id: this.clientId,
+      user_name: this.owner.subject.userName,
+      topic: asked,
+      by
+    })
+    log.history.record(this.clientId, { event: "publish_denied", topic: asked, by })
+    if (settings.authorization.denyAction === "ignore") return
+    throw new ProtocolError(ReasonCode.NotAuthorized, "authorization.deny_action", "not authorized to publish this")
+  }
+
+  /**
+   * True while the broker reads nothing from the client: too many answers wait, the store has no room, or the client
+   * publishes too fast.
+   */
+  get isFull(): boolean {
+    return (this.gate !== null && this.gate.isFull) || this.awaitsRoom || (this.rate !== null && this.slowed)
+  }
+
+  /** True while the broker reads nothing from the client because it has published too fast. */
+  get slowed(): boolean {
+    return this.rate !== null && this.rate.slowed(this.services.scheduler.now)
+  }
+
+  /**
+   * Sends the answers whose batches are committed. Returns false if the client has to be disconnected, because an MQTT
+   * 3 client cannot be told that the store refuses its message.
+   */
+  release(): boolean {
+    const { gate } = this
+    if (this.refused) return false
+    if (this.awaitsRoom) this.awaitRoom()
+    if (gate === null) return true
+    if (this.journal.failing !== null && !this.refuseHeld(gate)) return false
+    gate.release((type, packetIdentifier, reasonCode, arrivedAt) => {
+      this.write(type, packetIdentifier, reasonCode)
+      if (arrivedAt !== 0) this.times.answered(arrivedAt)
+    })
+    if (gate.isEmpty) this.gate = null
+    return true
+  }
+
+  /**
+   * A retained message with QoS 0 has no acknowledgement that could wait. Instead, the broker reads nothing from its
+   * client until the store has room, unless the store fails.
+   */
+  private awaitRoom(): void {
+    const { failing, isFull } = this.journal
+    const waits = isFull && failing === null
+    if (waits && !this.awaitsRoom) this.services.counters.connections_held_total++
+    this.awaitsRoom = waits
+    if (waits) this.journal.wait(this.owner)
+  }
+
+  private refuseHeld(gate: AnswerGate): boolean {
+    if (this.version !== 5) return false
+    for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded)) {
+      // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
+      this.session.awaitingPubrel.release(packetIdentifier)
+    }
+    return true
+  }
+
+  /** Sends PUBACK or PUBREC, at once or when the store has committed `batch` and the other nodes have answered. */
+  private acknowledge(message: Message, packetIdentifier: number, result: PublishResult, batch: number): void {
+    const { forward, reasonCode, recorded } = result
+    const type = message.qos === 1 ? PacketType.Puback : PacketType.Pubrec
+    if (reasonCode === ReasonCode.QuotaExceeded && this.version !== 5 && this.isStoreClosed) {
+      this.refused = true
+      return this.owner.wake()
+    }
+    const { arrivedAt } = this
+    if (forward === null && this.isFree(batch)) {
+      if (arrivedAt !== 0) this.times.answered(arrivedAt)
+      return this.write(type, packetIdentifier, reasonCode)
+    }
+    this.hold({ type, packetIdentifier, reasonCode, batch, recorded, forward, arrivedAt })
+  }
+
+  /** Sends an acknowledgement with success, at once or when the store has committed `batch`. */
+  private confirm(type: AnswerType, packetIdentifier: number, batch: number): void {
+    const reasonCode = ReasonCode.Success
+    if (this.isFree(batch)) return this.write(type, packetIdentifier, reasonCode)
+    this.hold({ type, packetIdentifier, reasonCode, batch, recorded: undefined, forward: null, arrivedAt: 0 })
+  }
+
+  /** True if an answer may leave at once: its batch is committed, and no earlier answer waits. */
+  private isFree(batch: number): boolean {
+    return this.gate === null && batch <= this.journal.committed
+  }
+
+  private get isStoreClosed(): boolean {
+    return this.journal.failing !== null || this.journal.isOverQuota
+  }
+
+  private hold(answer: WaitingAnswer): void {
+    this.gate ??= new AnswerGate(this.journal, this.owner, this.services.settings.store.maxHeldAnswers)
+    this.gate.hold(answer)
+    if (!this.heldUp && this.gate.isFull) this.services.counters.connections_held_total++
+    this.heldUp = this.gate.isFull
+  }
+
+  private write(type: AnswerType, packetIdentifier: number, reasonCode: number): void {
+    this.services.counters.packetSent(type)
+    const output = this.outlet.arena.output
+    output.reserve(8)
+    const start = output.position
+    writeAcknowledgement(output, type, packetIdentifier, reasonCode, this.version)
+    this.outlet.append(output.buffer, start, output.position)
+  }
+}

@@ -1,0 +1,95 @@
+// The limits for messages and bytes that one client may publish in a second. Owned by one Incoming, which has none if
+// no limit is set. Invariant: a client that is not read because of its rate is woken when it may be read again.
+import type { LimitsSettings } from "../../config/Settings.ts"
+import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
+import { TokenBucket } from "../TokenBucket.ts"
+
+/** Says what to do with a PUBLISH. "read" means that the client is within its rate, or will be slowed down. */
+export type Verdict = "read" | "refuse"
+
+export const sameRates = (a: LimitsSettings, b: LimitsSettings): boolean =>
+  a.messageRate === b.messageRate && a.messageBurst === b.messageBurst && a.byteRate === b.byteRate &&
+  a.byteBurst === b.byteBurst && a.whenExceeded === b.whenExceeded
+
+export interface RateOwner {
+  wake(): void
+  /** The client exceeds this setting. Called once until the client is within its rate again. */
+  onExceeded(setting: string): void
+}
+
+const messageRate = "limits.message_rate"
+const byteRate = "limits.byte_rate"
+
+export class PublishRate implements Timed {
+  private readonly owner: RateOwner
+  private readonly wheel: TimerWheel<Timed>
+  private readonly messages: TokenBucket | undefined
+  private readonly bytes: TokenBucket | undefined
+  private readonly slows: boolean
+  private timer: Timer<Timed> | undefined
+  /** The setting that the client exceeds; "" if it exceeds none. */
+  private reached = ""
+
+  private constructor(owner: RateOwner, wheel: TimerWheel<Timed>, limits: LimitsSettings, now: number) {
+    const { byteBurst, byteRate, messageBurst, messageRate, whenExceeded } = limits
+    this.owner = owner
+    this.wheel = wheel
+    this.messages = messageRate === 0 ? undefined : new TokenBucket(messageRate, messageBurst, now)
+    this.bytes = byteRate === 0 ? undefined : new TokenBucket(byteRate, byteBurst, now)
+    this.slows = whenExceeded === "slow"
+  }
+
+  /** Returns null if no limit is set. */
+  static of(owner: RateOwner, wheel: TimerWheel<Timed>, limits: LimitsSettings, now: number): PublishRate | null {
+    return limits.messageRate === 0 && limits.byteRate === 0 ? null : new PublishRate(owner, wheel, limits, now)
+  }
+
+  /** Counts a PUBLISH of `size` bytes. */
+  judge(size: number, now: number): Verdict {
+    const { bytes, messages } = this
+    if (this.slows) {
+      messages?.owe(1, now)
+      bytes?.owe(size, now)
+      return "read"
+    }
+    // Both limits are checked first: a refused message counts for neither of them.
+    const fast = messages !== undefined && messages.waitMillis(now) > 0
+    if (fast || (bytes !== undefined && bytes.waitMillis(now) > 0)) {
+      this.exceeded(fast ? messageRate : byteRate)
+      return "refuse"
+    }
+    messages?.take(1, now)
+    bytes?.take(size, now)
+    this.reached = ""
+    return "read"
+  }
+
+  /** Whether the client has to wait. It is woken when the broker may read from it again. */
+  slowed(now: number): boolean {
+    if (!this.slows) return false
+    const messages = this.messages?.waitMillis(now) ?? 0
+    const wait = Math.max(messages, this.bytes?.waitMillis(now) ?? 0)
+    if (wait === 0) {
+      this.reached = ""
+      return false
+    }
+    this.exceeded(wait === messages ? messageRate : byteRate)
+    if (this.timer?.active !== true) this.timer = this.wheel.schedule(now + wait, this)
+    return true
+  }
+
+  onTimer(): void {
+    this.owner.wake()
+  }
+
+  /** The connection has ended, or gets other limits. */
+  close(): void {
+    if (this.timer !== undefined) this.wheel.cancel(this.timer)
+    this.timer = undefined
+  }
+
+  private exceeded(setting: string): void {
+    if (this.reached === "") this.owner.onExceeded(setting)
+    this.reached = setting
+  }
+}

@@ -1,0 +1,129 @@
+// One SUBSCRIBE or UNSUBSCRIBE until its answer. The packet is read, checked by the access rules and given to the
+// session in portions, so that a packet with 100,000 filters does not hold up other clients. The specification allows
+// it: a packet counts as one packet for each filter [MQTT-3.8.4-4] [MQTT-3.10.4-6]. The connection reads no other
+// packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one answer,
+// after the last portion.
+import type { FrameReader } from "../../mqtt/FrameReader.ts"
+import { PacketType, type ProtocolVersion, type Subscribe, type Unsubscribe } from "../../mqtt/Packet.ts"
+import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
+import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
+import { mountUnsubscribe } from "../../session/mountpoint.ts"
+import { requestAnswer } from "../answers.ts"
+import type { ConnectionServices } from "../ConnectionServices.ts"
+import type { Incoming } from "../publish/Incoming.ts"
+import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
+import { permitted } from "./permitted.ts"
+import type { RuleAsking } from "../RuleAsking.ts"
+
+/** The filters that are read at a time, and those that the session gets at a time. */
+const filtersRead = 4_096
+const filtersAsked = 1_024
+
+interface Requester extends ClientConnection {
+  readonly version: ProtocolVersion
+  readonly asking: RuleAsking
+  readonly services: ConnectionServices
+  wake(): void
+  /** The client is a bridge of another broker. */
+  recogniseBridge(): void
+}
+
+type Answer = Extract<ConnectionEvent, { readonly _tag: "Subscribed" | "Unsubscribed" }>
+
+export class FilterRequest {
+  private readonly connection: Requester
+  private readonly session: SessionHandle
+  private readonly incoming: Incoming | null
+  private readonly decoder: RequestDecoder
+  /** The session has one portion, and more follow. */
+  asksMore = false
+  private isRead = false
+  /**
+   * The next portion for the session. The access rules may need several turns for it, and they recognise it by its
+   * object.
+   */
+  private portion: Subscribe | Unsubscribe | undefined
+  /** The number of filters that the session has answered. */
+  private done = 0
+  private readonly reasonCodes: Array<number> = []
+
+  /** Throws ProtocolError, as `goOn` does. `incoming` has the client's permissions if it has published before. */
+  constructor(connection: Requester, session: SessionHandle, incoming: Incoming | null, reader: FrameReader) {
+    this.connection = connection
+    this.session = session
+    this.incoming = incoming
+    const tag = reader.header >> 4 === PacketType.Subscribe ? "Subscribe" : "Unsubscribe"
+    this.decoder = new RequestDecoder(reader, connection.version, tag)
+  }
+
+  /** The connection calls this in each turn until the whole packet is read. */
+  goOn(): void {
+    if (this.isRead) return
+    this.isRead = this.decoder.read(filtersRead)
+    if (this.isRead) this.ask()
+    else this.connection.wake()
+  }
+
+  /** The session has answered a portion. Returns SUBACK or UNSUBACK after the last one. */
+  take(answer: Answer): Uint8Array | undefined {
+    for (const code of answer.reasonCodes) this.reasonCodes.push(code)
+    if (!this.asksMore) return requestAnswer({ ...answer, reasonCodes: this.reasonCodes }, this.connection.version)
+    this.done += filtersAsked
+    this.portion = undefined
+    this.ask()
+    return undefined
+  }
+
+  private ask(): void {
+    const { connection } = this
+    this.asksMore = this.done + filtersAsked < countOf(this.decoder.packet)
+    const packet = this.portion ??= portionOf(this.decoder.packet, this.done)
+    if (packet._tag === "Unsubscribe") {
+      const mounted = mountUnsubscribe(connection.services.settings, connection.mountpoint, packet)
+      return this.session.command({ _tag: "Unsubscribe", connection, packet: mounted })
+    }
+    const allowed = permitted(packet, connection, this.incoming)
+    if (allowed === undefined) return connection.asking.wait(() => this.ask())
+    const { subscribing } = connection.services.clientHooks
+    if (subscribing === null) return this.subscribe(allowed)
+    let refused: ReadonlySet<number> | undefined
+    let wake: (() => void) | undefined
+    subscribing(connection.subject, allowed.subscriptions, (answer) => {
+      refused = answer
+      wake?.()
+    })
+    const goOn = (): void => this.subscribe(without(allowed, refused))
+    if (refused !== undefined) return goOn()
+    connection.asking.wait(goOn, (done) => {
+      wake = done
+      return () => {
+        wake = undefined
+      }
+    })
+  }
+
+  private subscribe(packet: Subscribe): void {
+    const { connection } = this
+    if (packet.subscriptions.some(isForBridge)) connection.recogniseBridge()
+    this.session.command({ _tag: "Subscribe", connection, packet })
+  }
+}
+
+/** Marks the subscriptions that plugins have refused, like those that the access rules deny. */
+const without = (packet: Subscribe, refused: ReadonlySet<number> = new Set()): Subscribe =>
+  refused.size === 0 ? packet : {
+    ...packet,
+    subscriptions: packet.subscriptions.map((one, index) => refused.has(index) ? { ...one, denied: true } : one)
+  }
+
+const countOf = (packet: Subscribe | Unsubscribe): number =>
+  packet._tag === "Subscribe" ? packet.subscriptions.length : packet.topicFilters.length
+
+/** Most packets are a single portion, which is the packet itself. */
+const portionOf = (packet: Subscribe | Unsubscribe, from: number): Subscribe | Unsubscribe => {
+  if (countOf(packet) <= filtersAsked) return packet
+  const to = from + filtersAsked
+  return packet._tag === "Subscribe"
+    ? { ...packet, subscriptions: packet.subscriptions.slice(from, to) }
+    : { ...packet, topicFilters: packet.topicFilters.slice(from, to) }
+}

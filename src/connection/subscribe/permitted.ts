@@ -1,0 +1,87 @@
+// Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. Plain functions. The rules see
+// topics as the client writes them, without the mount point, as in the original. Invariant: a denied filter is marked
+// and answered with 0x87 (3.1.1: 0x80). The other filters are not changed.
+import { awaited } from "../../access/rules/AskedRules.ts"
+import { LongCheck } from "../../access/rules/LongCheck.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Decision, Subject } from "../../access/rules/Rule.ts"
+import type { Steps } from "../../access/rules/steps.ts"
+import type { Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
+import { mountSubscribe } from "../../session/mountpoint.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+
+interface Asking {
+  readonly subject: Subject
+  readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
+  readonly mountpoint: string
+  /** The connection keeps this. It waits here for answers of the rules. */
+  readonly asking: { readonly permissions: Permissions }
+}
+
+export const permissionsOf = (
+  { services: { rules, settings }, subject }: Pick<Asking, "services" | "subject">
+): Permissions => new Permissions(rules, subject, settings.authorization.cacheSize)
+
+type Decisions = ReadonlyArray<Decision>
+
+/** A SUBSCRIBE may have a hundred thousand filters. */
+const checks = new LongCheck<Subscribe, Decisions>()
+
+/**
+ * Returns the packet with complete topics, and marks the filters that the rules deny. Undefined: call it again with the
+ * same packet, after `RuleAsking.wait`. `known` has the permissions if the rules were asked before.
+ */
+export const permitted = (
+  packet: Subscribe,
+  asking: Asking,
+  known: { readonly permissions: Permissions } | null
+): Subscribe | undefined => {
+  const { mountpoint, services: { counters, log, rules, settings }, subject } = asking
+  const { authorization } = rules
+  const decisions = checks.goOn(packet, authorization, () => {
+    const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
+    return judged(packet, permissions)
+  })
+  // All of them are asked first, so that the answers are fetched together.
+  if (decisions === undefined || decisions.includes(awaited)) return undefined
+  if (subject.isBridge === true) packet = { ...packet, subscriptions: packet.subscriptions.map(ofBridge) }
+  if (decisions.some(({ filtered }) => filtered)) packet = { ...packet, filtered: true }
+  if (decisions.every(({ allowed }) => allowed)) return mountSubscribe(settings, mountpoint, packet)
+  const subscriptions = packet.subscriptions.map((request, index) => {
+    const decision = decisions[index]
+    if (decision?.allowed === true) return request
+    counters.subscriptions_denied_total++
+    log.warning("subscription denied", {
+      client_id: subject.clientId,
+      user_name: subject.userName,
+      topic_filter: request.topicFilter,
+      by: decision?.by
+    })
+    log.history.record(subject.clientId, {
+      event: "subscription_denied",
+      topic: request.topicFilter,
+      by: decision?.by
+    })
+    return { ...request, denied: true } as const
+  })
+  return mountSubscribe(settings, mountpoint, { ...packet, subscriptions })
+}
+
+/**
+ * A message does not go back to the bridge that brought it, and RETAIN stays as it was published. MQTT 5 has options
+ * for that; bridges of the older versions say so by bit 7 of the protocol level, as between two Mosquittos.
+ */
+const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
+  ...request,
+  noLocal: true,
+  retainAsPublished: true
+})
+
+function* judged({ subscriptions }: Subscribe, permissions: Permissions): Steps<Decisions> {
+  const decisions: Array<Decision> = []
+  for (const { qos, topicFilter } of subscriptions) {
+    decisions.push(permissions.subscribe(topicFilter, qos))
+    yield
+  }
+  return decisions
+}

@@ -1,0 +1,233 @@
+// A client within the broker: it opens a durable session, keeps its subscriptions as its settings say, and takes its
+// messages elsewhere. A bridge takes them to another broker. A subclass says what happens when the session is there,
+// and gives the outlet into which the session writes its packets. Invariant: the session has exactly the wanted
+// subscriptions before `ready` is called.
+import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { RuleAsking } from "../connection/RuleAsking.ts"
+import { permitted } from "../connection/subscribe/permitted.ts"
+import {
+  type Connect,
+  noMaximumPacketSize,
+  type ProtocolVersion,
+  type Subscribe,
+  type SubscriptionRequest
+} from "../mqtt/Packet.ts"
+import { Actor } from "../otp/Actor.ts"
+import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
+import type { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
+import type { Outlet } from "../session/outgoing/Outlet.ts"
+import type { Session } from "../session/Session.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import type { Translation } from "../session/Translation.ts"
+
+export interface ConsumerParts {
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  /** The client id of the session. No client from outside can connect with it. */
+  readonly clientId: string
+  /** The user whose access rules apply. "" = no rule applies. */
+  readonly userName: string
+  readonly subscriptions: ReadonlyArray<SubscriptionRequest>
+  /** How long the session stays while nobody takes its messages. Undefined: for ever. 0: it is not stored. */
+  readonly expiryMillis?: number
+}
+
+/** A topic filter that the access rules or a limit refuse. */
+export interface RefusedFilter {
+  readonly topicFilter: string
+  readonly reasonCode: number
+}
+
+const subscribeIdentifier = 1
+const unsubscribeIdentifier = 2
+
+const sameOptions = (a: SubscriptionRequest, b: SubscriptionRequest | undefined): boolean =>
+  b !== undefined && a.qos === b.qos && a.noLocal === b.noLocal && a.retainAsPublished === b.retainAsPublished
+
+const subjectOf = ({ clientId, userName }: ConsumerParts): Subject => ({
+  ...nobodyKnown(clientId),
+  userName: userName === "" ? undefined : userName,
+  superuser: userName === ""
+})
+
+export abstract class SessionClient extends Actor implements ClientConnection {
+  readonly services: ConnectionServices
+  readonly subject: Subject
+  readonly outlet: Outlet
+  readonly mountpoint = ""
+  readonly cleanStart = false
+  version: ProtocolVersion = 5
+  translation: Translation | undefined = undefined
+  accepting = false
+  connectedAt = 0
+  keepAliveSeconds = 0
+  receiveMaximum = 65_535
+  maximumPacketSize = noMaximumPacketSize
+  aliases: OutgoingAliases | undefined = undefined
+  protected readonly parts: ConsumerParts
+  protected session: SessionHandle | null = null
+  private events: Array<ConnectionEvent> = []
+  private ruleAsking: RuleAsking | null = null
+  private isGone = false
+  /** The subscriptions that wait for their answer. */
+  private asked: ReadonlyArray<SubscriptionRequest> = []
+
+  constructor(name: string, outlet: Outlet, parts: ConsumerParts) {
+    super(name, parts.services.scheduler)
+    this.parts = parts
+    this.services = parts.services
+    this.subject = subjectOf(parts)
+    this.outlet = outlet
+  }
+
+  /** Where the messages go, for `ctl clients` and the log. */
+  abstract get peer(): string
+
+  /** The session is attached and has the wanted subscriptions, except the refused ones. */
+  protected abstract ready(refused: ReadonlyArray<RefusedFilter>): void
+
+  /** The session is not available, or another connection has taken it. */
+  protected abstract lost(reason: string): void
+
+  get clientId(): string {
+    return this.parts.clientId
+  }
+
+  get asking(): RuleAsking {
+    return this.ruleAsking ??= new RuleAsking(this)
+  }
+
+  post(event: ConnectionEvent): void {
+    if (this.isGone) return this.decline(event)
+    this.events.push(event)
+    this.wake()
+  }
+
+  /** Asks the registry for the session. `ready` or `lost` follows. */
+  protected openSession(): void {
+    const { clientId, parts: { expiryMillis = Infinity, sessions } } = this
+    const connect = connectOf(clientId)
+    if (sessions.request({ _tag: "Open", clientId, connection: this, connect, expiryMillis })) return
+    this.lost("the registry of sessions is overloaded")
+  }
+
+  /** Each turn of a subclass begins with this. */
+  protected takeEvents(): void {
+    const { events } = this
+    if (events.length > 0) this.events = []
+    for (const event of events) this.take(event)
+    this.ruleAsking?.goOn()
+  }
+
+  private take(event: ConnectionEvent): void {
+    if (this.isGone) return this.decline(event)
+    switch (event._tag) {
+      case "Attached":
+        this.session = event.session
+        return this.align(event.session)
+      case "Unsubscribed":
+        if (this.session !== null) this.subscribe(this.session)
+        return
+      case "Subscribed":
+        return this.ready(this.refusedOf(event.reasonCodes))
+      case "Refused":
+      case "Close":
+        return this.lost(event.reason)
+    }
+  }
+
+  // --- subscriptions -----------------------------------------------------------------------------------------------
+
+  private get present(): Session | undefined {
+    return this.parts.sessions.get(this.clientId)
+  }
+
+  private get missing(): ReadonlyArray<SubscriptionRequest> {
+    const subscriptions = this.present?.subscriptions ?? null
+    return this.parts.subscriptions.filter((one) => !sameOptions(one, subscriptions?.get(one.topicFilter)))
+  }
+
+  /** First removes what is not wanted any more, then adds what is missing. */
+  private align(session: SessionHandle): void {
+    const wanted = new Set(this.parts.subscriptions.map(({ topicFilter }) => topicFilter))
+    const topicFilters = (this.present?.subscriptions?.topicFilters() ?? []).filter((one) => !wanted.has(one))
+    if (topicFilters.length === 0) return this.subscribe(session)
+    session.command({
+      _tag: "Unsubscribe",
+      connection: this,
+      packet: { _tag: "Unsubscribe", packetIdentifier: unsubscribeIdentifier, topicFilters, userProperties: [] }
+    })
+  }
+
+  private subscribe(session: SessionHandle): void {
+    this.asked = this.missing
+    if (this.asked.length === 0) return this.ready([])
+    this.ask(session, {
+      _tag: "Subscribe",
+      packetIdentifier: subscribeIdentifier,
+      subscriptions: this.asked,
+      subscriptionIdentifier: 0,
+      userProperties: []
+    })
+  }
+
+  /** The rules may need time for their answer. They recognise the packet by its object. */
+  private ask(session: SessionHandle, packet: Subscribe): void {
+    const allowed = permitted(packet, this, null)
+    if (allowed === undefined) return this.asking.wait(() => this.ask(session, packet))
+    session.command({ _tag: "Subscribe", connection: this, packet: allowed })
+  }
+
+  private refusedOf(reasonCodes: ReadonlyArray<number>): ReadonlyArray<RefusedFilter> {
+    return this.asked.flatMap(({ topicFilter }, index) => {
+      const reasonCode = reasonCodes[index] ?? 0
+      return reasonCode < 0x80 ? [] : [{ topicFilter, reasonCode }]
+    })
+  }
+
+  // --- the end -----------------------------------------------------------------------------------------------------
+
+  /** The session keeps the messages until somebody opens it again. A second call does nothing. */
+  protected detach(): void {
+    if (this.isGone) return
+    this.isGone = true
+    this.accepting = false
+    this.session?.command({ _tag: "Detach", connection: this, publishWill: false, expiryMillis: undefined })
+    this.session = null
+    for (const event of this.events) this.decline(event)
+    this.events = []
+  }
+
+  protected override closed(): void {
+    this.detach()
+    this.outlet.close()
+    this.ruleAsking?.close()
+  }
+
+  private decline(event: ConnectionEvent): void {
+    if (event._tag !== "Attached") return
+    event.session.command({ _tag: "Detach", connection: this, publishWill: false, expiryMillis: undefined })
+  }
+}
+
+const connectOf = (clientId: string): Connect => ({
+  _tag: "Connect",
+  protocolVersion: 5,
+  cleanStart: false,
+  keepAliveSeconds: 0,
+  clientId,
+  username: undefined,
+  password: undefined,
+  will: undefined,
+  sessionExpiryInterval: 0xffff_ffff,
+  receiveMaximum: 65_535,
+  maximumPacketSize: noMaximumPacketSize,
+  topicAliasMaximum: 0,
+  requestResponseInformation: false,
+  requestProblemInformation: true,
+  userProperties: [],
+  authenticationMethod: undefined,
+  authenticationData: undefined,
+  bridge: false
+})

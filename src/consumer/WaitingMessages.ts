@@ -1,0 +1,112 @@
+// What waits in the session of a bridge's connection or of a message rule: how much, and since when. Messages that are
+// only on disk count too. The age of the oldest of them has to be read from the store. That happens only for somebody
+// who asks, and not again for some seconds.
+import { Effect } from "effect"
+import type { Session } from "../session/Session.ts"
+
+export interface WaitingSize {
+  readonly queuedMessages: number
+  /** Estimated for messages on disk. */
+  readonly queuedBytes: number
+}
+
+export interface Waiting extends WaitingSize {
+  /** Undefined: there is none, or it is not known. */
+  readonly oldestMillis: number | undefined
+}
+
+/** What a read of the oldest messages in the store has shown. */
+interface Sample {
+  readonly receivedAt: number
+  readonly averageBytes: number
+}
+
+const sampleSize = 16
+/** The store is not read again within this time, ms. */
+const goodForMillis = 5_000
+/** Later, the oldest message has probably left. */
+const knownForMillis = 120_000
+
+export class WaitingMessages {
+  private session: Session | undefined
+  private sample: Sample | undefined
+  private askedAt = 0
+  private isReading = false
+  private readonly readers = new Set<() => void>()
+
+  /** Completes when `look` knows the age of the oldest message. */
+  read(session: Session | undefined): Effect.Effect<void> {
+    return Effect.callback((resume) => {
+      this.request(session)
+      const done = () => resume(Effect.void)
+      if (!this.isReading) return done()
+      this.readers.add(done)
+      return Effect.sync(() => this.readers.delete(done))
+    })
+  }
+
+  /** The first time, it does not know the age of messages that are on disk, and asks the store for it. */
+  look(session: Session | undefined): Waiting {
+    this.request(session)
+    return { ...this.sizeOf(session), oldestMillis: session === undefined ? undefined : this.oldestOf(session) }
+  }
+
+  /** Never reads the store. */
+  sizeOf(session: Session | undefined): WaitingSize {
+    if (session === undefined) return { queuedMessages: 0, queuedBytes: 0 }
+    const { outgoing } = session.details
+    const stored = onDisk(session)
+    const average = this.session === session ? this.sample?.averageBytes ?? 0 : 0
+    const storedBytes = Math.max(stored.bytes, Math.round(stored.messages * average))
+    return {
+      queuedMessages: session.owed,
+      queuedBytes: (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + storedBytes
+    }
+  }
+
+  private oldestOf(session: Session): number | undefined {
+    const { details: { outgoing }, services: { scheduler: { now } } } = session
+    let oldest = outgoing?.queue.peek()?.message.receivedAt ?? Infinity
+    for (const { message } of outgoing?.inflight.unordered() ?? []) {
+      if (message !== null) oldest = Math.min(oldest, message.receivedAt)
+    }
+    if (onDisk(session).messages > 0) {
+      if (this.sample === undefined || now - this.askedAt > knownForMillis) return undefined
+      oldest = Math.min(oldest, this.sample.receivedAt)
+    }
+    return oldest === Infinity ? undefined : Math.max(0, now - oldest)
+  }
+
+  private request(session: Session | undefined): void {
+    if (session === undefined || session.durable === null || onDisk(session).messages === 0) return
+    const { reads, scheduler } = session.services
+    const now = scheduler.refresh()
+    if (this.session === session && (this.isReading || now - this.askedAt < goodForMillis)) return
+    if (this.session !== session) this.sample = undefined
+    this.session = session
+    this.askedAt = now
+    this.isReading = true
+    reads.request({
+      session: session.durable.number,
+      after: 0,
+      limit: sampleSize,
+      reply: (rows) => {
+        if (this.session === session) this.take(rows.map(({ stored }) => stored))
+      }
+    })
+  }
+
+  private take(oldest: ReadonlyArray<{ readonly receivedAt: number; readonly packet: Uint8Array }>): void {
+    const [first] = oldest
+    const bytes = oldest.reduce((sum, { packet }) => sum + packet.byteLength, 0)
+    this.sample = first === undefined
+      ? undefined
+      : { receivedAt: first.receivedAt, averageBytes: bytes / oldest.length }
+    this.isReading = false
+    for (const done of this.readers) done()
+    this.readers.clear()
+  }
+}
+
+const onDisk = ({ details: { outgoing, stored } }: Session): { readonly messages: number; readonly bytes: number } =>
+  outgoing?.onDisk ?? { messages: stored, bytes: 0 }

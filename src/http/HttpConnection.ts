@@ -1,0 +1,310 @@
+// One HTTP/1 connection: reads requests, one after the other, and writes their answers. HttpServer.ts makes one for each
+// socket.
+// Invariant: the next request is not read before the answer to the present one is written. So a client that does not
+// read its answers fills only the kernel's buffers.
+import { GrowingBytes } from "../platform/GrowingBytes.ts"
+import type { TcpSocket } from "../platform/Tcp.ts"
+import { BodyReader } from "./BodyReader.ts"
+import type { HttpLimits } from "./HttpLimits.ts"
+import { endOfHead } from "../platform/httpHead.ts"
+import { type HttpRequest, parseRequest } from "./parseRequest.ts"
+import type { RequestFault } from "./RequestFault.ts"
+import { answerHead, faultAnswer } from "./writeAnswer.ts"
+
+/** What a connection needs from its server. */
+export interface ConnectionHost {
+  readonly limits: HttpLimits
+  /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
+  readonly after: (millis: number, connection: HttpConnection) => () => void
+  readonly answer: (request: HttpRequest, body: Buffer, socket: TcpSocket, signal: AbortSignal) => Promise<Response>
+  /** True if the connection stays open after the answer. */
+  readonly keeps: (request: HttpRequest) => boolean
+  /** The connection has answered and waits for the next request. */
+  readonly waits: (connection: HttpConnection) => void
+  /** Counts bytes of bodies in memory. Returns false if there are too many. */
+  readonly hold: (bytes: number) => boolean
+  readonly release: (bytes: number) => void
+  readonly onRefused: (fault: RequestFault, socket: TcpSocket) => void
+}
+
+/** What a connection does: it waits for a request, or for the answer to one. At its end it ignores what it receives. */
+type State = "waiting" | "answering" | "ending"
+
+const nothing = Buffer.alloc(0)
+const goOn = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
+
+/** A slow client has the time limit for each part of an answer, not for all of it. */
+const partBytes = 256 * 1024
+
+const hasNoBody = ({ status }: Response): boolean => status === 204 || status === 304
+
+export class HttpConnection {
+  readonly socket: TcpSocket
+  private readonly server: ConnectionHost
+  private state: State = "waiting"
+  /** Received bytes of an incomplete head or chunk, or of the next requests. */
+  private input = new GrowingBytes()
+  /** Bytes of `input` in which the end of the head is not. */
+  private searched = 0
+  /** True once the first byte of a request is there. */
+  private hasBegun = false
+  private request: HttpRequest | undefined
+  private body: BodyReader | undefined
+  /** Bytes of the body that the server has counted. */
+  private held = 0
+  /** Ends the work on the present request if the client goes away. */
+  private abort: AbortController | undefined
+  private onDrained: (() => void) | undefined
+  private stopTimer: () => void
+
+  constructor(socket: TcpSocket, server: ConnectionHost) {
+    this.socket = socket
+    this.server = server
+    this.stopTimer = server.after(server.limits.requestMillis, this)
+  }
+
+  /** True while the broker works on a request or sends its answer. */
+  get isAnswering(): boolean {
+    return this.state === "answering"
+  }
+
+  /** True between two requests. */
+  get isIdle(): boolean {
+    return this.state === "waiting" && !this.hasBegun
+  }
+
+  onChunk(chunk: Buffer): void {
+    if (this.state === "ending") return
+    this.input.append(chunk)
+    if (this.state === "waiting") this.read()
+    else if (this.input.length > this.server.limits.maxHeaderBytes) this.socket.pause()
+  }
+
+  onDrain(): void {
+    const drained = this.onDrained
+    this.onDrained = undefined
+    drained?.()
+  }
+
+  onSocketClosed(): void {
+    this.state = "ending"
+    this.stopTimer()
+    this.release()
+    this.abort?.abort()
+    this.onDrain()
+  }
+
+  /** The client took too long: to send a request, to read an answer, or to close the connection. */
+  onTimer(): void {
+    if (this.state === "waiting" && this.hasBegun) {
+      return this.refuse({
+        status: 408,
+        reason: "the request did not arrive in time",
+        limit: "http.request_timeout"
+      })
+    }
+    this.socket.destroy()
+  }
+
+  /** Answers with an error and closes the connection, because the place where the next request begins is not known. */
+  refuse(fault: RequestFault): void {
+    this.server.onRefused(fault, this.socket)
+    const answer = faultAnswer(fault)
+    this.socket.write(answer, 0, answer.length)
+    this.close()
+  }
+
+  private read(): void {
+    while (this.state === "waiting") {
+      if (this.request === undefined && !this.readHead()) return
+      if (this.body !== undefined && !this.body.isComplete && !this.readBody(this.body)) return
+      this.answer()
+    }
+  }
+
+  /** Returns false if the head is incomplete, or was refused. */
+  private readHead(): boolean {
+    const { maxBodyBytes, maxHeaderBytes, requestMillis } = this.server.limits
+    if (!this.hasBegun) {
+      this.skipEmptyLines()
+      const first = this.input.bytes[0]
+      if (first === undefined) return false
+      this.hasBegun = true
+      this.setTimer(requestMillis)
+      if (!isLetter(first)) return this.refused({ status: 400, reason: notHttp(first) })
+    }
+    const bytes = this.input.bytes
+    const end = endOfHead(bytes, this.searched)
+    this.searched = bytes.length
+    if (Math.max(end, end === 0 ? bytes.length : 0) > maxHeaderBytes) {
+      const reason = `the head of the request has more than ${maxHeaderBytes} bytes`
+      return this.refused({ status: 431, reason, limit: "http.max_header" })
+    }
+    if (end === 0) return false
+    const request = parseRequest(bytes.subarray(0, end))
+    if (request === undefined) return this.refused({ status: 400, reason: "the head of the request is not valid HTTP" })
+    // [RFC9112-3.2]
+    if (request.version === "1.1" && request.headers.get("host")?.length !== 1) {
+      return this.refused({ status: 400, reason: "the request must have one Host header" })
+    }
+    const body = BodyReader.of(request, maxBodyBytes)
+    if (body !== undefined && !(body instanceof BodyReader)) return this.refused(body)
+    this.skip(bytes, end)
+    this.request = request
+    this.body = body
+    if (body !== undefined && request.version === "1.1" && request.header("expect")?.toLowerCase() === "100-continue") {
+      this.socket.write(goOn, 0, goOn.length)
+    }
+    return true
+  }
+
+  private refused(fault: RequestFault): false {
+    this.refuse(fault)
+    return false
+  }
+
+  /** [RFC9112-2.2] Empty lines before a request are allowed. */
+  private skipEmptyLines(): void {
+    const { bytes } = this.input
+    let count = 0
+    while (bytes[count] === 0x0d || bytes[count] === 0x0a) count++
+    if (count > 0) this.skip(bytes, count)
+  }
+
+  /** Returns false if the body is incomplete, or was refused. */
+  private readBody(body: BodyReader): boolean {
+    const bytes = this.input.bytes
+    const taken = body.take(bytes)
+    if (typeof taken !== "number") return this.refused(taken)
+    this.held += taken
+    if (!this.server.hold(taken)) {
+      return this.refused({
+        status: 503,
+        reason: "the bodies of all requests need too much memory",
+        limit: "http.max_body_memory"
+      })
+    }
+    this.skip(bytes, taken)
+    return body.isComplete
+  }
+
+  private release(): void {
+    this.server.release(this.held)
+    this.held = 0
+  }
+
+  private skip(bytes: Buffer, count: number): void {
+    this.input = new GrowingBytes()
+    this.searched = 0
+    if (count < bytes.length) this.input.append(bytes.subarray(count))
+  }
+
+  private answer(): void {
+    const { body, request } = this
+    if (request === undefined) return
+    this.state = "answering"
+    this.request = this.body = undefined
+    this.hasBegun = false
+    this.stopTimer()
+    this.abort = new AbortController()
+    const signal = this.abort.signal
+    const answered = this.server.answer(request, body?.body ?? nothing, this.socket, signal)
+    void answered.then((response) => this.write(request, response, signal)).then(
+      (isKept) => this.finish(isKept),
+      // The client has gone, or the stream of the answer has failed. Then a half answer must not look like a whole one.
+      () => this.socket.destroy()
+    )
+  }
+
+  /** Returns true if the connection can take another request. */
+  private async write(request: HttpRequest, response: Response, signal: AbortSignal): Promise<boolean> {
+    if (signal.aborted) {
+      await response.body?.cancel()
+      return false
+    }
+    const isKept = this.server.keeps(request) && response.headers.get("connection") !== "close"
+    if (response.headers.get("transfer-encoding") === "chunked" && response.body !== null) {
+      const isChunked = request.version === "1.1"
+      if (request.method === "HEAD") {
+        // A stream may never end, so it must not be read.
+        await response.body.cancel()
+        await this.send(answerHead(response, "none", isKept))
+        return isKept
+      }
+      await this.send(answerHead(response, isChunked ? "chunked" : "until closed", isKept))
+      await this.stream(response.body, isChunked, signal)
+      return isKept && isChunked
+    }
+    const body = Buffer.from(await response.arrayBuffer())
+    const head = answerHead(response, hasNoBody(response) ? "none" : body.length, isKept)
+    const isHeadOnly = request.method === "HEAD" || hasNoBody(response) || body.length === 0
+    await this.send(isHeadOnly ? head : Buffer.concat([head, body]))
+    return isKept
+  }
+
+  private async stream(body: ReadableStream<Uint8Array>, isChunked: boolean, signal: AbortSignal): Promise<void> {
+    const reader = body.getReader()
+    const cancel = () => void reader.cancel().catch(() => {})
+    if (signal.aborted) return cancel()
+    signal.addEventListener("abort", cancel)
+    for (let part = await reader.read(); !part.done; part = await reader.read()) {
+      if (part.value.length === 0) continue
+      await this.send(
+        isChunked
+          ? Buffer.concat([Buffer.from(`${part.value.length.toString(16)}\r\n`), part.value, Buffer.from("\r\n")])
+          : Buffer.from(part.value)
+      )
+    }
+    if (isChunked && !signal.aborted) await this.send(Buffer.from("0\r\n\r\n"))
+  }
+
+  /** Waits until the kernel has taken the bytes, so that a slow client does not fill the memory. */
+  private async send(bytes: Buffer): Promise<void> {
+    for (let at = 0; at < bytes.length && !this.isEnding; at += partBytes) {
+      if (this.socket.write(bytes, at, Math.min(at + partBytes, bytes.length))) continue
+      this.setTimer(this.server.limits.sendMillis)
+      await new Promise<void>((resolve) => this.onDrained = resolve)
+      this.stopTimer()
+    }
+  }
+
+  /** The state can change while a function waits, which the compiler does not know. */
+  private get isEnding(): boolean {
+    return this.state === "ending"
+  }
+
+  private finish(isKept: boolean): void {
+    this.abort = undefined
+    this.release()
+    if (this.state === "ending") return
+    if (!isKept) return this.close()
+    this.state = "waiting"
+    this.setTimer(this.server.limits.idleMillis)
+    this.server.waits(this)
+    this.socket.resume()
+    this.read()
+  }
+
+  private close(): void {
+    this.state = "ending"
+    this.release()
+    this.input = new GrowingBytes()
+    this.request = this.body = undefined
+    this.setTimer(this.server.limits.closeMillis)
+    this.socket.end()
+  }
+
+  private setTimer(millis: number): void {
+    this.stopTimer()
+    this.stopTimer = this.server.after(millis, this)
+  }
+}
+
+/** Requests begin with the name of a method. */
+const isLetter = (byte: number): boolean => byte >= 0x41 && byte <= 0x5a
+
+const notHttp = (first: number): string => {
+  if (first === 0x16) return "this port speaks HTTP without TLS: use http:// instead of https://"
+  if (first === 0x10) return "this port speaks HTTP, not MQTT: MQTT clients need the port of a listener in [listeners]"
+  return "this port speaks HTTP"
+}

@@ -1,0 +1,7 @@
+// Why a request gets an error before it reaches its handler. The client gets the reason, and the log too.
+export interface RequestFault {
+  readonly status: number
+  readonly reason: string
+  /** The setting whose limit was reached, such as "http.max_body". */
+  readonly limit?: string
+}

@@ -1,0 +1,93 @@
+// Takes the results of a rule out of its session and hands them on. A result stays in the session until `done` is called
+// with it, also over a restart of the broker. Invariant: at most `window` results are out at a time.
+import { outletFor } from "../connection/ConnectionServices.ts"
+import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
+import { Delivery } from "../mqtt/Delivery.ts"
+import { FrameReader } from "../mqtt/FrameReader.ts"
+import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
+import { publishPropertiesOf } from "../mqtt/propertyList.ts"
+import { reasonName } from "../mqtt/ReasonCode.ts"
+import type { OutletSocket } from "../session/outgoing/Outlet.ts"
+import { type Envelope, opened } from "./Envelope.ts"
+
+/** A result with its packet identifier in the session. */
+export interface Taken {
+  readonly packetIdentifier: number
+  readonly result: Envelope
+  /** By `performance.now()`. The session does not see to the age of results that have left it. */
+  readonly expiresAt: number
+}
+
+export interface ReaderParts extends ConsumerParts {
+  readonly window: number
+  readonly take: (taken: ReadonlyArray<Taken>) => void
+  /** The session has its subscriptions, so no message is missed from now on. */
+  readonly opened: () => void
+  readonly ended: (reason: string) => void
+}
+
+/** The session writes packets, as for a client. They are read at once, because their buffer is used again. */
+class PacketSocket implements OutletSocket {
+  readonly bufferedBytes = 0
+  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly take: ReaderParts["take"]
+
+  constructor(take: ReaderParts["take"]) {
+    this.take = take
+  }
+
+  write(buffer: Buffer, start: number, end: number): boolean {
+    const taken: Array<Taken> = []
+    this.reader.push(buffer.subarray(start, end))
+    while (this.reader.next()) {
+      if (this.reader.header >> 4 !== PacketType.Publish) continue
+      const { packetIdentifier, payload, properties } = new Delivery(this.reader, 5)
+      const leftSeconds = publishPropertiesOf(properties)?.messageExpiryInterval ?? Infinity
+      const expiresAt = performance.now() + leftSeconds * 1000
+      taken.push({ packetIdentifier, result: opened(payload), expiresAt })
+    }
+    if (taken.length > 0) this.take(taken)
+    return true
+  }
+}
+
+export class ResultReader extends SessionClient {
+  readonly peer = "a sink"
+  private readonly reader: ReaderParts
+
+  constructor(parts: ReaderParts) {
+    super("rule reader", outletFor(new PacketSocket(parts.take), parts.services), parts)
+    this.reader = parts
+    this.receiveMaximum = parts.window
+    this.openSession()
+  }
+
+  /** The results are written or set aside, and leave the session. */
+  done(taken: ReadonlyArray<Taken>): void {
+    for (const { packetIdentifier } of taken) this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
+  }
+
+  protected receive(): void {
+    this.takeEvents()
+  }
+
+  protected ready(refused: ReadonlyArray<RefusedFilter>): void {
+    for (const { reasonCode, topicFilter } of refused) {
+      this.services.log.warning("message rule: a topic is refused", {
+        client_id: this.clientId,
+        topic_filter: topicFilter,
+        reason: reasonName(reasonCode)
+      })
+    }
+    this.accepting = true
+    this.connectedAt = this.scheduler.now
+    this.session?.wake()
+    this.reader.opened()
+  }
+
+  protected lost(reason: string): void {
+    this.detach()
+    this.stop()
+    this.reader.ended(reason)
+  }
+}

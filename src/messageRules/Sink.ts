@@ -1,0 +1,44 @@
+// A sink writes the results of message rules somewhere: into a database, to a web service, into a file. Each type of
+// sink is a file in `sinks/`. Invariant: `write` never reports success for a result that the target has not taken.
+import { Data, type Effect, type Scope } from "effect"
+import type { SinkSettings } from "../config/Settings.ts"
+import type { Envelope } from "./Envelope.ts"
+
+/**
+ * passing: the target does not answer or has no room now, so the same results are tried again later. data: the target
+ * refuses at least one of these results for good. setting: nothing can be written before somebody changes the settings
+ * or the target, for example because a table is missing; it is tried again now and then.
+ */
+export type SinkTrouble = "passing" | "data" | "setting"
+
+export class SinkFailed extends Data.TaggedError("SinkFailed")<{
+  readonly trouble: SinkTrouble
+  /** One line in words, without secrets. */
+  readonly message: string
+  /** The target has asked for this pause. */
+  readonly retryAfterMillis?: number
+  /**
+   * Why the target refuses results for good, by their place in the batch. Undefined for "data": not known which, and
+   * nothing was written.
+   */
+  readonly refused?: ReadonlyMap<number, string>
+  /** For all but "data": the results before this place are written or refused, so only the others are tried again. */
+  readonly done?: number
+}> {}
+
+/** The template of one rule, ready for one type of sink. */
+export interface Writer {
+  readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
+}
+
+export interface Sink {
+  /** Returns a text with the fault if the sink cannot use this template. "" = the default of this type. */
+  readonly writer: (template: string) => Writer | string
+}
+
+export interface SinkHost {
+  /** Relative paths of files start here. */
+  readonly dataDir: string
+}
+
+export type OpenSink = (settings: SinkSettings, host: SinkHost) => Effect.Effect<Sink, SinkFailed, Scope.Scope>

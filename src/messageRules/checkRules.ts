@@ -1,0 +1,37 @@
+// Finds the faults of message rules and their sinks without a broker: in the SQL, in the templates, and in the files that
+// the sinks name. Nothing is connected. `emqttd check` uses it, and the broker when it starts a rule.
+import { Effect } from "effect"
+import type { MessageRuleSettings, Settings } from "../config/Settings.ts"
+import { eventFault } from "./eventSources.ts"
+import { openSink } from "./openSink.ts"
+import { templateFault } from "./republishTemplate.ts"
+import type { SinkHost } from "./Sink.ts"
+import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
+
+/** Returns a text with the fault, which begins with the key of the setting. */
+export const readRule = ({ sink, sql }: MessageRuleSettings, { sinks }: Settings): ParsedRule | string => {
+  const parsed = parseRule(sql)
+  if ("message" in parsed) return `sql:${parsed.line}:${parsed.column}: ${parsed.message}`
+  const unknown = eventFault(parsed.sources)
+  if (unknown !== undefined) return `sql: ${unknown}`
+  return sink === "" || sinks.some(({ name }) => name === sink) ? parsed : `sink: there is no table [sinks.${sink}]`
+}
+
+/** One line for each fault. */
+export const checkRules = (settings: Settings, host: SinkHost): Effect.Effect<ReadonlyArray<string>> =>
+  Effect.map(
+    Effect.forEach(settings.message_rules, (one) =>
+      Effect.gen(function* () {
+        const rule = readRule(one, settings)
+        if (typeof rule === "string") return rule
+        const sink = settings.sinks.find(({ name }) => name === one.sink)
+        if (sink === undefined) return templateFault(one)
+        const writer = (yield* openSink(sink, host)).writer(one.template)
+        return typeof writer === "string" ? `template: ${writer}` : undefined
+      }).pipe(
+        Effect.scoped,
+        Effect.catch(({ message }) => Effect.succeed(`sink: ${message}`)),
+        Effect.map((fault) => fault === undefined ? [] : [`message_rules.${one.name}.${fault}`])
+      )),
+    (faults) => faults.flat()
+  )

@@ -1,0 +1,95 @@
+// The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is made when a rule reads
+// it, and once for all rules.
+import type { Message } from "../mqtt/Message.ts"
+import type { Columns } from "./sql/Scope.ts"
+import { newMap, textOfBytes, type Value } from "./sql/Value.ts"
+
+/** What the broker knows about the publisher besides its client id. */
+export interface PublisherFacts {
+  readonly userName: string | undefined
+  readonly address: string | undefined
+}
+
+export interface MessageFacts {
+  /** The same for every rule, and no other message has it. */
+  readonly id: string
+  readonly node: string
+  /** In ms since 1970. */
+  readonly timestamp: number
+  readonly publisher: () => PublisherFacts | undefined
+}
+
+const names: ReadonlyArray<string> = [
+  "id",
+  "clientid",
+  "username",
+  "payload",
+  "topic",
+  "qos",
+  "flags",
+  "peerhost",
+  "timestamp",
+  "publish_received_at",
+  "pub_props",
+  "node"
+]
+
+const propertiesOf = ({ properties }: Message): Value => {
+  if (properties === null) return newMap()
+  const { contentType, correlationData, messageExpiryInterval, payloadFormatIndicator, responseTopic, userProperties } =
+    properties
+  const found: Readonly<Record<string, Value | undefined>> = {
+    "Payload-Format-Indicator": payloadFormatIndicator,
+    "Message-Expiry-Interval": messageExpiryInterval,
+    "Content-Type": contentType,
+    "Response-Topic": responseTopic,
+    "Correlation-Data": correlationData,
+    "User-Property": userProperties === undefined ? undefined : newMap(Object.fromEntries(userProperties))
+  }
+  return newMap(
+    Object.fromEntries(Object.entries(found).flatMap(([name, value]) => value === undefined ? [] : [[name, value]]))
+  )
+}
+
+const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | undefined => {
+  switch (name) {
+    case "id":
+      return facts.id
+    case "clientid":
+      return message.publisher
+    case "username":
+      return facts.publisher()?.userName ?? null
+    case "payload": {
+      const bytes = message.payload
+      return textOfBytes(bytes) ?? Uint8Array.from(bytes)
+    }
+    case "topic":
+      return message.topic
+    case "qos":
+      return message.qos
+    case "flags":
+      return newMap({ retain: message.retain, dup: false })
+    case "peerhost":
+      return facts.publisher()?.address ?? null
+    case "timestamp":
+    case "publish_received_at":
+      return facts.timestamp
+    case "pub_props":
+      return propertiesOf(message)
+    case "node":
+      return facts.node
+    default:
+      return undefined
+  }
+}
+
+export const messageColumns = (message: Message, facts: MessageFacts): Columns => {
+  const known = new Map<string, Value | undefined>()
+  return {
+    names,
+    get: (name) => {
+      if (!known.has(name)) known.set(name, fieldOf(message, facts, name))
+      return known.get(name)
+    }
+  }
+}

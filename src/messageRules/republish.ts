@@ -1,0 +1,86 @@
+// Publishes the results of a rule again, under another topic. Each message counts how many rules it has passed, so that
+// rules which feed each other do not go on for ever.
+import { Effect } from "effect"
+import { Message } from "../mqtt/Message.ts"
+import { ProtocolError } from "../mqtt/ProtocolError.ts"
+import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishAcknowledged.ts"
+import type { PublishQueue } from "../publish/PublishQueue.ts"
+import type { MessageRuleSettings } from "../config/Settings.ts"
+import type { Envelope } from "./Envelope.ts"
+import { SinkFailed, type Writer } from "./Sink.ts"
+import { jsonOf, textOf, type Value } from "./sql/Value.ts"
+import { republishTemplates } from "./republishTemplate.ts"
+import { filled, filledText } from "./template.ts"
+
+/** So many rules may publish a message one after the other. */
+export const mostHops = 8
+
+export interface RepublishParts extends AcknowledgedParts {
+  readonly queue: PublishQueue
+  readonly now: () => number
+  /** Remembers how many rules a message has passed, until it was routed. */
+  readonly hops: WeakMap<Message, number>
+}
+
+const inTopic = (value: Value): string => {
+  if (value === null) throw new ProtocolError(0x90, "", "a part of its topic is missing")
+  return textOf(value)
+}
+
+/** Returns a text with the fault of the settings. */
+export const republishing = (settings: MessageRuleSettings, parts: RepublishParts): Writer | string => {
+  const { name, publishQoS: qos, publishRetain: retain, template } = settings
+  const templates = republishTemplates(settings)
+  if (typeof templates === "string") return templates
+  const { payload, topic } = templates
+  /** Returns a text if the result cannot be published. */
+  const messageOf = ({ fields, hops }: Envelope): Message | string => {
+    if (hops >= mostHops) return `${mostHops} rules have published it already`
+    try {
+      const made = Message.make({
+        topic: filled(topic, fields, inTopic),
+        payload: Buffer.from(template === "" ? jsonOf(fields) : filledText(payload, fields)),
+        qos,
+        retain,
+        publisher: `rule:${name}`,
+        properties: null,
+        now: parts.now()
+      })
+      parts.hops.set(made, hops + 1)
+      return made
+    } catch (error) {
+      if (error instanceof ProtocolError) return `it cannot be published: ${error.message}`
+      throw error
+    }
+  }
+  /** All messages of a batch go in one turn, so they stay in order. Then their acknowledgements are awaited together. */
+  const write: Writer["write"] = (results) =>
+    Effect.callback<void, SinkFailed>((resume) => {
+      const refused = new Map<number, string>()
+      let isBusy = false
+      let left = results.length
+      const answered = () => {
+        if (--left > 0) return
+        if (isBusy) resume(failed("passing", "this broker takes no messages at the moment"))
+        else if (refused.size === 0) resume(Effect.void)
+        else resume(failed("data", "some results cannot be published", refused))
+      }
+      const publishOne = (result: Envelope, index: number): void => {
+        const message = messageOf(result)
+        if (typeof message === "string") {
+          refused.set(index, message)
+          return answered()
+        }
+        publishAcknowledged(parts, parts.queue, message, ({ reasonCode }) => {
+          if (reasonCode >= 0x80) isBusy = true
+          answered()
+        })
+      }
+      if (results.length === 0) return resume(Effect.void)
+      parts.scheduler.enqueue({ run: () => results.forEach(publishOne) })
+    })
+  return { write }
+}
+
+const failed = (trouble: SinkFailed["trouble"], message: string, refused?: ReadonlyMap<number, string>) =>
+  Effect.fail(new SinkFailed({ trouble, message, ...(refused === undefined ? {} : { refused }) }))

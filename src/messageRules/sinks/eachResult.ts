@@ -1,0 +1,41 @@
+// For sinks that need a request for each result. Results that the target refuses for their data do not stop the others.
+// Plain functions.
+import { Effect, Result } from "effect"
+import type { Envelope } from "../Envelope.ts"
+import { SinkFailed } from "../Sink.ts"
+
+type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
+
+/** `failures` are in the order of their results. What came before the first one with another reason than the data is done. */
+const outcome = (failures: ReadonlyArray<readonly [place: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
+  const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
+  const refused = new Map(
+    failures.slice(0, other < 0 ? undefined : other).map(([place, { message }]) => [place, message])
+  )
+  const [done, failure] = failures[Math.max(0, other)] ?? []
+  if (done === undefined || failure === undefined) return Effect.void
+  const { message, retryAfterMillis, trouble } = failure
+  return Effect.fail(
+    new SinkFailed({ trouble, message, refused, done, ...(retryAfterMillis === undefined ? {} : { retryAfterMillis }) })
+  )
+}
+
+/** One after the other. Ends at the first failure that has another reason than the data. */
+export const eachAlone = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
+  Effect.gen(function* () {
+    const failures: Array<readonly [number, SinkFailed]> = []
+    for (const [index, result] of results.entries()) {
+      const done = yield* Effect.result(write(result))
+      if (Result.isSuccess(done)) continue
+      failures.push([index, done.failure])
+      if (done.failure.trouble !== "data") break
+    }
+    yield* outcome(failures)
+  })
+
+/** All requests go out at once, in their order. */
+export const together = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
+  Effect.flatMap(
+    Effect.forEach(results, (result) => Effect.result(write(result)), { concurrency: "unbounded" }),
+    (all) => outcome(all.flatMap((done, index) => Result.isSuccess(done) ? [] : [[index, done.failure] as const]))
+  )

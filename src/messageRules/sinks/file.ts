@@ -1,0 +1,119 @@
+// Writes results into a file, one line of JSON for each, or one line of the rule's template. The file gets another name
+// when it is large enough or when a new day begins. Invariant: a line is on disk before its result leaves the broker.
+import { Effect } from "effect"
+import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
+import { basename, dirname, join, resolve } from "node:path"
+import type { SinkSettings } from "../../config/Settings.ts"
+import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { jsonOf } from "../sql/Value.ts"
+import { filledText, parseTemplate } from "../template.ts"
+
+const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
+
+class RotatingFile {
+  private readonly path: string
+  private readonly settings: SinkSettings
+  private file: FileHandle | undefined
+  private bytes = 0
+  private day = ""
+
+  constructor(path: string, settings: SinkSettings) {
+    this.path = path
+    this.settings = settings
+  }
+
+  async append(text: string): Promise<void> {
+    const data = Buffer.from(text)
+    const file = await this.ready(data.length)
+    try {
+      await file.appendFile(data)
+      await file.datasync()
+      this.bytes += data.length
+    } catch (error) {
+      // A part of the text may be there. The next attempt begins a new line.
+      await this.close()
+      throw error
+    }
+  }
+
+  /** Other rules, workers and programs may have given the file another name, or made it longer. */
+  private async follow(): Promise<void> {
+    if (this.file === undefined) return
+    const [own, present] = await Promise.all([this.file.stat(), stat(this.path).catch(() => undefined)])
+    if (present?.ino === own.ino) this.bytes = own.size
+    else await this.close()
+  }
+
+  private async ready(more: number): Promise<FileHandle> {
+    await this.follow()
+    const isFull = this.bytes > 0 && this.bytes + more > this.settings.maxFileBytes
+    if (this.file !== undefined && !isFull && this.day === dayOf(Date.now())) return this.file
+    await mkdir(dirname(this.path), { recursive: true })
+    if (this.file !== undefined) await this.rotate()
+    const file = await open(this.path, "a", 0o640)
+    const { mtimeMs, size } = await file.stat()
+    this.file = file
+    this.bytes = size
+    this.day = dayOf(size === 0 ? Date.now() : mtimeMs)
+    if (this.day === dayOf(Date.now()) && size <= this.settings.maxFileBytes) return file
+    await this.rotate()
+    return this.ready(more)
+  }
+
+  /** `results.jsonl` becomes `results.jsonl.2026-01-31T10-15-00.000`. */
+  private async rotate(): Promise<void> {
+    await this.close()
+    const stamp = new Date().toISOString().slice(0, -1).replaceAll(":", "-")
+    await rename(this.path, `${this.path}.${stamp}`)
+    const folder = dirname(this.path)
+    const former = (await readdir(folder)).filter((name) => name.startsWith(`${basename(this.path)}.`)).toSorted()
+    for (const name of former.slice(0, Math.max(0, former.length - this.settings.maxFiles + 1))) {
+      await rm(join(folder, name), { force: true })
+    }
+  }
+
+  async close(): Promise<void> {
+    const { file } = this
+    this.file = undefined
+    this.bytes = 0
+    await file?.close()
+  }
+}
+
+const codeOf = (error: unknown): string =>
+  error instanceof Error && "code" in error ? String(error.code) : String(error)
+
+export const openSink: OpenSink = (settings, { dataDir }) =>
+  Effect.gen(function* () {
+    if (settings.path === "") {
+      return yield* new SinkFailed({ trouble: "setting", message: `sinks.${settings.name}.path is missing` })
+    }
+    const path = resolve(dataDir, settings.path)
+    const file = new RotatingFile(path, settings)
+    /** One write at a time. */
+    let last: Promise<void> = Promise.resolve()
+    // A write that was interrupted still goes on.
+    yield* Effect.addFinalizer(() => Effect.promise(() => last.then(() => file.close())))
+    const append = (text: string): Promise<void> => {
+      const next = last.then(() => file.append(text))
+      last = next.catch(() => {})
+      return next
+    }
+    return {
+      writer: (template) => {
+        const parsed = parseTemplate(template)
+        if (typeof parsed === "string") return parsed
+        return {
+          write: (results) => {
+            const lines = results.map(({ fields }) =>
+              template === "" ? jsonOf(fields) : filledText(parsed, fields).replace(/[\r\n]+/g, " ")
+            )
+            return Effect.tryPromise({
+              try: () => append(lines.map((line) => `${line}\n`).join("")),
+              catch: (error) => new SinkFailed({ trouble: "passing", message: `${path}: ${codeOf(error)}` })
+            })
+          }
+        }
+      }
+    }
+  })

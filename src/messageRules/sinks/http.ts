@@ -1,0 +1,80 @@
+// Sends results to a web service: a request for each, or one request with a list of them. Placeholders may stand in the
+// address, in headers and in the body. Invariant: a value cannot leave its place, whatever it contains.
+import { Effect } from "effect"
+import type { Envelope } from "../Envelope.ts"
+import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { jsonOf, textOf, type Value } from "../sql/Value.ts"
+import { filled, filledText, isJsonTemplate, parseTemplate, type Template } from "../template.ts"
+import { eachAlone } from "./eachResult.ts"
+import { needsUrl } from "./reach.ts"
+import { headersOf, openHttp } from "./sendHttp.ts"
+
+/** Line ends would begin another header, and other characters are not allowed in one. */
+const inHeader = (value: Value): string =>
+  textOf(value).replace(/[^\x20-\x7e]/g, (found) => encodeURIComponent(found.toWellFormed()))
+
+const inUrl = (value: Value): string => encodeURIComponent(textOf(value).toWellFormed())
+
+const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> => {
+  const parsed = parseTemplate(text)
+  return typeof parsed === "string"
+    ? Effect.fail(new SinkFailed({ trouble: "setting", message: `${where}: ${parsed}` }))
+    : Effect.succeed(parsed)
+}
+
+export const openSink: OpenSink = (settings) =>
+  Effect.gen(function* () {
+    yield* needsUrl(settings)
+    const table = `sinks.${settings.name}`
+    const url = yield* partsOf(settings.url, `${table}.url`)
+    const headers = yield* Effect.forEach(headersOf(settings), ([name, value]) =>
+      Effect.map(partsOf(value, `${table}.headers`), (parsed) => [name, parsed] as const))
+    if (
+      settings.body !== "single" && [
+        url,
+        ...headers.map(([, value]) =>
+          value
+        )
+      ].some(({ paths }) => paths.length > 0)
+    ) {
+      const message = `${table}: url and headers can have placeholders only with body = "single"`
+      return yield* new SinkFailed({ trouble: "setting", message })
+    }
+    const send = yield* openHttp(settings)
+    const hasType = headers.some(([name]) => name.toLowerCase() === "content-type")
+    return {
+      writer: (template) => {
+        const body = parseTemplate(template)
+        if (typeof body === "string") return body
+        const isJson = template === "" || isJsonTemplate(body)
+        const bodyOf = ({ fields, id }: Envelope): string =>
+          template === "" ? jsonOf(fields) : filledText(body, { id, ...fields })
+        const request = (result: Envelope, text: string) => {
+          const fields = { id: result.id, ...result.fields }
+          return send({
+            url: filled(url, fields, inUrl),
+            headers: [
+              ...(hasType
+                ? []
+                : [["content-type", isJson ? "application/json" : "text/plain; charset=utf-8"] as const]),
+              ...headers.map(([name, value]) => [name, filled(value, fields, inHeader)] as const)
+            ],
+            body: text
+          })
+        }
+        return {
+          write: (results) => {
+            const [first] = results
+            if (settings.body === "single" || first === undefined) {
+              return eachAlone(results, (result) => request(result, bodyOf(result)))
+            }
+            const bodies = results.map(bodyOf)
+            return request(
+              first,
+              settings.body === "list" ? `[${bodies.join(",")}]` : bodies.map((one) => `${one}\n`).join("")
+            )
+          }
+        }
+      }
+    }
+  })

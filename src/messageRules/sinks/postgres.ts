@@ -1,0 +1,26 @@
+// Writes results into PostgreSQL, and into databases that speak its protocol, such as Timescale.
+import { Effect } from "effect"
+import { openPostgres } from "../../access/backends/openPostgres.ts"
+import type { OpenSink } from "../Sink.ts"
+import { openSqlSink, type SqlDialect } from "./sqlSink.ts"
+
+/**
+ * The server finds the types of parameters by their columns only if there is one row of VALUES. So it is asked for them
+ * once, and statements with more rows name them.
+ */
+const typesOf: SqlDialect["typesOf"] = (connection, sql) =>
+  Effect.gen(function* () {
+    // As the text of a block, because the signs of the parameters must not count as parameters here.
+    yield* connection.query(`DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${sql}$sql$; END $emqttd$`, [], 0)
+    const asked = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
+    const rows = yield* connection.query(asked, [], Infinity)
+    yield* connection.query("DEALLOCATE emqttd_types", [], 0)
+    return rows.map(({ type }) => String(type))
+  })
+
+export const openSink: OpenSink = (settings) =>
+  openSqlSink(settings, {
+    open: openPostgres,
+    sign: (n, type) => type === undefined ? `$${n}` : `$${n}::${type}`,
+    typesOf
+  })

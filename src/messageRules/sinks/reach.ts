@@ -1,0 +1,21 @@
+// Reads the password of a sink, which may be in a file, and gives its address in the form that the connections to
+// databases take.
+import { Effect, Redacted } from "effect"
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import type { ReachSettings } from "../../access/backends/transport.ts"
+import { readSecret } from "../../config/Secret.ts"
+import type { SinkSettings } from "../../config/Settings.ts"
+import { SinkFailed } from "../Sink.ts"
+
+/** The password is read before each connection, because tokens in files change. */
+export const reach = (settings: SinkSettings): Effect.Effect<ReachSettings, SinkFailed> =>
+  readSecret(`sinks.${settings.name}.password`, settings.password).pipe(
+    Effect.provide(NodeFileSystem.layer),
+    Effect.map((password) => ({ ...settings, password: Redacted.value(password) })),
+    Effect.mapError(({ message }) => new SinkFailed({ trouble: "setting", message }))
+  )
+
+export const needsUrl = ({ name, url }: SinkSettings): Effect.Effect<void, SinkFailed> =>
+  url === ""
+    ? Effect.fail(new SinkFailed({ trouble: "setting", message: `sinks.${name}.url is missing` }))
+    : Effect.void

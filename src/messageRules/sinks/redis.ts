@@ -1,0 +1,50 @@
+// Sends a command to Redis or Valkey for each result, such as `XADD readings * temp ${temp}`. A value is one argument,
+// whatever it contains.
+import { Effect } from "effect"
+import type { BackendFailure } from "../../access/backends/Backend.ts"
+import { openRedis } from "../../access/backends/openRedis.ts"
+import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { textOf } from "../sql/Value.ts"
+import { filled, parseTemplate, type Template } from "../template.ts"
+import { KeptConnections } from "./KeptConnections.ts"
+import { needsUrl, reach } from "./reach.ts"
+import { together } from "./eachResult.ts"
+
+const failureOf = ({ kind, message }: BackendFailure): SinkFailed =>
+  new SinkFailed({ trouble: kind === "refused" ? "data" : "passing", message })
+
+/** Words are separated by spaces. A word in double quotes may contain some. */
+const wordsOf = (template: string): ReadonlyArray<Template> | string => {
+  const words = template.match(/"[^"]*"|[^\s"]+/g) ?? []
+  if (words.length === 0) return "a command is needed, as in HSET ${clientid} temp ${temp}"
+  const parsed = words.map((word) => parseTemplate(word.replace(/^"(.*)"$/s, "$1")))
+  return parsed.find((one) => typeof one === "string") ?? parsed as ReadonlyArray<Template>
+}
+
+export const openSink: OpenSink = (settings) =>
+  Effect.gen(function* () {
+    yield* needsUrl(settings)
+    const connections = yield* KeptConnections.make(
+      settings,
+      Effect.flatMap(
+        reach(settings),
+        (place) => Effect.mapError(openRedis(`sinks.${settings.name}`, place), failureOf)
+      )
+    )
+    return {
+      writer: (template) => {
+        const words = wordsOf(template)
+        if (typeof words === "string") return words
+        return {
+          write: (results) =>
+            connections.use(({ command }) =>
+              together(results, ({ fields }) =>
+                Effect.asVoid(Effect.mapError(
+                  command(words.map((word) => filled(word, fields, textOf))),
+                  failureOf
+                )))
+            )
+        }
+      }
+    }
+  })

@@ -1,0 +1,97 @@
+// Sends one request of a sink over HTTP and judges the answer by its status. Redirects are not followed, and the text of
+// an answer is only used for one short line.
+import { Effect, Redacted, type Scope } from "effect"
+import type { SinkSettings } from "../../config/Settings.ts"
+import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
+import { reasonOf } from "../../access/backends/transport.ts"
+import { readPem } from "../../access/readText.ts"
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { SinkFailed, type SinkTrouble } from "../Sink.ts"
+
+export interface HttpSend {
+  readonly url: string
+  readonly headers: ReadonlyArray<readonly [name: string, value: string]>
+  readonly body: string
+}
+
+/** The credentials, the address or the method are wrong, so no result would be taken. */
+const settingStatus: ReadonlySet<number> = new Set([401, 403, 404, 405, 407])
+
+const troubleOf = (status: number): SinkTrouble => {
+  if (status === 408 || status === 425 || status === 429 || status >= 500) return "passing"
+  return status < 400 || settingStatus.has(status) ? "setting" : "data"
+}
+
+/** Retry-After has seconds or a date. */
+const retryAfter = (header: string | null): { readonly retryAfterMillis?: number } => {
+  if (header === null) return {}
+  const millis = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now()
+  return Number.isFinite(millis) && millis > 0 ? { retryAfterMillis: millis } : {}
+}
+
+const longestReason = 200
+
+export const openHttp = (
+  settings: SinkSettings
+): Effect.Effect<(request: HttpSend) => Effect.Effect<void, SinkFailed>, SinkFailed, Scope.Scope> =>
+  Effect.gen(function* () {
+    const name = `sinks.${settings.name}`
+    const failed = (trouble: SinkTrouble, message: string) =>
+      new SinkFailed({ trouble, message: `${name}: ${message}` })
+    const pem = (key: string, file: string) =>
+      readPem(`${name}.${key}`, file).pipe(
+        Effect.provide(NodeFileSystem.layer),
+        Effect.mapError((message) => failed("setting", message))
+      )
+    const ca = yield* pem("ca", settings.ca)
+    const cert = yield* pem("certificate", settings.certificate)
+    const key = yield* pem("key", settings.key)
+    if ((cert === undefined) !== (key === undefined)) {
+      return yield* failed("setting", "certificate and key belong together, and one of them is missing")
+    }
+    if (!settings.tlsVerify && !canSkipVerification) {
+      const advice = "name the server's authority in ca"
+      return yield* failed("setting", `with Deno, a web service is always verified: remove tls_verify, and ${advice}`)
+    }
+    const own = cert === undefined || key === undefined ? undefined : { cert, key }
+    const trusting = yield* Effect.acquireRelease(
+      Effect.try({
+        try: () => fetchTrusting(ca, own, settings.tlsVerify),
+        catch: () => failed("setting", "ca, certificate or key has no valid certificate or key")
+      }),
+      (opened) => Effect.sync(() => opened.close())
+    )
+    return ({ body, headers, url }) =>
+      Effect.tryPromise({
+        try: async (signal) => {
+          const answer = await fetch(url, {
+            ...trusting.init,
+            method: settings.method.toUpperCase(),
+            headers: headers.map(([key, value]) => [key, value] as [string, string]),
+            body,
+            redirect: "manual",
+            signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
+          })
+          const said = answer.ok ? "" : (await answer.text()).replace(/\s+/g, " ").slice(0, longestReason)
+          if (answer.ok) await answer.body?.cancel()
+          return { status: answer.status, isTaken: answer.ok, said, after: answer.headers.get("retry-after") }
+        },
+        catch: (error) => failed("passing", reasonOf(error))
+      }).pipe(Effect.flatMap(({ after, isTaken, said, status }) =>
+        isTaken ? Effect.void : Effect.fail(
+          new SinkFailed({
+            trouble: troubleOf(status),
+            message: `${name}: the answer has status ${status}${said === "" ? "" : `: ${said}`}`,
+            ...retryAfter(after)
+          })
+        )
+      ))
+  })
+
+/** "name: value", as the settings have them. */
+export const headersOf = ({ headers }: SinkSettings): ReadonlyArray<readonly [name: string, value: string]> =>
+  headers.map((one) => {
+    const text = Redacted.value(one)
+    const colon = text.indexOf(":")
+    return [text.slice(0, colon).trim(), text.slice(colon + 1).trim()]
+  })

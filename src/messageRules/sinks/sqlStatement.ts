@@ -1,0 +1,84 @@
+// The statement of a rule for a SQL database. The values of a result are parameters, never a part of the text. An INSERT
+// with one row of VALUES takes many results at once. Pure.
+import type { Envelope } from "../Envelope.ts"
+import { jsonOf, textOfBytes, type Value } from "../sql/Value.ts"
+import { parseTemplate, type Template, valueAt } from "../template.ts"
+
+export interface SqlStatement {
+  readonly template: Template
+  /** The parts of an INSERT: before the row, the row, and after it. Undefined: each result needs a statement of its own. */
+  readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
+}
+
+/** Returns a text with the fault. */
+export const parseStatement = (text: string): SqlStatement | string => {
+  if (text.trim() === "") return "a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})"
+  const template = parseTemplate(text)
+  if (typeof template === "string") return template
+  if (/'[^']*\$\{[^']*'/.test(text)) return "a placeholder must not stand in quotes, because its value is a parameter"
+  return { template, rows: rowsOf(text) }
+}
+
+/** Finds the only row after VALUES by its brackets. */
+const rowsOf = (text: string): SqlStatement["rows"] => {
+  const values = /^\s*insert\s+into\b[^]*?\bvalues\s*(?=\()/i.exec(text)
+  if (values === null || values[0].includes("${")) return undefined
+  const start = values[0].length
+  let depth = 0
+  let isQuoted = false
+  for (let at = start; at < text.length; at++) {
+    const character = text[at]
+    if (character === "'") isQuoted = !isQuoted
+    if (isQuoted) continue
+    if (character === "(") depth++
+    else if (character === ")" && --depth === 0) {
+      const row = parseTemplate(text.slice(start, at + 1))
+      const after = text.slice(at + 1)
+      const isOnly = !/^\s*,/.test(after) && !after.includes("${")
+      return typeof row !== "string" && isOnly ? { before: text.slice(0, start), row, after } : undefined
+    }
+  }
+  return undefined
+}
+
+export interface Query {
+  readonly sql: string
+  readonly parameters: ReadonlyArray<string | null>
+}
+
+/** The database converts the text to the type of the column. */
+const parameterOf = (value: Value): string | null => {
+  if (value === null) return null
+  if (value instanceof Uint8Array) return textOfBytes(value) ?? `\\x${Buffer.from(value).toString("hex")}`
+  return typeof value === "string" ? value : jsonOf(value)
+}
+
+/** `sign` writes the nth parameter, counted from 1: `$1` or `?`. */
+const numbered = ({ texts }: Template, sign: (n: number) => string, from: number): string =>
+  texts.reduce((sql, text, index) => sql + sign(from + index - 1) + text)
+
+const valuesOf = ({ paths }: Template, { fields, id }: Envelope): ReadonlyArray<string | null> =>
+  paths.map((path) => {
+    const value = valueAt(fields, path)
+    return parameterOf(value === null && path.length === 1 && path[0] === "id" ? id : value)
+  })
+
+/** The highest number of parameters in a statement of PostgreSQL, and of MySQL. */
+const mostParameters = 65_535
+
+/** Results that go in one statement at most. */
+export const resultsAtOnce = ({ rows }: SqlStatement): number =>
+  rows === undefined ? 1 : Math.floor(mostParameters / Math.max(1, rows.row.paths.length))
+
+export const queryFor = (
+  { rows, template }: SqlStatement,
+  results: ReadonlyArray<Envelope>,
+  sign: (n: number) => string
+): Query => {
+  const [first] = results
+  if (first === undefined) return { sql: "", parameters: [] }
+  if (rows === undefined) return { sql: numbered(template, sign, 1), parameters: valuesOf(template, first) }
+  const { after, before, row } = rows
+  const texts = results.map((_, index) => numbered(row, sign, 1 + index * row.paths.length))
+  return { sql: before + texts.join(", ") + after, parameters: results.flatMap((result) => valuesOf(row, result)) }
+}

@@ -1,0 +1,55 @@
+// What the expressions of a rule can read while it runs on one message or event: the fields of the message, what SELECT
+// has found so far, and the element of a list for FOREACH.
+import { parseJson, type Value, type ValueMap } from "./Value.ts"
+
+/** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
+export interface Columns {
+  /** Undefined: there is no such field. */
+  readonly get: (name: string) => Value | undefined
+  readonly names: ReadonlyArray<string>
+}
+
+/** Remembers the last text that was read as JSON, because rules read several parts of one payload. */
+export class JsonMemo {
+  private text = ""
+  private value: Value = null
+
+  read(text: string): Value {
+    if (text !== this.text) {
+      this.value = parseJson(text) ?? null
+      this.text = text
+    }
+    return this.value
+  }
+}
+
+/** An element of a list, under the name that FOREACH gives it. */
+export interface Element {
+  readonly name: string
+  readonly value: Value
+}
+
+export class Scope {
+  readonly columns: Columns
+  readonly json: JsonMemo
+  readonly selected: { [name: string]: Value }
+  private readonly element: Element | undefined
+
+  constructor(columns: Columns, json: JsonMemo, selected: { [name: string]: Value }, element?: Element) {
+    this.columns = columns
+    this.json = json
+    this.selected = selected
+    this.element = element
+  }
+
+  /** A name of SELECT hides the field of the message. Null if there is none. */
+  get(name: string): Value {
+    if (this.element?.name === name) return this.element.value
+    return (Object.hasOwn(this.selected, name) ? this.selected[name] : this.columns.get(name)) ?? null
+  }
+}
+
+export const columnsOf = (fields: ValueMap): Columns => ({
+  get: (name) => Object.hasOwn(fields, name) ? fields[name] : undefined,
+  names: Object.keys(fields)
+})

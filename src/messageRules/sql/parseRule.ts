@@ -1,0 +1,57 @@
+// The SQL of a message rule as a function: it gets the fields of a message and returns the results. `emqttd rule test`
+// and the rules of the broker use it.
+import { type Columns, JsonMemo, Scope } from "./Scope.ts"
+import { Parser, type Selection, type Statement } from "./Parser.ts"
+import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
+import { isList, isMap, newMap, partOf, setPart, type Value, type ValueMap } from "./Value.ts"
+
+export type { RuleFault } from "./tokens.ts"
+
+export interface ParsedRule {
+  /** Topic filters and `$events/…`. */
+  readonly sources: ReadonlyArray<string>
+  /** SELECT gives one result or none, FOREACH one for each element. `json` may be shared by the rules of a message. */
+  readonly run: (columns: Columns, json?: JsonMemo) => ReadonlyArray<ValueMap>
+}
+
+const longestRule = 64 * 1024
+
+export const parseRule = (sql: string): ParsedRule | RuleFault => {
+  if (sql.length > longestRule) {
+    return { line: 1, column: 1, message: `the rule is longer than ${longestRule} characters` }
+  }
+  try {
+    const statement = new Parser(sql).statement()
+    return { sources: statement.sources, run: (columns, json = new JsonMemo()) => run(statement, columns, json) }
+  } catch (error) {
+    if (error instanceof RuleSyntaxError) return faultAt(sql, error.at, error.message)
+    throw error
+  }
+}
+
+/** A later selection can use the names of the earlier ones. */
+const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap => {
+  for (const { evaluate, path } of selections) {
+    if (evaluate === undefined) {
+      for (const name of scope.columns.names) scope.selected[name] = scope.columns.get(name) ?? null
+    } else setPart(scope.selected, path, evaluate(scope))
+  }
+  return scope.selected
+}
+
+const run = ({ each, selections, where }: Statement, columns: Columns, json: JsonMemo): ReadonlyArray<ValueMap> => {
+  const scope = new Scope(columns, json, newMap())
+  const selected = select(selections, scope)
+  if (where !== undefined && where(scope) !== true) return []
+  if (each === undefined) return [selected]
+  // The last selection is the list.
+  const list = selections.at(-1)?.path.reduce<Value>(partOf, selected) ?? null
+  const elements: ReadonlyArray<Value> = isList(list) ? list : []
+  return elements.flatMap((value) => {
+    const element = { name: each.name, value }
+    const inner = new Scope(columns, json, newMap(), element)
+    if (each.condition !== undefined && each.condition(inner) !== true) return []
+    if (each.selections.length > 0) return [select(each.selections, inner)]
+    return [isMap(value) ? value : newMap({ [each.name]: value })]
+  })
+}

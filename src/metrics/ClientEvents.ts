@@ -1,0 +1,239 @@
+// The latest events of each client, for the question "why is this client gone?". The code that writes a reason into the
+// log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
+// sentences when somebody reads. Events of sockets that have sent no client id are kept by address.
+// Invariant: clients, events of one client and memory have limits. Beyond them the oldest events go first.
+
+export const eventNames = [
+  "connected",
+  "refused",
+  "disconnected",
+  "subscribed",
+  "unsubscribed",
+  "subscription_denied",
+  "publish_denied",
+  "messages_dropped",
+  "session_ended",
+  "session_left",
+  "session_arrived",
+  "will_published",
+  "will_denied"
+] as const
+export type EventName = typeof eventNames[number]
+
+export interface EventFacts {
+  readonly event: EventName
+  /** "address:port" of the client. */
+  readonly peer?: string
+  /** The reason as in the log. */
+  readonly reason?: string | undefined
+  readonly reasonCode?: number | undefined
+  /** The topic or topic filters as the client writes them. */
+  readonly topic?: string
+  /** How many topic filters of the same packet are not in `topic`. */
+  readonly more?: number
+  /** The access rule or the setting that decided. */
+  readonly by?: string | undefined
+  readonly listener?: string | undefined
+  readonly protocol?: number
+  readonly sessionPresent?: boolean
+}
+
+export interface RecordedEvent {
+  readonly facts: EventFacts
+  /** Times of the broker's clock. Equal events that follow each other become one, which happened first at `at`. */
+  readonly at: number
+  until: number
+  times: number
+  /** False once the event was removed because of a limit. */
+  isKept: boolean
+}
+
+export interface HistoryLimits {
+  /** Client ids, and as many addresses. */
+  readonly clients: number
+  /** Events of one client. */
+  readonly events: number
+  /** Bytes of all events together. */
+  readonly maxMemoryBytes: number
+}
+
+/** A little more than the memory of an event, and of a client without events. Texts are added. */
+const eventBytes = 200
+const subjectBytes = 200
+/** The share of the memory that the events of addresses may take. */
+const addressShare = 0.25
+/** An event may equal one of the last few, if two reasons alternate. */
+const comparedEvents = 3
+
+const textBytes = ({ by, peer, reason, topic }: EventFacts): number =>
+  2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0))
+
+/** Only events that may come in floods become one. */
+const isSame = (one: EventFacts, other: EventFacts): boolean =>
+  one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
+  one.event !== "connected" && one.event !== "disconnected"
+
+/** The events of one subject, linked to the subjects whose last event is older or newer. */
+interface Events {
+  readonly subject: string
+  readonly list: Array<RecordedEvent>
+  bytes: number
+  older: Events | undefined
+  newer: Events | undefined
+}
+
+/**
+ * The events of clients or of addresses. The order is a linked list: to find the oldest key of a Map takes time for each
+ * key that was removed before it.
+ */
+class Subjects {
+  private readonly subjects = new Map<string, Events>()
+  private oldest: Events | undefined
+  private newest: Events | undefined
+  private readonly limits: HistoryLimits
+  private bytes = 0
+
+  constructor(limits: HistoryLimits) {
+    this.limits = limits
+  }
+
+  get(subject: string): ReadonlyArray<RecordedEvent> {
+    return this.subjects.get(subject)?.list ?? []
+  }
+
+  add(subject: string, facts: EventFacts, now: number, times: number): RecordedEvent | undefined {
+    if (this.limits.clients === 0) return undefined
+    const events = this.subjects.get(subject) ?? this.begin(subject)
+    if (events !== this.newest) {
+      this.unlink(events)
+      this.append(events)
+    }
+    const { list } = events
+    for (let at = list.length - 1; at >= 0 && at >= list.length - comparedEvents; at--) {
+      const earlier = list[at]
+      if (earlier === undefined || !isSame(earlier.facts, facts)) continue
+      earlier.times += times
+      earlier.until = now
+      return earlier
+    }
+    const recorded = { facts, at: now, until: now, times, isKept: true }
+    list.push(recorded)
+    this.grow(events, eventBytes + textBytes(facts))
+    if (list.length > this.limits.events) {
+      const oldest = list.shift()
+      if (oldest !== undefined) {
+        oldest.isKept = false
+        this.grow(events, -eventBytes - textBytes(oldest.facts))
+      }
+    }
+    if (this.subjects.size > this.limits.clients || this.bytes > this.limits.maxMemoryBytes) this.makeRoom()
+    return recorded
+  }
+
+  private grow(events: Events, bytes: number): void {
+    events.bytes += bytes
+    this.bytes += bytes
+  }
+
+  private begin(subject: string): Events {
+    const events = { subject, list: [], bytes: 0, older: undefined, newer: undefined }
+    this.subjects.set(subject, events)
+    this.grow(events, subjectBytes + 2 * subject.length)
+    this.append(events)
+    return events
+  }
+
+  private append(events: Events): void {
+    events.older = this.newest
+    if (this.newest === undefined) this.oldest = events
+    else this.newest.newer = events
+    this.newest = events
+  }
+
+  private unlink(events: Events): void {
+    const { newer, older } = events
+    if (older === undefined) this.oldest = newer
+    else older.newer = newer
+    if (newer === undefined) this.newest = older
+    else newer.older = older
+    events.older = events.newer = undefined
+  }
+
+  private makeRoom(): void {
+    while (this.subjects.size > this.limits.clients || this.bytes > this.limits.maxMemoryBytes) {
+      const { oldest } = this
+      if (oldest === undefined) return
+      this.unlink(oldest)
+      this.subjects.delete(oldest.subject)
+      this.bytes -= oldest.bytes
+      for (const event of oldest.list) event.isKept = false
+    }
+  }
+}
+
+/** Follows the events of clients as they come. A live trace implements it. */
+export interface EventFollower {
+  onEvent(clientId: string, address: string, facts: EventFacts): void
+}
+
+export class ClientEvents {
+  /** Null while nobody follows the events. */
+  follower: EventFollower | null = null
+  private readonly clients: Subjects
+  private readonly addresses: Subjects
+  private readonly clock: () => number
+
+  constructor(limits: HistoryLimits, clock: () => number) {
+    const { maxMemoryBytes } = limits
+    this.clients = new Subjects({ ...limits, maxMemoryBytes: maxMemoryBytes * (1 - addressShare) })
+    this.addresses = new Subjects({ ...limits, maxMemoryBytes: maxMemoryBytes * addressShare })
+    this.clock = clock
+  }
+
+  /** `times` is how often the event happened. Returns undefined if the settings keep no events. */
+  record(clientId: string, facts: EventFacts, times = 1): RecordedEvent | undefined {
+    this.follower?.onEvent(clientId, "", facts)
+    return this.clients.add(clientId, facts, this.clock(), times)
+  }
+
+  /** Records an event of a socket that may have sent no client id. Then `clientId` is "". */
+  recordPeer(clientId: string, address: string, facts: EventFacts): void {
+    if (clientId !== "") return void this.record(clientId, facts)
+    this.follower?.onEvent("", address, facts)
+    this.addresses.add(address, facts, this.clock(), 1)
+  }
+
+  /** Records that the broker closed a socket before the client could send a CONNECT. */
+  turnedAway(address: string, reason: string, by?: string): void {
+    this.recordPeer("", address, { event: "refused", reason, by })
+  }
+
+  /**
+   * Adds to the last event about dropped messages, which the caller keeps between calls, or records one. So a flood of
+   * dropped messages costs next to nothing.
+   */
+  dropped(
+    last: RecordedEvent | undefined,
+    clientId: string,
+    topic: string,
+    reason: string,
+    by?: string
+  ): RecordedEvent | undefined {
+    this.follower?.onEvent(clientId, "", { event: "messages_dropped", topic, reason, by })
+    if (last?.isKept !== true || last.facts.reason !== reason || last.facts.by !== by) {
+      return this.clients.add(clientId, { event: "messages_dropped", reason, by }, this.clock(), 1)
+    }
+    last.times++
+    last.until = this.clock()
+    return last
+  }
+
+  /** Returns the events in the order in which they first happened. */
+  ofClient(clientId: string): ReadonlyArray<RecordedEvent> {
+    return this.clients.get(clientId)
+  }
+
+  ofAddress(address: string): ReadonlyArray<RecordedEvent> {
+    return this.addresses.get(address)
+  }
+}

@@ -1,0 +1,77 @@
+import { ByteReader } from "./ByteReader.ts"
+import type { FrameReader } from "./FrameReader.ts"
+import { noMaximumPacketSize, type ProtocolVersion, type QoS } from "./Packet.ts"
+import { Property } from "./Properties.ts"
+import { type PropertyValue, readPropertyList } from "./propertyList.ts"
+import { ReasonCode } from "./ReasonCode.ts"
+
+/** Decodes the CONNACK that this program gets as a client of another broker. */
+
+export interface ReceivedConnack {
+  readonly sessionPresent: boolean
+  /** The return codes of MQTT 3.1 and 3.1.1 become the reason codes of MQTT 5. */
+  readonly reasonCode: number
+  /** "" if the broker says no more. */
+  readonly reasonString: string
+  readonly receiveMaximum: number
+  readonly maximumQoS: QoS
+  readonly retainAvailable: boolean
+  readonly maximumPacketSize: number
+  readonly topicAliasMaximum: number
+  /** Undefined: the client id of CONNECT holds. */
+  readonly assignedClientId: string | undefined
+  /** In seconds. Undefined: the keep alive of CONNECT holds. */
+  readonly serverKeepAlive: number | undefined
+}
+
+const oldReturnCodes: ReadonlyArray<number> = [
+  ReasonCode.Success,
+  ReasonCode.UnsupportedProtocolVersion,
+  ReasonCode.ClientIdentifierNotValid,
+  ReasonCode.ServerUnavailable,
+  ReasonCode.BadUserNameOrPassword,
+  ReasonCode.NotAuthorized
+]
+
+/**
+ * A broker that knows only MQTT 3 answers an MQTT 5 client in its own form. That counts as an unsupported version.
+ * Throws ProtocolError.
+ */
+export const decodeConnack = (reader: FrameReader, version: ProtocolVersion): ReceivedConnack => {
+  const bytes = new ByteReader(reader.buffer, reader.bodyStart, reader.end)
+  const sessionPresent = (bytes.byte() & 1) !== 0
+  const code = bytes.byte()
+  if (version !== 5) return connack(sessionPresent, oldReturnCodes[code] ?? ReasonCode.UnspecifiedError, new Map())
+  if (bytes.left === 0) return connack(false, ReasonCode.UnsupportedProtocolVersion, new Map())
+  const length = bytes.variableByteInteger()
+  const list = readPropertyList(new ByteReader(reader.buffer, bytes.position, bytes.position + length))
+  return connack(sessionPresent, code, new Map(list))
+}
+
+const connack = (
+  sessionPresent: boolean,
+  reasonCode: number,
+  properties: ReadonlyMap<number, PropertyValue>
+): ReceivedConnack => {
+  const numberOf = (identifier: number): number | undefined => {
+    const value = properties.get(identifier)
+    return typeof value === "number" ? value : undefined
+  }
+  const textOf = (identifier: number): string | undefined => {
+    const value = properties.get(identifier)
+    return typeof value === "string" ? value : undefined
+  }
+  const maximumQoS = numberOf(Property.MaximumQoS)
+  return {
+    sessionPresent,
+    reasonCode,
+    reasonString: textOf(Property.ReasonString) ?? "",
+    receiveMaximum: numberOf(Property.ReceiveMaximum) ?? 65_535,
+    maximumQoS: maximumQoS === 0 ? 0 : maximumQoS === 1 ? 1 : 2,
+    retainAvailable: numberOf(Property.RetainAvailable) !== 0,
+    maximumPacketSize: numberOf(Property.MaximumPacketSize) ?? noMaximumPacketSize,
+    topicAliasMaximum: numberOf(Property.TopicAliasMaximum) ?? 0,
+    assignedClientId: textOf(Property.AssignedClientIdentifier),
+    serverKeepAlive: numberOf(Property.ServerKeepAlive)
+  }
+}

@@ -1,0 +1,34 @@
+// The clock of a running broker in milliseconds, for keep alives, time-outs, expiries and delays. Changes of the system
+// clock do not affect it. It continues from the last run of the broker (app/store/StoredClock.ts), so stored times stay
+// valid after a change of the system clock.
+// Invariant: it never goes back while the broker runs.
+
+/** Smaller differences between the two clocks count as none, in ms. */
+const sameMillis = 1_000
+
+export class SteadyClock {
+  private base: number
+
+  constructor(at = Date.now()) {
+    this.base = at - performance.now()
+  }
+
+  readonly now = (): number => Math.floor(this.base + performance.now())
+
+  /** Sets the clock. Call this before the broker uses it. */
+  start(at: number): void {
+    this.base = at - performance.now()
+  }
+
+  /** How far the system clock is ahead of this clock, in ms. */
+  get behind(): number {
+    const behind = Date.now() - this.now()
+    return Math.abs(behind) < sameMillis ? 0 : behind
+  }
+
+  /** Converts a time of this clock to the system clock, for people. */
+  readonly toSystemTime = (at: number): number => at + this.behind
+
+  /** Converts a time of the system clock, such as the end of a token, to this clock. */
+  readonly fromSystemTime = (at: number): number => at - this.behind
+}

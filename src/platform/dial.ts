@@ -1,0 +1,103 @@
+/**
+ * Opens the connection from this broker to the peer of a bridge. The handlers get MQTT bytes, as those of a listener do.
+ * `emqttd bridge test` uses it too, and watches the steps.
+ * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
+ */
+import { connect as connectPlain, type Socket } from "node:net"
+import { TLSSocket } from "node:tls"
+import { whenOpen } from "./connect.ts"
+import { type DialAddress, dialAddress, hostHeader } from "./dialAddress.ts"
+import { connectionReason, type DialFailure, dialFailure } from "./dialFailure.ts"
+import { connectTls, type DialTls, type SeenCertificate, seenCertificate, untrusted } from "./dialTls.ts"
+import type { TcpHandlers } from "./Tcp.ts"
+import { acceptOnBun } from "./TcpBun.ts"
+import { accept, NodeSocket } from "./TcpNode.ts"
+import { TlsNodeSocket } from "./Tls.ts"
+import { openWebSocket } from "./websocket/openWebSocket.ts"
+
+export type { DialFailure } from "./dialFailure.ts"
+export type { SeenCertificate } from "./dialTls.ts"
+
+export interface PeerPlace {
+  /** mqtt://, mqtts://, ws:// or wss:// with host, optional port and, for WebSocket, path. */
+  readonly address: string
+  readonly timeoutMillis: number
+  /**
+   * PEM texts. `ca` undefined = the authorities of the system. A place that uses the same object again connects faster.
+   */
+  readonly tls: DialTls
+}
+
+/** Called for each step that worked, before the handlers get the connection. */
+export interface DialWatch {
+  readonly onTcp?: (address: string, port: number) => void
+  /** Also called before a certificate is rejected. `alpn` is the protocol that the peer chose. */
+  readonly onCertificate?: (certificate: SeenCertificate, version: string, alpn: string | undefined) => void
+}
+
+/**
+ * Returns a function that cancels the attempt. It does nothing once the connection is open. `failed` is never called
+ * before `dial` has returned.
+ */
+export const dial = <S>(
+  place: PeerPlace,
+  handlers: TcpHandlers<S>,
+  failed: (failure: DialFailure) => void,
+  watch: DialWatch = {}
+): () => void => {
+  const address = dialAddress(place.address)
+  if (typeof address === "string") return failSoon({ step: "name", code: "ERR_INVALID_URL", reason: address }, failed)
+  if (address.path === undefined) return dialSocket(place, address, handlers, failed, watch)
+  const wish = { host: hostHeader(address), path: address.path, timeoutMillis: place.timeoutMillis }
+  const webSocket = openWebSocket(wish, handlers, failed)
+  const cancel = dialSocket(place, address, webSocket.handlers, failed, watch)
+  return () => {
+    cancel()
+    webSocket.cancel()
+  }
+}
+
+const dialSocket = <S>(
+  { timeoutMillis, tls }: PeerPlace,
+  { host, isSecure, port }: DialAddress,
+  handlers: TcpHandlers<S>,
+  failed: (failure: DialFailure) => void,
+  watch: DialWatch
+): () => void => {
+  const socket = isSecure ? connectTls(host, port, tls) : connectPlain({ host, port, noDelay: true })
+  if (typeof socket === "string") {
+    return failSoon({ step: "tls", code: "ERR_INVALID_CERTIFICATE", reason: socket }, failed)
+  }
+  let isConnected = false
+  socket.once("connect", () => {
+    isConnected = true
+    // Deno ignores the option for TLS.
+    socket.setNoDelay(true)
+    watch.onTcp?.(socket.remoteAddress ?? host, port)
+  })
+  const opened = () => {
+    const refused = socket instanceof TLSSocket ? judged(socket, tls.serverName ?? host, watch) : undefined
+    if (refused === undefined) return give(socket, handlers)
+    socket.destroy()
+    failed(refused)
+  }
+  const openEvent = isSecure ? "secureConnect" : "connect"
+  return whenOpen({ socket, openEvent, timeoutMillis }, opened, (error) => failed(dialFailure(error, isConnected)))
+}
+
+const judged = (socket: TLSSocket, name: string, { onCertificate }: DialWatch): DialFailure | undefined => {
+  const seen = onCertificate === undefined ? undefined : seenCertificate(socket)
+  if (seen !== undefined) onCertificate?.(seen, socket.getProtocol() ?? "TLS", socket.alpnProtocol || undefined)
+  return untrusted(socket, name)
+}
+
+const give = <S>(socket: Socket, handlers: TcpHandlers<S>): void => {
+  if (acceptOnBun(socket, handlers, connectionReason)) return
+  const seen = socket instanceof TLSSocket ? new TlsNodeSocket(socket) : new NodeSocket(socket)
+  accept(socket, seen, handlers, connectionReason)
+}
+
+const failSoon = (failure: DialFailure, failed: (failure: DialFailure) => void): () => void => {
+  const timer = setTimeout(failed, 0, failure)
+  return () => clearTimeout(timer)
+}

@@ -1,0 +1,80 @@
+// Says in words why the connection to a peer failed or ended. Errors are recognised by their codes, which Bun and Deno
+// write differently for some alerts of TLS. Pure.
+
+export interface DialFailure {
+  readonly step: "name" | "tcp" | "tls" | "websocket"
+  /** The code of the system or of TLS, such as ECONNREFUSED. */
+  readonly code: string
+  /** In words, for the log and the operator. */
+  readonly reason: string
+}
+
+const systemReasons: ReadonlyMap<string, string> = new Map([
+  ["ECONNREFUSED", "nothing listens there, or a firewall refuses the connection"],
+  ["ECONNRESET", "the peer closed the connection without a reason"],
+  ["EPIPE", "the peer closed the connection without a reason"],
+  ["ETIMEDOUT", "the peer does not answer"],
+  ["EHOSTUNREACH", "there is no route to the peer"],
+  ["ENETUNREACH", "there is no route to the network of the peer"],
+  ["EADDRNOTAVAIL", "there is no free local port, or the address cannot be reached from here"],
+  ["EMFILE", "too many open files"],
+  ["ENFILE", "too many open files"]
+])
+
+const nameReasons: ReadonlyMap<string, string> = new Map([
+  ["ENOTFOUND", "there is no host of this name"],
+  ["EAI_AGAIN", "the name server does not answer"]
+])
+
+/** With TLS 1.3 a client learns this only after the connection is open. */
+export const certificateRequired = "the peer requires a client certificate"
+
+const rejectsCertificate = "the peer rejects the client certificate"
+
+/** By the name of the alert or error in OpenSSL, without the version in front of it. */
+const tlsReasons: ReadonlyMap<string, string> = new Map([
+  ["CERTIFICATE_REQUIRED", certificateRequired],
+  ["HANDSHAKE_FAILURE", "the peer refuses the TLS handshake. Perhaps it requires a client certificate"],
+  ["BAD_CERTIFICATE", rejectsCertificate],
+  ["UNSUPPORTED_CERTIFICATE", rejectsCertificate],
+  ["CERTIFICATE_UNKNOWN", rejectsCertificate],
+  ["CERTIFICATE_REVOKED", `${rejectsCertificate}: it is revoked`],
+  ["CERTIFICATE_EXPIRED", `${rejectsCertificate}: it has expired`],
+  ["UNKNOWN_CA", `${rejectsCertificate}: it does not know its authority`],
+  ["ACCESS_DENIED", `${rejectsCertificate}: access denied`],
+  ["DECRYPT_ERROR", `${rejectsCertificate}: its signature is wrong`],
+  ["NO_APPLICATION_PROTOCOL", "the peer accepts none of the ALPN protocols"],
+  ["UNRECOGNIZED_NAME", "the peer does not know the server name"],
+  ["PROTOCOL_VERSION", "the peer supports neither TLS 1.2 nor TLS 1.3"],
+  ["UNSUPPORTED_PROTOCOL", "the peer supports neither TLS 1.2 nor TLS 1.3"],
+  ["WRONG_VERSION_NUMBER", "the peer does not speak TLS on this port"]
+])
+
+export const codeOf = (error: Error): string => "code" in error && typeof error.code === "string" ? error.code : ""
+
+/**
+ * The name of a TLS error, such as CERTIFICATE_REQUIRED. The runtime has it in the code (ERR_SSL_TLSV13_ALERT_…), or, on
+ * an open connection of Bun, in a line of OpenSSL.
+ */
+const tlsNameOf = (error: Error): string | undefined => {
+  const name = /^ERR_SSL_(\w+)$/.exec(codeOf(error))?.[1] ??
+    /^error:[0-9a-f]+:SSL routines:[^:]*:(\w+)$/i.exec(error.message)?.[1]
+  return name?.replace(/^(?:TLSV1|TLSV13|SSLV3)_ALERT_/, "")
+}
+
+/** Why an open connection ended, or an attempt to open one. */
+export const connectionReason = (error: Error): string => {
+  const name = tlsNameOf(error)
+  if (name !== undefined) return tlsReasons.get(name) ?? `TLS: ${name.toLowerCase().replaceAll("_", " ")}`
+  return systemReasons.get(codeOf(error)) ?? error.message
+}
+
+/** `isConnected` is true if TCP was ready, so TLS has failed. */
+export const dialFailure = (error: Error, isConnected: boolean): DialFailure => {
+  const code = codeOf(error)
+  const isName = "syscall" in error && error.syscall === "getaddrinfo"
+  if (isName) return { step: "name", code, reason: nameReasons.get(code) ?? error.message }
+  if (!isConnected) return { step: "tcp", code, reason: connectionReason(error) }
+  const reason = code === "ECONNRESET" ? "the peer closed the connection during the TLS handshake" : undefined
+  return { step: "tls", code, reason: reason ?? connectionReason(error) }
+}

@@ -1,0 +1,168 @@
+/**
+ * The side of TLS that connects to the peer of a bridge: what it sends, whom it trusts, and what it says about a
+ * certificate that it does not accept.
+ * Invariant: no byte of MQTT is sent before `untrusted` has accepted the peer.
+ */
+import { Effect, Result } from "effect"
+import { isIP } from "node:net"
+import * as tls from "node:tls"
+import { codeOf, type DialFailure } from "./dialFailure.ts"
+import { pemBlocks } from "./pem.ts"
+import { checkedPair } from "./TlsContext.ts"
+
+/** PEM texts. */
+export interface DialTls {
+  /** Undefined = the authorities of the system. */
+  readonly ca: string | undefined
+  readonly certificate: string | undefined
+  readonly key: string | undefined
+  /** Undefined = the host of the address. */
+  readonly serverName: string | undefined
+  readonly alpn: ReadonlyArray<string>
+  readonly verifyName: boolean
+}
+
+/** The certificate of a peer, for people. */
+export interface SeenCertificate {
+  /** The DNS names and IP addresses that it is for. */
+  readonly names: ReadonlyArray<string>
+  readonly validFrom: Date
+  readonly validTo: Date
+  /** The authority that signed it, as in `O=Example, CN=Example CA`. */
+  readonly issuer: string
+}
+
+/** A machine without authorities of its own, such as a small container, uses those that come with the runtime. */
+const systemAuthorities = (): Array<string> => {
+  const system = tls.getCACertificates("system")
+  return system.length > 0 ? system : tls.getCACertificates("bundled")
+}
+
+/** To read some hundred authorities takes several milliseconds, so each set of settings has one context. */
+const contexts = new WeakMap<DialTls, tls.SecureContext>()
+
+/** Returns a text instead if the certificates of the settings have a fault. */
+const contextOf = (options: DialTls): tls.SecureContext | string => {
+  const known = contexts.get(options)
+  if (known !== undefined) return known
+  const { ca, certificate, key } = options
+  // The runtimes read only the first block of a PEM text.
+  const authorities = ca === undefined ? systemAuthorities() : [...pemBlocks(ca, "CERTIFICATE")]
+  if (authorities.length === 0) return "ca: there is no PEM certificate in it"
+  if ((certificate === undefined) !== (key === undefined)) {
+    return "a client certificate needs its key, and a key its certificate"
+  }
+  const own = certificate === undefined || key === undefined ? undefined : { certificate, key }
+  const checked = own === undefined ? undefined : Effect.runSync(Effect.result(checkedPair("certificate", own)))
+  if (checked !== undefined && Result.isFailure(checked)) return checked.failure.message
+  try {
+    const made = tls.createSecureContext({
+      ca: authorities,
+      minVersion: "TLSv1.2",
+      ...(own === undefined ? {} : { cert: own.certificate, key: own.key })
+    })
+    contexts.set(options, made)
+    return made
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error)
+  }
+}
+
+/** Returns a text with the fault if the certificates of the settings cannot be used. */
+export const tlsFault = (options: DialTls): string | undefined => {
+  const context = contextOf(options)
+  return typeof context === "string" ? context : undefined
+}
+
+/** Returns a socket that connects, or a text with the fault of the settings. Await `secureConnect`, then `untrusted`. */
+export const connectTls = (host: string, port: number, options: DialTls): tls.TLSSocket | string => {
+  const secureContext = contextOf(options)
+  if (typeof secureContext === "string") return secureContext
+  const name = options.serverName ?? host
+  return tls.connect({
+    host,
+    port,
+    secureContext,
+    // An IP address is no server name (RFC 6066).
+    ...(isIP(name) === 0 ? { servername: name } : {}),
+    ...(options.alpn.length === 0 ? {} : { ALPNProtocols: [...options.alpn] }),
+    // `untrusted` rejects the certificate, because only then it can still be read for the reason.
+    rejectUnauthorized: false,
+    checkServerIdentity: (_, certificate) => options.verifyName ? tls.checkServerIdentity(name, certificate) : undefined
+  })
+}
+
+export const seenCertificate = (socket: tls.TLSSocket): SeenCertificate | undefined => {
+  const certificate = socket.getPeerX509Certificate()
+  if (certificate === undefined) return undefined
+  const { issuer, subject, subjectAltName = "", validFrom, validTo } = certificate
+  const names = subjectAltName.split(", ").flatMap((one) => /^(?:DNS|IP Address):(.+)$/.exec(one)?.[1] ?? [])
+  const commonName = /^CN=(.+)$/m.exec(subject)?.[1]
+  return {
+    names: names.length > 0 || commonName === undefined ? names : [commonName],
+    validFrom: new Date(validFrom),
+    validTo: new Date(validTo),
+    issuer: issuer.split("\n").join(", ")
+  }
+}
+
+const shownNames = 5
+/** For people. */
+export const listedNames = (names: ReadonlyArray<string>): string => {
+  const more = names.length - shownNames
+  return names.length === 0 ? "no host" : names.slice(0, shownNames).join(", ") + (more > 0 ? ` and ${more} more` : "")
+}
+
+export const dayOf = (date: Date): string =>
+  Number.isNaN(date.getTime()) ? "an unknown day" : date.toISOString().slice(0, 10)
+
+/** Codes of certificates whose authority is not trusted. */
+export const authorityUnknown: ReadonlyArray<string> = [
+  "CERT_UNTRUSTED",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "UNABLE_TO_GET_ISSUER_CERT",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE"
+]
+
+const certificateReason = (
+  code: string,
+  { issuer, names, validFrom, validTo }: SeenCertificate,
+  name: string
+): string => {
+  if (authorityUnknown.includes(code)) return `the certificate is from an unknown authority: ${issuer}`
+  switch (code) {
+    case "ERR_TLS_CERT_ALTNAME_INVALID":
+      return `the certificate is for ${listedNames(names)}, and not for ${name}`
+    case "DEPTH_ZERO_SELF_SIGNED_CERT":
+      return "the certificate signs itself, so no authority vouches for it"
+    case "CERT_HAS_EXPIRED":
+      return validTo.getTime() < Date.now()
+        ? `the certificate expired on ${dayOf(validTo)}`
+        : "the certificate of an authority in the chain has expired"
+    case "CERT_NOT_YET_VALID":
+      return `the certificate is valid from ${dayOf(validFrom)}. Perhaps the clock of this machine is wrong`
+    case "CERT_REVOKED":
+      return "the certificate is revoked"
+    default:
+      return `the certificate is not valid: ${code.toLowerCase().replaceAll("_", " ")}`
+  }
+}
+
+/** Deno gives the code of an unknown authority for an expired certificate too. So its dates count first. */
+const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): string => {
+  const now = Date.now()
+  if (validTo.getTime() < now) return "CERT_HAS_EXPIRED"
+  if (validFrom.getTime() > now) return "CERT_NOT_YET_VALID"
+  return typeof error === "string" ? error : error instanceof Error ? codeOf(error) : ""
+}
+
+/** Returns the reason to reject the peer after the handshake, or undefined to accept it. */
+export const untrusted = (socket: tls.TLSSocket, name: string): DialFailure | undefined => {
+  if (socket.authorized) return undefined
+  const seen = seenCertificate(socket)
+  if (seen === undefined) return { step: "tls", code: "", reason: "the peer has no certificate" }
+  // The types say that the error is an Error. It is the code.
+  const code = faultCode(socket.authorizationError, seen)
+  return { step: "tls", code, reason: certificateReason(code, seen, name) }
+}

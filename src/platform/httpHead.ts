@@ -1,0 +1,46 @@
+// Reads the head of HTTP requests and answers: http/parseRequest.ts and the client side of WebSocket use it. Pure.
+// Invariant: the cost depends only on the number of bytes. So no expression may read the same bytes repeatedly, and
+// blanks around a value are skipped by hand.
+
+/** The values of each header, by its name in lower case. */
+export type HttpHeaders = ReadonlyMap<string, ReadonlyArray<string>>
+
+/**
+ * Returns the end of the head, with its empty line, or 0 if it is incomplete. The first `from` bytes were searched
+ * before.
+ */
+export const endOfHead = (bytes: Buffer, from: number): number => {
+  const found = bytes.indexOf("\r\n\r\n", Math.max(0, from - 3), "latin1")
+  return found < 0 ? 0 : found + 4
+}
+
+const headerName = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
+const lineBreak = /[\r\n]/
+const colon = 0x3a
+const isBlank = (byte: number | undefined): boolean => byte === 0x20 || byte === 0x09
+
+/** The headers from `start` to the empty line at the end of `head`. Returns undefined if they are invalid. */
+export const parseHeaders = (head: Buffer, start: number): HttpHeaders | undefined => {
+  const headers = new Map<string, Array<string>>()
+  const last = head.length - 2
+  for (let at = start, end = 0; at < last; at = end + 2) {
+    end = head.indexOf("\r\n", at)
+    const nameEnd = head.indexOf(colon, at)
+    if (nameEnd < 0 || nameEnd > end) return undefined
+    const name = head.toString("latin1", at, nameEnd)
+    let from = nameEnd + 1
+    let to = end
+    while (from < to && isBlank(head[from])) from++
+    while (to > from && isBlank(head[to - 1])) to--
+    const value = head.toString("latin1", from, to)
+    if (!headerName.test(name) || lineBreak.test(value)) return undefined
+    const before = headers.get(name.toLowerCase())
+    if (before === undefined) headers.set(name.toLowerCase(), [value])
+    else before.push(value)
+  }
+  return headers
+}
+
+/** Splits the value of a header that is a list. */
+export const listOf = (value: string | undefined): ReadonlyArray<string> =>
+  (value ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "")

@@ -1,0 +1,17 @@
+// Finds the blocks of a PEM text (RFC 7468). Pure. It reads the text only once, even if blocks have no end.
+
+/** The complete blocks with this label, such as "CERTIFICATE", each with its first and last line. */
+export const pemBlocks = (text: string, label: string): ReadonlyArray<string> => {
+  const [begin, end] = [`-----BEGIN ${label}-----`, `-----END ${label}-----`]
+  const found: Array<string> = []
+  for (let from = text.indexOf(begin); from >= 0;) {
+    const last = text.indexOf(end, from)
+    if (last < 0) break
+    found.push(text.slice(from, last + end.length))
+    from = text.indexOf(begin, last + end.length)
+  }
+  return found
+}
+
+/** The binary content of a block. */
+export const derOf = (block: string): Buffer => Buffer.from(block.replace(/-----[^-\n]+-----/g, ""), "base64")

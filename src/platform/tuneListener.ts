@@ -1,0 +1,66 @@
+// Sets options of a listening socket that Bun does not offer, by calling libc: a backlog above 512, and TCP keep alive,
+// which accepted sockets inherit.
+// Invariant: if this fails, the listener still works without these options.
+
+/** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */
+const names = process.platform === "darwin"
+  ? { level: 0xffff, keepAlive: 0x8, idle: 0x10, interval: 0x101, count: 0x102 }
+  : { level: 1, keepAlive: 9, idle: 4, interval: 5, count: 6 }
+const IPPROTO_TCP = 6
+const libraries = process.platform === "darwin"
+  ? ["libc.dylib"]
+  : ["libc.so.6", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"]
+
+/** Number of probes after the idle time. Together they take as long as the idle time. */
+const probes = 5
+
+export interface ListenerTuning {
+  readonly backlog: number
+  /** The idle time of TCP keep alive in ms; 0 or undefined = none. */
+  readonly keepAliveMillis?: number | undefined
+}
+
+const isFfi = (module: object | undefined): module is typeof import("bun:ffi") =>
+  module !== undefined && "dlopen" in module
+
+const openLibc = (ffi: typeof import("bun:ffi")) => {
+  for (const library of libraries) {
+    try {
+      return ffi.dlopen(library, {
+        listen: { args: ["i32", "i32"], returns: "i32" },
+        setsockopt: { args: ["i32", "i32", "i32", "ptr", "u32"], returns: "i32" }
+      })
+    } catch {
+      // This is not the system's C library. Try the next one.
+    }
+  }
+  return undefined
+}
+
+/** `listener` is Bun's listener with its descriptor. Returns false if the options could not be set. */
+export const tuneListener = (
+  listener: object | undefined,
+  { backlog, keepAliveMillis = 0 }: ListenerTuning
+): boolean => {
+  const ffi = process.versions["bun"] === undefined ? undefined : process.getBuiltinModule("bun:ffi")
+  if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || !isFfi(ffi)) return false
+  const libc = openLibc(ffi)
+  if (libc === undefined) return false
+  const { fd } = listener
+  const set = (level: number, name: number, value: number) => {
+    const bytes = new Int32Array([value])
+    libc.symbols.setsockopt(fd, level, name, ffi.ptr(bytes), bytes.byteLength)
+  }
+  // A second listen(2) on the same socket raises the backlog. Without it, a connection above the backlog costs its
+  // client a second.
+  libc.symbols.listen(fd, backlog)
+  if (keepAliveMillis > 0) {
+    const idle = Math.ceil(keepAliveMillis / 1000)
+    set(IPPROTO_TCP, names.idle, idle)
+    set(IPPROTO_TCP, names.interval, Math.max(1, Math.ceil(idle / probes)))
+    set(IPPROTO_TCP, names.count, probes)
+    set(names.level, names.keepAlive, 1)
+  }
+  libc.close()
+  return true
+}

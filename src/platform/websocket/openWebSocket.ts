@@ -1,0 +1,216 @@
+/**
+ * The client's side of a WebSocket, between the handlers of a TCP or TLS connection and those of `dial`. It asks for the
+ * WebSocket, then puts each write into masked frames and takes the MQTT bytes out of the frames of the peer.
+ * Invariant: either `failed` is called once, or `open` once and `close` once. The inner handlers get only MQTT bytes.
+ */
+import { randomBytes } from "node:crypto"
+import type { DialFailure } from "../dialFailure.ts"
+import { GrowingBytes } from "../GrowingBytes.ts"
+import { endOfHead } from "../httpHead.ts"
+import type { TcpHandlers, TcpSocket } from "../Tcp.ts"
+import { closeFrame, pongFrame } from "./encodeFrame.ts"
+import { endOfMasked, longestMasked, maskedBytes, maskedControl, putMasked } from "./encodeMasked.ts"
+import { CloseCode, FrameDecoder, type StreamEnd } from "./FrameDecoder.ts"
+import { notHttp, readUpgradeAnswer, upgradeRequest } from "./readUpgradeAnswer.ts"
+
+export interface WebSocketWish {
+  /** For the header Host. */
+  readonly host: string
+  readonly path: string
+  /** The time limit for the answer. */
+  readonly timeoutMillis: number
+}
+
+const longestHead = 16_384
+/** A peer that does not close its socket after the last frame is disconnected after this time, in ms. */
+const lingerMillis = 5_000
+
+class ClientSocket<S> implements TcpSocket {
+  private readonly raw: TcpSocket
+  private readonly inner: TcpHandlers<S>
+  private readonly onFailed: (failure: DialFailure) => void
+  private readonly key = randomBytes(16).toString("base64")
+  /** The answer, as long as it is incomplete. */
+  private head: GrowingBytes | undefined = new GrowingBytes()
+  private readonly frames = new FrameDecoder(Number.MAX_SAFE_INTEGER, "server")
+  /** Set when the WebSocket is open. */
+  private opened: { readonly state: S } | undefined = undefined
+  /** After this is true, nothing is sent and received bytes are ignored. */
+  private isEnding = false
+  /** True after `failed` or `close`, or after the attempt was cancelled. */
+  private isOver = false
+  /** Ends the wait for the answer, or for the peer to close. */
+  private timer: ReturnType<typeof setTimeout>
+
+  constructor(
+    raw: TcpSocket,
+    { host, path, timeoutMillis }: WebSocketWish,
+    inner: TcpHandlers<S>,
+    failed: (failure: DialFailure) => void
+  ) {
+    this.raw = raw
+    this.inner = inner
+    this.onFailed = failed
+    this.timer = setTimeout(
+      () => this.fail("ETIMEDOUT", "the peer does not answer the WebSocket request"),
+      timeoutMillis
+    )
+    const request = upgradeRequest(host, path, this.key)
+    raw.write(request, 0, request.length)
+  }
+
+  get remoteAddress(): string {
+    return this.raw.remoteAddress
+  }
+
+  get remotePort(): number {
+    return this.raw.remotePort
+  }
+
+  get bufferedBytes(): number {
+    return this.raw.bufferedBytes
+  }
+
+  write(buffer: Buffer, start: number, end: number): boolean {
+    if (this.isEnding || end <= start) return this.raw.bufferedBytes === 0
+    let isSent = true
+    for (let at = start; at < end; at += longestMasked) {
+      const to = Math.min(end, at + longestMasked)
+      isSent = this.raw.write(maskedBytes, putMasked(buffer, at, to), endOfMasked(to - at))
+    }
+    return isSent
+  }
+
+  end(): void {
+    if (!this.isEnding) this.sayLast(CloseCode.Normal)
+  }
+
+  destroy(): void {
+    this.isEnding = true
+    this.raw.destroy()
+  }
+
+  pause(): void {
+    this.raw.pause()
+  }
+
+  resume(): void {
+    this.raw.resume()
+  }
+
+  cancel(): void {
+    if (this.opened !== undefined || this.isOver) return
+    this.isOver = true
+    clearTimeout(this.timer)
+    this.destroy()
+  }
+
+  // --- what the connection below calls -------------------------------------------------------------------------------
+
+  data(chunk: Buffer): void {
+    if (this.isEnding) return
+    if (this.opened === undefined) this.onHead(chunk)
+    else this.onFrames(this.opened.state, chunk)
+  }
+
+  drain(): void {
+    if (this.opened === undefined || this.isOver) return
+    if (this.frames.ping !== undefined && !this.isEnding) this.pong()
+    this.inner.drain(this.opened.state)
+  }
+
+  close(error: string | undefined): void {
+    this.isEnding = true
+    clearTimeout(this.timer)
+    if (this.opened === undefined) this.fail("ECONNRESET", error ?? "the peer closes the connection without an answer")
+    else this.tell(error)
+  }
+
+  // --- inside --------------------------------------------------------------------------------------------------------
+
+  private onHead(chunk: Buffer): void {
+    const head = this.head ??= new GrowingBytes()
+    const before = head.length
+    head.append(chunk)
+    const { bytes } = head
+    const end = endOfHead(bytes, before)
+    if (end === 0 && bytes.length < longestHead) return
+    const fault = end === 0 ? notHttp : readUpgradeAnswer(bytes.subarray(0, end), this.key)
+    if (fault !== undefined) return this.fail(fault.code, fault.reason)
+    clearTimeout(this.timer)
+    this.head = undefined
+    const state = this.inner.open(this)
+    this.opened = { state }
+    if (bytes.length > end && !this.isEnding) this.onFrames(state, bytes.subarray(end))
+  }
+
+  private onFrames(state: S, chunk: Buffer): void {
+    const { frames } = this
+    const payload = frames.decode(chunk)
+    if (payload.length > 0) this.inner.data(state, payload)
+    if (this.isEnding) return
+    // Only the last Ping is answered, and only while the peer reads. So Pongs cannot pile up.
+    if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong()
+    if (frames.end === undefined) return
+    this.sayLast(frames.end.code)
+    this.timer = setTimeout(() => this.raw.destroy(), lingerMillis)
+    this.tell(reasonOf(frames.end))
+  }
+
+  private pong(): void {
+    const frame = maskedControl(pongFrame(this.frames.ping ?? Buffer.alloc(0)))
+    this.frames.ping = undefined
+    this.raw.write(frame, 0, frame.length)
+  }
+
+  private sayLast(code: number): void {
+    this.isEnding = true
+    const frame = maskedControl(closeFrame(code))
+    this.raw.write(frame, 0, frame.length)
+    this.raw.end()
+  }
+
+  private fail(code: string, reason: string): void {
+    if (this.isOver) return
+    this.isOver = true
+    clearTimeout(this.timer)
+    this.destroy()
+    this.onFailed({ step: "websocket", code, reason })
+  }
+
+  private tell(error: string | undefined): void {
+    if (this.isOver || this.opened === undefined) return
+    this.isOver = true
+    this.inner.close(this.opened.state, error)
+  }
+}
+
+const reasonOf = ({ code, fault, text = "" }: StreamEnd): string | undefined => {
+  if (fault !== undefined) return `the peer sent ${fault}`
+  if (code === CloseCode.Normal && text === "") return undefined
+  return `the peer closed the WebSocket with code ${code}${text === "" ? "" : `: ${text}`}`
+}
+
+export interface WebSocketAttempt<S> {
+  /** For the connection below. */
+  readonly handlers: TcpHandlers<ClientSocket<S>>
+  /** Does nothing once the WebSocket is open. */
+  readonly cancel: () => void
+}
+
+export const openWebSocket = <S>(
+  wish: WebSocketWish,
+  inner: TcpHandlers<S>,
+  failed: (failure: DialFailure) => void
+): WebSocketAttempt<S> => {
+  let socket: ClientSocket<S> | undefined
+  return {
+    handlers: {
+      open: (raw) => socket = new ClientSocket(raw, wish, inner, failed),
+      data: (client, chunk) => client.data(chunk),
+      drain: (client) => client.drain(),
+      close: (client, error) => client.close(error)
+    },
+    cancel: () => socket?.cancel()
+  }
+}

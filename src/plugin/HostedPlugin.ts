@@ -1,0 +1,92 @@
+// One plugin as the hooks of the broker see it. It counts the answers and puts the policies of the settings in the place
+// of those that are missing. Invariant: after too many failures in a row the plugin is off, and the log says so once.
+import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import { type Hook, type Outcome, pass, type PluginFacts, type Question } from "./calls.ts"
+import type { PluginHost } from "./PluginHost.ts"
+import type { PluginResult, PluginTally } from "./PluginStatus.ts"
+
+/** What holds for the message, the client or the subscription. */
+export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }>
+
+const results: { readonly [Tag in Outcome["_tag"]]: PluginResult } = {
+  Pass: "passed",
+  Change: "changed",
+  Drop: "dropped",
+  Refuse: "refused",
+  Failed: "failed",
+  Late: "late"
+}
+
+export interface HostedPluginParts {
+  readonly name: string
+  readonly policies: Pick<PluginsSettings, "maxFailures" | "onFailure" | "onTimeout" | "timeLimitMillis">
+  /** Goes on when a new version takes the place of this one. */
+  readonly tally: PluginTally
+  readonly log: Pick<EventLog, "about" | "error">
+  /** The plugin is off from now on. */
+  readonly switchedOff: () => void
+}
+
+export class HostedPlugin {
+  readonly parts: HostedPluginParts
+  readonly host: PluginHost
+  /** Why it is off. */
+  offBecause: string | undefined
+  private failures = 0
+
+  constructor(parts: HostedPluginParts, host: PluginHost) {
+    this.parts = parts
+    this.host = host
+  }
+
+  get facts(): PluginFacts {
+    return this.host.facts
+  }
+
+  has(hook: Hook): boolean {
+    return this.facts.hooks.includes(hook)
+  }
+
+  /** Calls `done` once, at once or later. */
+  ask(question: Question, done: (verdict: Verdict) => void): void {
+    if (this.offBecause !== undefined) return done(this.instead(this.parts.policies.onFailure, question.hook))
+    this.host.ask(question, (outcome) => done(this.judge(outcome, question.hook)))
+  }
+
+  private judge(outcome: Outcome, hook: Hook): Verdict {
+    const { policies: { onFailure, onTimeout, timeLimitMillis }, tally } = this.parts
+    tally[results[outcome._tag]]++
+    if (outcome._tag !== "Failed" && outcome._tag !== "Late") {
+      this.failures = 0
+      return outcome
+    }
+    const isLate = outcome._tag === "Late"
+    this.failed(isLate ? `it has not answered within ${timeLimitMillis} ms` : outcome.reason)
+    return this.instead(isLate ? onTimeout : onFailure, hook)
+  }
+
+  /** Also for a plugin that ends while it has nothing to do. */
+  failed(reason: string): void {
+    if (this.offBecause !== undefined) return
+    const { log, name, policies: { maxFailures } } = this.parts
+    log.about(name, "warning", "plugin failed", { plugin: name, reason })
+    if (++this.failures >= maxFailures) this.switchOff(`${maxFailures} failures in a row, the last one: ${reason}`)
+  }
+
+  switchOff(reason: string): void {
+    if (this.offBecause !== undefined) return
+    const { log, name, policies: { onFailure }, switchedOff } = this.parts
+    this.offBecause = reason
+    log.error("plugin switched off", { plugin: name, reason, on_failure: onFailure })
+    this.host.end()
+    switchedOff()
+  }
+
+  private instead(policy: PluginPolicy, hook: Hook): Verdict {
+    if (policy === "pass") return pass
+    // Only a message can be dropped. A client would believe that it is connected.
+    if (policy === "drop" && hook === "onMessage") return { _tag: "Drop" }
+    return { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no answer`, reasonCode: undefined }
+  }
+}

@@ -1,0 +1,20 @@
+// Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts).
+import type { Deed, Outcome, PluginFacts, Question } from "./calls.ts"
+
+export interface PluginHost {
+  readonly facts: PluginFacts
+  /** Calls `done` once, at once or later. */
+  ask(question: Question, done: (outcome: Outcome) => void): void
+  /** Ends the plugin after its last answer. */
+  retire(): void
+  /** Ends the plugin now. What waits for an answer gets a failure. */
+  end(): void
+}
+
+export interface HostEvents {
+  readonly deed: (deed: Deed) => void
+  /** The plugin has ended while it had nothing to do. It runs again. */
+  readonly crashed: (reason: string) => void
+  /** The plugin has ended and cannot be started again. */
+  readonly gone: (reason: string) => void
+}

@@ -1,0 +1,142 @@
+// Runs one plugin: calls its hooks, checks what they return, and gives them their context. It is used in the thread of a
+// plugin, in the broker for `in_process`, and by `emqttd plugin test`.
+// Invariant: each question gets one answer, unless the hook keeps the thread busy for ever.
+import { Buffer } from "node:buffer"
+import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
+import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
+import type { Context, Message, NewMessage, Properties } from "./PluginApi.ts"
+import { isQoS, payloadOf, readOutcome, shown, topicFault } from "./readOutcome.ts"
+
+const noProperties: Properties = Object.freeze({})
+
+/** A message as a hook gets it. */
+class GivenMessage implements Message {
+  readonly topic: string
+  readonly payload: Uint8Array
+  readonly qos: 0 | 1 | 2
+  readonly retain: boolean
+  readonly clientId: string
+  readonly userName: string | undefined
+  readonly receivedAt: number
+  readonly properties: Properties
+
+  constructor(input: MessageInput) {
+    this.topic = input.topic
+    this.payload = input.payload
+    this.qos = input.qos
+    this.retain = input.retain
+    this.clientId = input.clientId
+    this.userName = input.userName
+    this.receivedAt = input.receivedAt
+    this.properties = input.properties ?? noProperties
+  }
+
+  text(): string {
+    const { buffer, byteLength, byteOffset } = this.payload
+    return Buffer.from(buffer, byteOffset, byteLength).toString("utf8")
+  }
+
+  json<A>(): A | undefined {
+    try {
+      return JSON.parse(this.text())
+    } catch {
+      return undefined
+    }
+  }
+}
+
+const isPromise = (value: unknown): value is PromiseLike<unknown> =>
+  typeof value === "object" && value !== null && "then" in value && typeof value.then === "function"
+
+export class PluginRunner {
+  readonly facts: LoadedPlugin["facts"]
+  private readonly hooks: LoadedPlugin["hooks"]
+  private readonly context: Context
+  private readonly timeLimitMillis: number
+
+  private constructor({ facts, hooks }: LoadedPlugin, context: Context, timeLimitMillis: number) {
+    this.facts = facts
+    this.hooks = hooks
+    this.context = context
+    this.timeLimitMillis = timeLimitMillis
+  }
+
+  /** Rejects with PluginFault. `file` is an absolute path. */
+  static async load(start: PluginStart, deed: (deed: Deed) => void): Promise<PluginRunner> {
+    return new PluginRunner(await loadPlugin(start.file, start.name), contextOf(start, deed), start.timeLimitMillis)
+  }
+
+  /** Calls `done` at once if the hook answers at once. */
+  ask({ hook, input }: Question, done: (outcome: Outcome) => void): void {
+    const message = hook === "onMessage" ? input : undefined
+    let result: unknown
+    try {
+      result = this.hooks.get(hook)?.(message === undefined ? input : new GivenMessage(message), this.context)
+    } catch (error) {
+      return done(failed(reasonOf(error)))
+    }
+    if (!isPromise(result)) return done(readOutcome(hook, result, message))
+    let isOver = false
+    const once = (outcome: Outcome): void => {
+      if (isOver) return
+      isOver = true
+      clearTimeout(timer)
+      done(outcome)
+    }
+    const timer = setTimeout(() => once(late), this.timeLimitMillis)
+    result.then(
+      (value) => once(readOutcome(hook, value, message)),
+      (error: unknown) => once(failed(reasonOf(error)))
+    )
+  }
+}
+
+const contextOf = ({ maxStateBytes, node, settings, state }: PluginStart, deed: (deed: Deed) => void): Context => {
+  const log = (level: "info" | "warning") => (text: string) => deed({ _tag: "Log", level, text: String(text) })
+  return {
+    node,
+    settings,
+    publish: (message) => deed(publication(message)),
+    log: { info: log("info"), warning: log("warning") },
+    state: stateOf(new Map(state), maxStateBytes, deed)
+  }
+}
+
+const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): Deed => {
+  const fault = topicFault(topic)
+  const bytes = payloadOf(payload)
+  if (fault !== undefined) throw new TypeError(`publish: ${fault}`)
+  if (bytes === undefined) throw new TypeError("publish: payload is neither text, bytes nor JSON")
+  if (!isQoS(qos)) throw new TypeError(`publish: qos is ${shown(qos)}`)
+  return { _tag: "Publish", topic, payload: bytes, qos, retain: retain === true }
+}
+
+const stateOf = (values: Map<string, string>, maxBytes: number, deed: (deed: Deed) => void): Context["state"] => {
+  const sizeOf = (key: string, json: string | undefined): number =>
+    json === undefined ? 0 : Buffer.byteLength(key) + Buffer.byteLength(json)
+  let bytes = [...values].reduce((sum, [key, json]) => sum + sizeOf(key, json), 0)
+  return {
+    get: (key) => {
+      const json = values.get(key)
+      return json === undefined ? undefined : JSON.parse(json)
+    },
+    set: (key, value) => {
+      const json: string | undefined = JSON.stringify(value)
+      if (typeof key !== "string" || json === undefined) throw new TypeError(`state: ${shown(key)} has no JSON value`)
+      const after = bytes - sizeOf(key, values.get(key)) + sizeOf(key, json)
+      if (after > maxBytes) throw new RangeError(`state: more than plugins.max_state (${maxBytes} bytes)`)
+      if (values.get(key) === json) return
+      bytes = after
+      values.set(key, json)
+      deed({ _tag: "State", key, json })
+    },
+    delete: (key) => {
+      const json = values.get(key)
+      if (json === undefined) return
+      bytes -= sizeOf(key, json)
+      values.delete(key)
+      deed({ _tag: "State", key, json: null })
+    },
+    keys: () => [...values.keys()]
+  }
+}

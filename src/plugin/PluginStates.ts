@@ -1,0 +1,65 @@
+// What plugins keep over a restart of the broker: the values of `context.state`, and which plugins an administrator has
+// unloaded. Each node has its own.
+import { Buffer } from "node:buffer"
+import type { Journal } from "../store/Journal.ts"
+
+/** The kinds of records in the store. */
+export const stateKind = "plugin state"
+export const unloadedKind = "plugin unloaded"
+
+const nothing = new Uint8Array()
+
+export class PluginStates {
+  private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
+  private readonly values = new Map<string, Map<string, string>>()
+  private readonly unloaded = new Set<string>()
+
+  constructor(journal: Pick<Journal, "putRecord" | "deleteRecord">) {
+    this.journal = journal
+  }
+
+  /** JSON by key. */
+  of(plugin: string): ReadonlyMap<string, string> {
+    return this.values.get(plugin) ?? new Map()
+  }
+
+  /** `json` is null if the plugin has deleted the key. */
+  set(plugin: string, key: string, json: string | null): void {
+    if (json === null) this.journal.deleteRecord(stateKind, `${plugin}/${key}`)
+    else this.journal.putRecord(stateKind, `${plugin}/${key}`, Buffer.from(json))
+    this.keep(plugin, key, json)
+  }
+
+  isUnloaded(plugin: string): boolean {
+    return this.unloaded.has(plugin)
+  }
+
+  setUnloaded(plugin: string, isUnloaded: boolean): void {
+    if (isUnloaded === this.unloaded.has(plugin)) return
+    if (isUnloaded) {
+      this.unloaded.add(plugin)
+      this.journal.putRecord(unloadedKind, plugin, nothing)
+    } else {
+      this.unloaded.delete(plugin)
+      this.journal.deleteRecord(unloadedKind, plugin)
+    }
+  }
+
+  /** At the start of the broker, for each record of `stateKind`. */
+  restoreState(key: string, value: Uint8Array): void {
+    const slash = key.indexOf("/")
+    this.keep(key.slice(0, slash), key.slice(slash + 1), Buffer.from(value).toString("utf8"))
+  }
+
+  /** At the start of the broker, for each record of `unloadedKind`. */
+  restoreUnloaded(plugin: string): void {
+    this.unloaded.add(plugin)
+  }
+
+  private keep(plugin: string, key: string, json: string | null): void {
+    let values = this.values.get(plugin)
+    if (values === undefined) this.values.set(plugin, values = new Map())
+    if (json === null) values.delete(key)
+    else values.set(key, json)
+  }
+}

@@ -1,0 +1,242 @@
+// All plugins of this node: it loads them from their directory, again after a reload, and one by one for an
+// administrator. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for the
+// others.
+import type { Subject } from "../access/rules/Rule.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { Message } from "../mqtt/Message.ts"
+import { PublishQueue } from "../publish/PublishQueue.ts"
+import { Answer, brokerSource } from "../publish/Source.ts"
+import type { Deed, PluginStart } from "./calls.ts"
+import { useForClients } from "./ClientJudge.ts"
+import { HostedPlugin } from "./HostedPlugin.ts"
+import { InProcessHost } from "./InProcessHost.ts"
+import { MessageJudge } from "./MessageJudge.ts"
+import type { HostEvents, PluginHost } from "./PluginHost.ts"
+import { findPlugins } from "./pluginFiles.ts"
+import { PluginStates } from "./PluginStates.ts"
+import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
+import { ThreadHost } from "./ThreadHost.ts"
+
+export interface PluginsParts {
+  readonly services: ConnectionServices
+  /** The client with this id, if it is connected. */
+  readonly subjectOf: (clientId: string) => Subject | undefined
+}
+
+interface Entry {
+  readonly name: string
+  readonly tally: PluginTally
+  inProcess: boolean
+  current: HostedPlugin | undefined
+  /** Why its file cannot be loaded. "" = it can. */
+  fault: string
+}
+
+const publishCapacity = 10_000
+
+export class Plugins {
+  readonly states: PluginStates
+  private readonly parts: PluginsParts
+  private readonly entries = new Map<string, Entry>()
+  private readonly judge: MessageJudge
+  private readonly queue: PublishQueue
+  private settings: Settings
+  /** Changes come one after the other. */
+  private last: Promise<unknown> = Promise.resolve()
+
+  constructor(parts: PluginsParts) {
+    const { services } = this.parts = parts
+    const { journal, log, scheduler, settings, topics } = services
+    this.settings = settings
+    this.states = new PluginStates(journal)
+    this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, publishCapacity)
+    this.judge = new MessageJudge({
+      topics,
+      toSystemTime: (at) => scheduler.clock.toSystemTime(at),
+      userNameOf: (clientId) => parts.subjectOf(clientId)?.userName,
+      refused: (plugin, { publisher, topic }, reason) =>
+        log.about(publisher, "warning", "message refused by a plugin", { client_id: publisher, topic, plugin, reason })
+    })
+  }
+
+  /** Loads all plugins of the directory. Returns the faults, one line each. */
+  apply(settings: Settings): Promise<ReadonlyArray<string>> {
+    return this.inOrder(async () => {
+      this.settings = settings
+      const { faults, files } = await findPlugins(settings.plugins.directory)
+      for (const [name, entry] of this.entries) {
+        if (files.has(name)) continue
+        this.entries.delete(name)
+        this.arrange()
+        entry.current?.host.retire()
+      }
+      const found = await Promise.all([...files].map(([name, file]) => this.renew(name, file)))
+      return [...faults, ...found.filter((fault) => fault !== undefined)]
+    })
+  }
+
+  /** Also loads a plugin again that runs. Returns its fault, or null if there is no such file. */
+  load(name: string): Promise<string | undefined | null> {
+    return this.inOrder(async () => {
+      const file = (await findPlugins(this.settings.plugins.directory)).files.get(name)
+      if (file === undefined) return null
+      this.states.setUnloaded(name, false)
+      return this.renew(name, file)
+    })
+  }
+
+  /** It stays unloaded until it is loaded by name. Returns false if there is no such plugin. */
+  unload(name: string): Promise<boolean> {
+    return this.inOrder(async () => {
+      const entry = this.entries.get(name)
+      if (entry === undefined) return false
+      this.states.setUnloaded(name, true)
+      const { current } = entry
+      entry.current = undefined
+      entry.fault = ""
+      this.arrange()
+      current?.host.retire()
+      return true
+    })
+  }
+
+  list(): ReadonlyArray<PluginStatus> {
+    return [...this.entries.values()].toSorted(byName).map((entry) => this.statusOf(entry))
+  }
+
+  /** Ends all threads. */
+  end(): void {
+    for (const { current } of this.entries.values()) current?.host.end()
+  }
+
+  private inOrder<A>(change: () => Promise<A>): Promise<A> {
+    const result = this.last.then(change)
+    this.last = result.catch(() => {})
+    return result
+  }
+
+  private statusOf({ current, fault, inProcess, name, tally }: Entry): PluginStatus {
+    const offBecause = current?.offBecause
+    return {
+      name,
+      version: current?.facts.version ?? "",
+      description: current?.facts.description ?? "",
+      state: current === undefined
+        ? this.states.isUnloaded(name) ? "unloaded" : "faulty"
+        : offBecause === undefined
+        ? "running"
+        : "off",
+      reason: offBecause ?? (fault === "" || current === undefined ? fault : `the new version has a fault: ${fault}`),
+      inProcess,
+      topics: current?.facts.topics ?? [],
+      hooks: current?.facts.hooks ?? [],
+      results: { ...tally }
+    }
+  }
+
+  /** Returns the fault of the file. Then the former version goes on. */
+  private async renew(name: string, file: string): Promise<string | undefined> {
+    let entry = this.entries.get(name)
+    if (entry === undefined) {
+      entry = { name, tally: newTally(), inProcess: false, current: undefined, fault: "" }
+      this.entries.set(name, entry)
+    }
+    if (this.states.isUnloaded(name)) return undefined
+    const { log } = this.parts.services
+    const before = entry.current
+    try {
+      entry.current = await this.open(entry, file)
+    } catch (error) {
+      entry.fault = error instanceof Error ? error.message : String(error)
+      return `plugin ${name}: ${file}: ${entry.fault}`
+    }
+    entry.fault = ""
+    this.arrange()
+    before?.host.retire()
+    log.answer("info", "plugin loaded", { plugin: name, version: entry.current.facts.version || undefined })
+    return undefined
+  }
+
+  private async open(entry: Entry, file: string): Promise<HostedPlugin> {
+    const { name, tally } = entry
+    const { node, plugin_settings, plugins } = this.settings
+    const { inProcess = false, values = {} } = plugin_settings.find((one) => one.name === name) ?? {}
+    const start = (): PluginStart => ({
+      file,
+      name,
+      node: node.name,
+      settings: values,
+      state: this.states.of(name),
+      maxStateBytes: plugins.maxStateBytes,
+      timeLimitMillis: plugins.timeLimitMillis
+    })
+    const made: { plugin: HostedPlugin | undefined } = { plugin: undefined }
+    const events: HostEvents = {
+      deed: (deed) => this.carryOut(name, deed),
+      crashed: (reason) => made.plugin?.failed(reason),
+      gone: (reason) => made.plugin?.switchOff(`it cannot be started again: ${reason}`)
+    }
+    const host: PluginHost = inProcess
+      ? await InProcessHost.open(start(), events)
+      : await ThreadHost.open(start, plugins.timeLimitMillis, events)
+    entry.inProcess = inProcess
+    const { log } = this.parts.services
+    const parts = { name, policies: plugins, tally, log, switchedOff: () => this.arrange() }
+    return made.plugin = new HostedPlugin(parts, host)
+  }
+
+  /** Tells the steps of the broker which plugins there are. Plugins that are off and let all pass are not asked. */
+  private arrange(): void {
+    const { clientHooks, log, publish } = this.parts.services
+    const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) =>
+      current === undefined || (current.offBecause !== undefined && current.parts.policies.onFailure === "pass")
+        ? []
+        : [current]
+    )
+    this.judge.use(active)
+    publish.hooks.messages = this.judge.isWanted ? this.judge : null
+    useForClients(
+      clientHooks,
+      active,
+      (plugin, { clientId }, topicFilter, reason) =>
+        log.about(clientId, "warning", "subscription refused by a plugin", {
+          client_id: clientId,
+          topic_filter: topicFilter,
+          plugin,
+          reason
+        })
+    )
+  }
+
+  private carryOut(name: string, deed: Deed): void {
+    const { log, scheduler } = this.parts.services
+    switch (deed._tag) {
+      case "Log":
+        // One kind of line for each plugin, so that one cannot hide the lines of the others.
+        return log[deed.level](`plugin ${name}`, { text: deed.text })
+      case "State":
+        return this.states.set(name, deed.key, deed.json)
+      case "Publish":
+        return scheduler.enqueue({
+          run: () => {
+            const { payload, qos, retain, topic } = deed
+            const publisher = `plugin:${name}`
+            const message = Message.make({
+              topic,
+              payload,
+              qos,
+              retain,
+              publisher,
+              properties: null,
+              now: scheduler.now
+            })
+            this.judge.passes(message)
+            this.queue.push(message)
+          }
+        })
+    }
+  }
+}
+
+const byName = (one: Entry, other: Entry): number => one.name < other.name ? -1 : 1

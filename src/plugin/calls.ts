@@ -1,0 +1,83 @@
+// The questions to a plugin and its answers, as plain data that can go to another thread.
+import type { Client, Properties, Subscription } from "./PluginApi.ts"
+
+export type Hook = "onMessage" | "onConnect" | "onSubscribe"
+export const allHooks: ReadonlyArray<Hook> = ["onMessage", "onConnect", "onSubscribe"]
+
+/** A message without the functions `text` and `json`. */
+export interface MessageInput {
+  readonly topic: string
+  readonly payload: Uint8Array
+  readonly qos: 0 | 1 | 2
+  readonly retain: boolean
+  readonly clientId: string
+  readonly userName: string | undefined
+  readonly receivedAt: number
+  /** Null: there are none. */
+  readonly properties: Properties | null
+}
+
+export type Question =
+  | { readonly hook: "onMessage"; readonly input: MessageInput }
+  | { readonly hook: "onConnect"; readonly input: Client }
+  | { readonly hook: "onSubscribe"; readonly input: Subscription }
+
+/** `payload` is bytes here. */
+export interface Change {
+  readonly topic?: string
+  readonly payload?: Uint8Array
+  readonly qos?: 0 | 1 | 2
+  readonly retain?: boolean
+  readonly properties?: Properties
+}
+
+export type Outcome =
+  | { readonly _tag: "Pass" }
+  | { readonly _tag: "Drop" }
+  | { readonly _tag: "Change"; readonly change: Change }
+  | { readonly _tag: "Refuse"; readonly reason: string; readonly reasonCode: number | undefined }
+  /** The plugin threw, ended, or returned what no hook may return. */
+  | { readonly _tag: "Failed"; readonly reason: string }
+  /** It took longer than the time limit. */
+  | { readonly _tag: "Late" }
+
+export const pass = { _tag: "Pass" } as const satisfies Outcome
+export const late: Outcome = { _tag: "Late" }
+export const failed = (reason: string): Outcome => ({ _tag: "Failed", reason })
+
+/** What a plugin does besides answering. */
+export type Deed =
+  | {
+    readonly _tag: "Publish"
+    readonly topic: string
+    readonly payload: Uint8Array
+    readonly qos: 0 | 1 | 2
+    readonly retain: boolean
+  }
+  | { readonly _tag: "Log"; readonly level: "info" | "warning"; readonly text: string }
+  /** `json` is null if the key was deleted. */
+  | { readonly _tag: "State"; readonly key: string; readonly json: string | null }
+
+/** What a plugin says about itself when it is loaded. */
+export interface PluginFacts {
+  readonly version: string
+  readonly description: string
+  readonly topics: ReadonlyArray<string>
+  readonly hooks: ReadonlyArray<Hook>
+}
+
+/** What a plugin gets when it is loaded. */
+export interface PluginStart {
+  readonly file: string
+  readonly name: string
+  readonly node: string
+  readonly settings: Readonly<Record<string, unknown>>
+  /** The kept state: JSON by key. */
+  readonly state: ReadonlyMap<string, string>
+  readonly maxStateBytes: number
+  readonly timeLimitMillis: number
+}
+
+/** For `postMessage`, which copies the whole buffer behind the bytes. */
+export const ownBytes = (bytes: Uint8Array): Uint8Array =>
+  bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)

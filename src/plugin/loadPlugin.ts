@@ -1,0 +1,87 @@
+// Loads the file of a plugin and checks what it exports. Invariant: a plugin whose `api` this broker does not know is
+// refused, and nothing of it is called.
+import { access } from "node:fs/promises"
+import { pathToFileURL } from "node:url"
+import { validateTopicFilter } from "../mqtt/Topic.ts"
+import { allHooks, type Hook, type PluginFacts } from "./calls.ts"
+import { shown } from "./readOutcome.ts"
+
+/** Takes plain values, because the checks of the compiler do not hold for what a file exports. */
+export type HookFunction = (input: unknown, context: unknown) => unknown
+
+export interface LoadedPlugin {
+  readonly facts: PluginFacts
+  readonly hooks: ReadonlyMap<Hook, HookFunction>
+}
+
+/** The message is for the author of the plugin. */
+export class PluginFault extends Error {}
+
+const knownApi = 1
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null
+
+const isFunction = (value: unknown): value is HookFunction => typeof value === "function"
+
+export const reasonOf = (error: unknown): string => {
+  // Bun has a list of errors for a file that it cannot read. Each of them knows its place.
+  if (error instanceof AggregateError && error.errors.length > 0) return reasonOf(error.errors[0])
+  if (!isObject(error) || typeof error["message"] !== "string") return shown(error)
+  const { message, name, position, stack } = error
+  const place = isObject(position)
+    ? `line ${position["line"]}, column ${position["column"]}`
+    : /^\s+at .*?([^/\\(]+:\d+:\d+)\)?$/m.exec(typeof stack === "string" ? stack : "")?.[1]
+  return `${isObject(position) ? "" : `${name}: `}${message.split("\n")[0]}${place === undefined ? "" : ` (${place})`}`
+}
+
+/** Rejects with PluginFault. */
+export const loadPlugin = async (file: string, name: string): Promise<LoadedPlugin> => {
+  let module: unknown
+  try {
+    await access(file)
+  } catch {
+    throw new PluginFault("the file cannot be read")
+  }
+  try {
+    module = await import(pathToFileURL(file).href)
+  } catch (error) {
+    throw new PluginFault(reasonOf(error))
+  }
+  return checkPlugin(isObject(module) ? module["default"] : undefined, name)
+}
+
+const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
+  if (!isObject(plugin)) throw new PluginFault("it has no `export default { api: 1, hooks: { … } }`")
+  if (plugin["api"] !== knownApi) {
+    throw new PluginFault(`its api is ${shown(plugin["api"])}, but this broker has api ${knownApi}`)
+  }
+  const { description, hooks, name: ownName, topics = [], version } = plugin
+  if (ownName !== undefined && ownName !== name) {
+    throw new PluginFault(`its name is ${shown(ownName)}, but its file has the name ${shown(name)}`)
+  }
+  if (!isObject(hooks)) throw new PluginFault("it has no hooks")
+  const found = new Map<Hook, HookFunction>()
+  for (const [key, value] of Object.entries(hooks)) {
+    const hook = allHooks.find((one) => one === key)
+    if (hook === undefined) throw new PluginFault(`there is no hook ${shown(key)}, only ${allHooks.join(", ")}`)
+    if (value === undefined) continue
+    if (!isFunction(value)) throw new PluginFault(`${hook} is not a function`)
+    found.set(hook, value.bind(hooks))
+  }
+  if (!Array.isArray(topics)) throw new PluginFault("topics is not a list")
+  const filters = topics.map((topic: unknown) => {
+    if (typeof topic === "string" && validateTopicFilter(topic)) return topic
+    throw new PluginFault(`topics: ${shown(topic)} is no topic filter`)
+  })
+  if (found.has("onMessage") && filters.length === 0) {
+    throw new PluginFault('onMessage needs topics, such as topics: ["sensors/#"]')
+  }
+  const facts = {
+    version: typeof version === "string" ? version : "",
+    description: typeof description === "string" ? description : "",
+    topics: filters,
+    hooks: [...found.keys()]
+  }
+  return { facts, hooks: found }
+}

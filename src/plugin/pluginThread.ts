@@ -1,0 +1,102 @@
+// The entry point of the thread of one plugin. It takes batches of calls and answers them in batches. Invariant:
+// `progress` always says which call runs, so the broker knows the guilty one if the thread stops answering.
+import { parentPort, workerData } from "node:worker_threads"
+import { type Batch, unpackCalls } from "./batch.ts"
+import { type Deed, type Outcome, ownBytes, type PluginFacts, type PluginStart } from "./calls.ts"
+import { reasonOf } from "./loadPlugin.ts"
+import { PluginRunner } from "./PluginRunner.ts"
+
+export interface Reply {
+  readonly id: number
+  readonly outcome: Outcome
+}
+
+export interface ThreadData {
+  readonly start: PluginStart
+  /** [0]: the id of the call that runs now, or 0. [1]: how many messages the thread has sent. */
+  readonly progress: Int32Array
+}
+
+export type FromThread =
+  | { readonly _tag: "Ready"; readonly facts: PluginFacts }
+  | { readonly _tag: "Fault"; readonly reason: string }
+  | {
+    readonly _tag: "Done"
+    /** The ids of the calls that change nothing. Most are of this kind, and numbers are cheap to send. */
+    readonly passed: ReadonlyArray<number>
+    readonly replies: ReadonlyArray<Reply>
+    readonly deeds: ReadonlyArray<Deed>
+    /** The thread has called the hooks for the whole batch, and takes the next one. */
+    readonly isFree: boolean
+  }
+
+/** Answers do not wait longer than this for the rest of their batch. */
+const batchMillis = 5
+
+const ownOutcome = (outcome: Outcome): Outcome =>
+  outcome._tag !== "Change" || outcome.change.payload === undefined
+    ? outcome
+    : { ...outcome, change: { ...outcome.change, payload: ownBytes(outcome.change.payload) } }
+
+const serve = async ({ progress, start }: ThreadData): Promise<void> => {
+  const send = (message: FromThread): void => {
+    Atomics.add(progress, 1, 1)
+    parentPort?.postMessage(message, [])
+  }
+  let passed: Array<number> = []
+  let replies: Array<Reply> = []
+  let deeds: Array<Deed> = []
+  let isDue = false
+  let isBusy = false
+  const flush = (isFree: boolean): void => {
+    if (!isFree && passed.length === 0 && replies.length === 0 && deeds.length === 0) return
+    send({ _tag: "Done", passed, replies, deeds, isFree })
+    passed = []
+    replies = []
+    deeds = []
+  }
+  /** For what comes while no batch is worked on. */
+  const flushSoon = (): void => {
+    if (isDue || isBusy) return
+    isDue = true
+    setImmediate(() => {
+      isDue = false
+      flush(false)
+    })
+  }
+  // A promise that nobody awaits is a mistake of one call. The thread can go on.
+  process.on("unhandledRejection", (error) => {
+    deeds.push({ _tag: "Log", level: "warning", text: `a promise that nobody awaits has failed: ${reasonOf(error)}` })
+    flushSoon()
+  })
+  let runner: PluginRunner
+  try {
+    runner = await PluginRunner.load(start, (deed) => {
+      deeds.push(deed._tag === "Publish" ? { ...deed, payload: ownBytes(deed.payload) } : deed)
+      flushSoon()
+    })
+  } catch (error) {
+    return send({ _tag: "Fault", reason: error instanceof Error ? error.message : String(error) })
+  }
+  parentPort?.on("message", (batch: Batch) => {
+    isBusy = true
+    let since = performance.now()
+    for (const { id, question } of unpackCalls(batch)) {
+      Atomics.store(progress, 0, id)
+      runner.ask(question, (outcome) => {
+        if (outcome._tag === "Pass") passed.push(id)
+        else replies.push({ id, outcome: ownOutcome(outcome) })
+        flushSoon()
+      })
+      Atomics.store(progress, 0, 0)
+      if (performance.now() - since < batchMillis) continue
+      flush(false)
+      since = performance.now()
+    }
+    isBusy = false
+    flush(true)
+  })
+  send({ _tag: "Ready", facts: runner.facts })
+}
+
+void serve(workerData)

@@ -1,0 +1,110 @@
+// Checks what a hook has returned. Plain functions. Invariant: what is not valid becomes a failure with its reason, so
+// the broker never publishes half of it.
+import { Buffer } from "node:buffer"
+import { isSystemTopic, validateTopicName } from "../mqtt/Topic.ts"
+import { type Change, failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"
+import type { Properties } from "./PluginApi.ts"
+
+type Fields = Readonly<Record<string, unknown>>
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
+
+export const isQoS = (value: unknown): value is 0 | 1 | 2 => value === 0 || value === 1 || value === 2
+
+/** Returns undefined if no payload can be made of the value. */
+export const payloadOf = (value: unknown): Uint8Array | undefined => {
+  if (typeof value === "string") return Buffer.from(value)
+  if (value instanceof Uint8Array) return value
+  if (typeof value !== "object" || value === null) return undefined
+  try {
+    return Buffer.from(JSON.stringify(value))
+  } catch {
+    return undefined // a circle, or a bigint
+  }
+}
+
+export const topicFault = (topic: unknown): string | undefined => {
+  if (typeof topic !== "string" || !validateTopicName(topic)) return `${shown(topic)} is no topic name`
+  return isSystemTopic(topic) ? `${shown(topic)} belongs to the broker` : undefined
+}
+
+export const shown = (value: unknown): string => {
+  const text = typeof value === "object" && value !== null
+    ? Object.prototype.toString.call(value)
+    : typeof value === "string"
+    ? JSON.stringify(value)
+    : String(value)
+  return text.length > 100 ? `${text.slice(0, 97)}...` : text
+}
+
+/** `message` is the one that the hook got. Undefined for other hooks. */
+export const readOutcome = (hook: Hook, result: unknown, message?: MessageInput): Outcome => {
+  if (result === undefined) return pass
+  if (hook === "onMessage" && result === "drop") return { _tag: "Drop" }
+  if (!isFields(result)) return failed(`${hook} has returned ${shown(result)}, which has no meaning`)
+  if ("refuse" in result) return readRefusal(hook, result)
+  if (hook !== "onMessage") return failed(`${hook} has returned an object without "refuse"`)
+  const change = readChange(result, message)
+  return typeof change === "string" ? failed(`onMessage: ${change}`) : { _tag: "Change", change }
+}
+
+const readRefusal = (hook: Hook, { reasonCode, refuse }: Fields): Outcome => {
+  const isCode = Number.isInteger(reasonCode) && Number(reasonCode) >= 0x80 && Number(reasonCode) <= 0xff
+  if (reasonCode !== undefined && !isCode) {
+    return failed(`${hook}: reasonCode is ${shown(reasonCode)}, but must be from 0x80 to 0xff`)
+  }
+  return { _tag: "Refuse", reason: String(refuse), reasonCode: isCode ? Number(reasonCode) : undefined }
+}
+
+const changeable: ReadonlySet<string> = new Set(["topic", "payload", "qos", "retain", "properties"])
+/** They may be there, because `{ ...message, topic: "…" }` has them. */
+const fixed = ["clientId", "userName", "receivedAt"] as const
+
+/** Returns a text with the fault. */
+const readChange = (given: Fields, message: MessageInput | undefined): Change | string => {
+  const isSame = (name: string): boolean => fixed.some((one) => one === name && given[one] === message?.[one])
+  const unknown = Object.keys(given).find((name) => !changeable.has(name) && !isSame(name))
+  if (unknown !== undefined) return `a message has no field ${shown(unknown)} that can change`
+  const { payload, properties, qos, retain, topic } = given
+  const fault = topic === undefined || topic === message?.topic ? undefined : topicFault(topic)
+  if (fault !== undefined) return fault
+  if (qos !== undefined && !isQoS(qos)) return `qos is ${shown(qos)}`
+  if (retain !== undefined && typeof retain !== "boolean") return `retain is ${shown(retain)}`
+  const bytes = payload === undefined ? undefined : payloadOf(payload)
+  if (payload !== undefined && bytes === undefined) return "payload is neither text, bytes nor JSON"
+  const read = properties === undefined ? undefined : readProperties(properties)
+  if (typeof read === "string") return read
+  return {
+    ...(typeof topic === "string" ? { topic } : {}),
+    ...(bytes === undefined ? {} : { payload: bytes }),
+    ...(qos === undefined ? {} : { qos }),
+    ...(retain === undefined ? {} : { retain }),
+    ...(read === undefined ? {} : { properties: read })
+  }
+}
+
+const isText = (value: unknown): boolean =>
+  typeof value === "string" && value.isWellFormed() && !value.includes("\0") && Buffer.byteLength(value) <= 65_535
+
+const isPair = (value: unknown): boolean => Array.isArray(value) && value.length === 2 && value.every(isText)
+
+const propertyChecks: { readonly [Name in keyof Properties]-?: (value: unknown) => boolean } = {
+  payloadFormatIndicator: (value) => value === 0 || value === 1,
+  messageExpiryInterval: (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 0xffff_ffff,
+  responseTopic: (value) => typeof value === "string" && validateTopicName(value),
+  correlationData: (value) => value instanceof Uint8Array && value.length <= 65_535,
+  contentType: isText,
+  userProperties: (value) => Array.isArray(value) && value.every(isPair)
+}
+
+const readProperties = (given: unknown): Properties | string => {
+  if (!isFields(given)) return `properties is ${shown(given)}`
+  const checks = new Map<string, (value: unknown) => boolean>(Object.entries(propertyChecks))
+  for (const [name, value] of Object.entries(given)) {
+    const check = checks.get(name)
+    if (check === undefined) return `there is no property ${shown(name)}`
+    if (value !== undefined && !check(value)) return `the property ${name} is ${shown(value)}`
+  }
+  return given
+}

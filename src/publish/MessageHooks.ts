@@ -1,0 +1,32 @@
+// What the publish step asks before a message goes on: the plugins of this node (plugin/MessageJudge.ts). Invariant:
+// without plugins the step is one comparison with null.
+import type { Message } from "../mqtt/Message.ts"
+import type { TopicName } from "../mqtt/TopicTable.ts"
+import type { Source } from "./Source.ts"
+
+/**
+ * The message as it goes on, which may be a changed one. A number: nobody gets the message, and this is the reason code
+ * for its publisher. Undefined: the answer comes later.
+ */
+export type Judged = Message | number | undefined
+
+export interface MessageHooks {
+  /**
+   * After `undefined`, the publisher waits with `whenAnswered` and publishes the same message again. Each publisher has
+   * a source of its own and waits for one message at a time.
+   */
+  judge(message: Message, source: Source): Judged
+  /**
+   * Calls `done` when the answer is there, never within this call. Returns a function that stops this, or undefined if
+   * the source does not wait for a hook.
+   */
+  whenAnswered(source: object, done: () => void): (() => void) | undefined
+  /** Whether a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
+  readonly wantsSystem: boolean
+  wants(topicName: TopicName): boolean
+}
+
+export interface HookPlace {
+  /** Null: no plugin wants messages. */
+  messages: MessageHooks | null
+}

@@ -1,0 +1,44 @@
+// A source is a publisher as `publish` sees it: the connection of a client, a will, or the broker itself under `$SYS`.
+// It has the facts about the publisher that the steps need. Invariant: a source has all fields, so no message can get a
+// value of another publisher.
+import type { Permissions } from "../access/rules/Permissions.ts"
+
+/** The ways to tell a publisher that its message was refused. */
+export const Answer = {
+  /** The publisher gets no answer: a will, the broker itself. */
+  None: 0,
+  /**
+   * MQTT 3.1 and 3.1.1: PUBACK and PUBREC cannot say why, so a message is refused only when the store cannot take it.
+   */
+  Acknowledgement: 1,
+  /** MQTT 5: PUBACK and PUBREC carry a reason code. */
+  ReasonCode: 2
+} as const
+export type Answer = (typeof Answer)[keyof typeof Answer]
+
+export interface Source {
+  /**
+   * The access step asks these rules. It is null for the broker itself, which may publish everything. `publish` of the
+   * rules may return `awaited`: then the answer comes later, and `fetch` says when.
+   */
+  readonly permissions: Pick<Permissions, "publish" | "fetch" | "settle"> | null
+  /** The mount point, with which all topics of this publisher begin. */
+  readonly mountpoint: string
+  readonly answer: Answer
+  /**
+   * True if the packet identifier of the message, or the will, is on disk. Then a crash of this node must neither lose
+   * the message nor send it to other nodes twice. Read for QoS 2 only.
+   */
+  readonly isDurable: boolean
+  /** True if the messages go only to clients of this node, because each node publishes its own. */
+  readonly isLocal: boolean
+}
+
+/** The broker itself, under `$SYS`. */
+export const brokerSource: Source = {
+  permissions: null,
+  mountpoint: "",
+  answer: Answer.None,
+  isDurable: false,
+  isLocal: false
+}

@@ -1,0 +1,216 @@
+// Every message enters the broker here: from clients, wills and the broker itself. The steps run from top to bottom in
+// the publisher's turn. A step may refuse the message, or ask the publisher to try again later. Invariant: a message
+// that is refused, or that waits for an answer, is neither retained nor delivered.
+import { awaited } from "../access/rules/AskedRules.ts"
+import { brokersOwn } from "../access/rules/Authorization.ts"
+import type { Decision } from "../access/rules/Rule.ts"
+import { unmountedTopic } from "../access/rules/unmountedTopic.ts"
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { Message, Recorded } from "../mqtt/Message.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { isValidUtf8 } from "../mqtt/scanUtf8.ts"
+import type { Retainer } from "../retain/Retainer.ts"
+import type { Forward } from "../router/Forward.ts"
+import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
+import type { Router } from "../router/Router.ts"
+import type { Journal } from "../store/Journal.ts"
+import type { HookPlace } from "./MessageHooks.ts"
+import { Answer, type Source } from "./Source.ts"
+
+/** Says whether a message was accepted, and what its acknowledgement has to wait for. */
+export interface PublishResult {
+  /** The reason code of PUBACK and PUBREC. */
+  readonly reasonCode: number
+  /** How many sessions of this node and how many other nodes got the message. */
+  readonly receivers: number
+  /** The acknowledgement waits until the store has committed this batch; 0: nothing was recorded. */
+  readonly batch: number
+  /** The acknowledgement waits for these answers of other nodes; null: it waits for none. */
+  readonly forward: Forward | null
+  /** The access rule that refused the message. */
+  readonly denied: Decision | undefined
+  /** A bridge has brought a message that was in this broker before. It counts as published, but goes to nobody again. */
+  readonly isRepeated: boolean
+  /** Where the store has the message that went on. A plugin may have put it in place of the published one. */
+  readonly recorded: Recorded | undefined
+}
+
+export interface Publish {
+  /** The result is one object, used again for the next message: read it at once. */
+  (message: Message, source: Source): PublishResult
+  /** The plugins of this node put their hooks here. */
+  readonly hooks: HookPlace
+}
+
+export const refusedWith = (reasonCode: number, denied?: Decision): PublishResult => ({
+  reasonCode,
+  receivers: 0,
+  batch: 0,
+  forward: null,
+  denied,
+  isRepeated: false,
+  recorded: undefined
+})
+
+/**
+ * A step needs time for its answer, and nothing was done with the message yet. The publisher keeps the message, waits
+ * with `whenAnswered`, and publishes the message again when the answer is there. Until then a client's connection reads
+ * nothing. Other publishers have a PublishQueue.
+ */
+export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
+
+/**
+ * Calls `done` when the step that has answered `later` has its answer, never within this call. Returns a function that
+ * stops this.
+ */
+export const whenAnswered = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
+  hooks.messages?.whenAnswered(source, done) ?? source.permissions?.fetch(done) ?? soon(done)
+
+/** The hook for which a source without permissions has waited is gone. */
+const soon = (done: () => void): () => void => {
+  let isStopped = false
+  queueMicrotask(() => {
+    if (!isStopped) done()
+  })
+  return () => {
+    isStopped = true
+  }
+}
+
+const overQuota = refusedWith(ReasonCode.QuotaExceeded)
+const payloadInvalid = refusedWith(ReasonCode.PayloadFormatInvalid)
+
+export interface PublishParts {
+  readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
+  readonly retainer: Pick<Retainer, "limitFor" | "store">
+  readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota">
+  readonly counters: Counters
+  readonly log: Pick<EventLog, "about">
+}
+
+export const makePublish = (parts: PublishParts): Publish => {
+  const { counters, journal, retainer, router } = parts
+  const otherNodes = router.remote === noRemoteRoutes ? null : router.remote
+  const result = {
+    reasonCode: 0,
+    receivers: 0,
+    batch: 0,
+    forward: null as Forward | null,
+    denied: undefined,
+    isRepeated: false,
+    recorded: undefined as Recorded | undefined
+  }
+  const hooks: HookPlace = { messages: null }
+
+  const publish = (message: Message, source: Source): PublishResult => {
+    // 1. Access
+    if (source.permissions !== null) {
+      const decision = decisionOf(source.permissions, source.mountpoint, message)
+      if (!decision.allowed) return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
+    }
+
+    // 2. Hooks: plugins may change the message or keep it from others.
+    if (hooks.messages !== null) {
+      const judged = hooks.messages.judge(message, source)
+      if (judged === undefined) return later
+      if (typeof judged === "number") {
+        if (judged >= 0x80) counters.messages_refused_total++
+        return refusedWith(judged)
+      }
+      message = judged
+    }
+
+    // 3. Limits: only if the publisher can be told that its message is refused
+    if (source.answer !== Answer.None) {
+      if (isStoreClosed(journal, message) && needsStore(router, message)) return refuseOverQuota(counters)
+      const refusal = source.answer === Answer.ReasonCode ? refusalOf(parts, message) : undefined
+      if (refusal !== undefined) return refusal
+    }
+    const { changes } = journal
+
+    // 4. Bridges: a message comes once, even if it has come on several ways. Nothing refuses it from here on.
+    if (message.mark !== undefined && !router.marks.enter(message, journal.batch)) {
+      return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
+    }
+
+    // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] without RETAIN nothing is stored, removed or replaced
+    // `Sys` itself keeps the messages under `$SYS`.
+    if (message.retain && !message.topicName.isSystem && !retainer.store(message)) counters.retained_rejected_total++
+
+    // 6. Router
+    let receivers = source.isLocal ? router.publishHere(message) : router.publish(message)
+
+    // 7. Other nodes
+    result.forward = null
+    if (otherNodes !== null && !source.isLocal) {
+      if (message.mark === undefined && router.marks.concernsOthers?.(message.topic) === true) {
+        router.marks.mark(message)
+      }
+      const forwarded = otherNodes.publish(message, message.qos === 2 && source.isDurable)
+      receivers += forwarded.receivers
+      result.forward = forwarded.forward
+    }
+
+    if (receivers === 0 && !message.topicName.isSystem) {
+      counters.messages_no_subscribers_total++
+      if (counters.follower !== null) counters.follower.withoutReceiver(message)
+    }
+    result.reasonCode = receivers === 0 ? ReasonCode.NoMatchingSubscribers : ReasonCode.Success
+    result.receivers = receivers
+    // All changes that the steps have recorded are in the journal's current batch.
+    result.batch = journal.changes === changes ? 0 : journal.batch
+    result.recorded = message.recorded
+    return result
+  }
+  return Object.assign(publish, { hooks })
+}
+
+const decisionOf = (
+  permissions: NonNullable<Source["permissions"]>,
+  mountpoint: string,
+  { qos, retain, topic, topicName }: Message
+): Decision => topicName.isSystem ? brokersOwn : permissions.publish(unmountedTopic(mountpoint, topic), qos, retain)
+
+const refuseOverQuota = (counters: Counters): PublishResult => {
+  counters.messages_refused_total++
+  counters.quota_exceeded_total++
+  return overQuota
+}
+
+/**
+ * Refuses a payload that is declared as text but is not valid UTF-8, and a message for which the retainer has no room.
+ */
+const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message): PublishResult | undefined => {
+  if (message.properties?.payloadFormatIndicator === 1) {
+    const payload = message.payload
+    if (!isValidUtf8(payload, 0, payload.length)) {
+      counters.messages_refused_total++
+      return payloadInvalid
+    }
+  }
+  const limit = message.retain && message.qos > 0 ? retainer.limitFor(message) : undefined
+  if (limit === undefined) return undefined
+  log.about(message.publisher, "warning", "retained message refused", {
+    client_id: message.publisher,
+    topic: message.topic,
+    limit
+  })
+  return refuseOverQuota(counters)
+}
+
+/**
+ * True if the store fails or has reached its maximum size. A full store still takes an empty retained message, because
+ * that deletes one.
+ */
+const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
+  journal.failing !== null || (journal.isOverQuota && !(retain && payloadLength === 0))
+
+/** Whether the message has to be stored, here or for another node, before it can be acknowledged. QoS 0 never is. */
+const needsStore = (router: PublishParts["router"], message: Message): boolean => {
+  if (message.qos === 0) return false
+  if (message.retain) return true
+  const { groups, routes } = router.match(message.topicName)
+  return groups.length > 0 || router.remote.needsStore(message) ||
+    routes.some((route) => route.qos > 0 && (route.subscriber.durable ?? null) !== null)
+}

@@ -1,0 +1,144 @@
+// The interfaces between a connection and its session, and the messages between them. The session declares both,
+// because it cannot import the connection above it. Besides these messages the session only appends bytes to the
+// connection's outlet.
+import type { Permissions } from "../access/rules/Permissions.ts"
+import type { Subject } from "../access/rules/Rule.ts"
+import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
+import type { Subscription } from "../router/Subscriber.ts"
+import type { AwaitingPubrel } from "./AwaitingPubrel.ts"
+import type { OutgoingAliases } from "./outgoing/OutgoingAliases.ts"
+import type { Outlet } from "./outgoing/Outlet.ts"
+import type { SessionDeparture } from "./move/RemoteSessions.ts"
+import type { SessionServices } from "./SessionServices.ts"
+import type { Translation } from "./Translation.ts"
+
+export type ConnectionEvent =
+  | { readonly _tag: "Attached"; readonly session: SessionHandle; readonly sessionPresent: boolean }
+  | { readonly _tag: "Refused"; readonly reasonCode: number; readonly reason: string }
+  | { readonly _tag: "Subscribed"; readonly packetIdentifier: number; readonly reasonCodes: ReadonlyArray<number> }
+  | { readonly _tag: "Unsubscribed"; readonly packetIdentifier: number; readonly reasonCodes: ReadonlyArray<number> }
+  /**
+   * The server ends the connection: another one took over the session, an administrator closed it, the session crashed,
+   * or the broker stops. `detail` is the reason for the log if it says more than the client may know.
+   */
+  | {
+    readonly _tag: "Close"
+    readonly reasonCode: number
+    readonly reason: string
+    readonly detail?: string | undefined
+  }
+
+export interface ClientConnection {
+  /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the answer to the last one waits for the store. */
+  readonly asksMore?: boolean
+  /** They have the settings of the listener's zone. A session that this connection creates keeps them. */
+  readonly services: SessionServices
+  /** The client as the access rules know it. */
+  readonly subject: Subject
+  /** The client's permissions, for access rules whose answers take time. */
+  readonly asking: { readonly permissions: Permissions }
+  readonly version: ProtocolVersion
+  /** The address of the client, for the log. */
+  readonly peer: string
+  /** The start of every topic of this client within the broker. The client does not see it. "" is none. */
+  readonly mountpoint: string
+  /** Undefined: messages go to the client as they are, and come from it as they are. */
+  readonly translation: Translation | undefined
+  readonly outlet: Outlet
+  /** False until CONNACK has been written. */
+  readonly accepting: boolean
+  /** Set with CONNACK, for the management API. `connectedAt` is a time of the broker's clock, in ms. */
+  readonly connectedAt: number
+  readonly keepAliveSeconds: number
+  readonly cleanStart: boolean
+  /** How many unacknowledged QoS 1 and 2 messages the client takes at a time. */
+  readonly receiveMaximum: number
+  /** In bytes. The client gets no larger packet [MQTT5-3.1.2-24]. */
+  readonly maximumPacketSize: number
+  /** Undefined: the client takes no aliases. */
+  readonly aliases: OutgoingAliases | undefined
+  /** The session is no longer behind, so the connection may read on. */
+  wake(): void
+  /** One push into the connection's mailbox. */
+  post(event: ConnectionEvent): void
+}
+
+/**
+ * A SUBSCRIBE or UNSUBSCRIBE that an administrator sends for a client. The session treats it like one of the client's own
+ * connection, except that the client's access rules do not apply.
+ */
+export class AdministratorRequest {
+  readonly asksMore = false
+  /** Gets the answer once it is on disk: "Subscribed", "Unsubscribed", or "Close" if the session refuses. */
+  readonly post: (event: ConnectionEvent) => void
+
+  constructor(post: (event: ConnectionEvent) => void) {
+    this.post = post
+  }
+}
+
+/** Sends SUBSCRIBE and UNSUBSCRIBE, and gets their answers. */
+export type Requester = ClientConnection | AdministratorRequest
+
+export type SessionCommand =
+  | {
+    readonly _tag: "Attach"
+    readonly connection: ClientConnection
+    readonly connect: Connect
+    readonly expiryMillis: number
+    readonly sessionPresent: boolean
+    /** The session has disconnected its former client already, and has waited for the access rules since then. */
+    readonly takenOver?: boolean
+    /** The store has to commit this batch before CONNACK. 0: CONNACK does not wait. */
+    readonly batch: number
+  }
+  /** The connection has ended. `expiryMillis` is from DISCONNECT. Undefined keeps the value of CONNECT. */
+  | {
+    readonly _tag: "Detach"
+    readonly connection: ClientConnection
+    readonly publishWill: boolean
+    readonly expiryMillis: number | undefined
+  }
+  | { readonly _tag: "Subscribe"; readonly connection: Requester; readonly packet: Subscribe }
+  | { readonly _tag: "Unsubscribe"; readonly connection: Requester; readonly packet: Unsubscribe }
+  /** The router has the subscriptions of this packet, so SUBACK and then the retained messages may go out. */
+  | {
+    readonly _tag: "Subscribed"
+    readonly connection: Requester
+    readonly packetIdentifier: number
+    readonly reasonCodes: ReadonlyArray<number>
+    readonly granted: ReadonlyArray<Subscription>
+    readonly replays: ReadonlyArray<Subscription>
+  }
+  | {
+    readonly _tag: "Unsubscribed"
+    readonly connection: Requester
+    readonly packetIdentifier: number
+    readonly reasonCodes: ReadonlyArray<number>
+  }
+  /**
+   * The client has connected to another node, and the session moves there. The reply is null if it ends instead,
+   * because there is nothing to move.
+   */
+  | { readonly _tag: "Depart"; readonly reply: (departure: SessionDeparture | null) => void }
+  /** Runs one step of a move between nodes in the session's turn. */
+  | { readonly _tag: "Step"; readonly run: () => void }
+  /** The session ends now. Its client is disconnected with this reason. */
+  | { readonly _tag: "End"; readonly reasonCode: number; readonly reason: string; readonly detail?: string }
+
+/** A session as its connection sees it. */
+export interface SessionHandle {
+  /** Only the attached connection reads and writes it. */
+  readonly awaitingPubrel: AwaitingPubrel
+  /** Too many acknowledgements wait in the session. The connection stops reading until the session wakes it. */
+  readonly isBehind: boolean
+  /** The client is a bridge of another broker, as far as its subscriptions show it. */
+  readonly isForBridge: boolean
+  /**
+   * The client has sent PUBACK, PUBREC or PUBCOMP. `packed` is packet identifier | reason code << 16 | packet type <<
+   * 24.
+   */
+  acknowledge(packed: number): void
+  command(command: SessionCommand): void
+  wake(): void
+}

@@ -1,0 +1,25 @@
+// The interface through which a live trace (trace/) sees the packets of clients. `Arena.follower` has the trace. It is
+// null while nobody traces, so packets cost one comparison then.
+import type { Buffer } from "node:buffer"
+import type { ProtocolVersion } from "../mqtt/Packet.ts"
+
+/** A connected client as a trace sees it. */
+export interface FollowedClient {
+  /** "" until CONNECT was read. */
+  readonly clientId: string
+  readonly peer: string
+  readonly version: ProtocolVersion
+  readonly mountpoint: string
+  /** False until CONNACK has been written. Until then the client id may change. */
+  readonly accepting: boolean
+  /** The number of the set of traces that do not follow this client. 0: it is not known yet. */
+  unfollowed: number
+  /** Returns the topic of an alias that the client, or with `isSent` the broker, has set. */
+  topicOfAlias(alias: number, isSent: boolean): string | undefined
+}
+
+/** Both functions get one whole packet, buffer[start..end), and read it at once. */
+export interface PacketFollower {
+  received(client: FollowedClient, buffer: Buffer, start: number, end: number): void
+  sent(client: FollowedClient, buffer: Buffer, start: number, end: number): void
+}

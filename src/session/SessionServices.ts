@@ -1,0 +1,57 @@
+// The parts of the broker that sessions use. The app makes this record once; a zone with settings of its own gets a
+// copy. A module that needs only two of the parts takes `Pick<SessionServices, …>`. connection/ConnectionServices.ts
+// adds the parts that only connections use.
+import type { InForce } from "../access/rules/Authorization.ts"
+import type { Subject } from "../access/rules/Rule.ts"
+import type { Settings } from "../config/Settings.ts"
+import { zonedSettings } from "../config/zonedSettings.ts"
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
+import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
+import type { Publish } from "../publish/publish.ts"
+import type { Retainer } from "../retain/Retainer.ts"
+import type { Router } from "../router/Router.ts"
+import type { Journal } from "../store/Journal.ts"
+import type { StoreReads } from "../store/StoreReads.ts"
+import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
+import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
+
+export interface SessionServices {
+  /** The zone whose limits are in `settings`; "" means the limits of the node. */
+  readonly zone: string
+  readonly settings: Settings
+  readonly rules: InForce
+  /** Says whether a client that was a superuser at its CONNECT would be one now. */
+  readonly isStillSuperuser: (subject: Subject) => boolean
+  readonly scheduler: Scheduler
+  readonly wheel: TimerWheel<Timed>
+  readonly topics: TopicTable
+  /** Takes every message that is published. */
+  readonly publish: Publish
+  readonly router: Router
+  readonly retainer: Retainer
+  /** Takes the changes of durable state. */
+  readonly journal: Journal
+  /** Reads durable state back. */
+  readonly reads: StoreReads
+  readonly counters: Counters
+  /** The limit for the subscriptions of all sessions together. */
+  readonly mostSubscriptions: number
+  /** Counts the bytes of all messages that wait in sessions. */
+  readonly memory: QueuedMemory
+  readonly log: EventLog
+  /** What the sessions of bridges have dropped. */
+  readonly zoneDrops: ZoneDrops
+  /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */
+  readonly drops: DropCounts | undefined
+}
+
+/** `settings` are the settings of the node. */
+export const zonedServices = (services: SessionServices, settings: Settings, zone: string): SessionServices => ({
+  ...services,
+  zone,
+  settings: zonedSettings(settings, zone),
+  drops: services.zoneDrops.of(zone)
+})

@@ -1,0 +1,18 @@
+// What happens to messages on their way between the broker and one client. A client below a mount point sees shorter
+// topics, and the peer of a bridge sees those of its mappings. Most clients have no translation.
+import type { Message } from "../mqtt/Message.ts"
+import type { QoS } from "../mqtt/Packet.ts"
+
+export interface Translation {
+  /** The client gets no message with a higher QoS. */
+  readonly maximumQoS: QoS
+  /** False: the client does not take RETAIN. */
+  readonly sendsRetain: boolean
+  /** Returns the message as the client gets it. It is only used for one packet. Undefined: the client does not get it. */
+  toClient(message: Message): Message | undefined
+  /**
+   * Returns the message as the broker publishes it. Undefined: nobody gets it, but its publisher gets the usual
+   * acknowledgement.
+   */
+  toBroker(message: Message): Message | undefined
+}

@@ -1,0 +1,131 @@
+// Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
+// client has resumed the session or the rules have changed: then it checks until no older message is left. Second, a
+// subscription is wider than Mosquitto's acl_file lets the client read: then it checks as long as the connection lasts.
+// Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to its topic alone, or if
+// it comes by a subscription that the rules allow as a whole.
+import type { Authorization } from "../../access/rules/Authorization.ts"
+import type { Permissions } from "../../access/rules/Permissions.ts"
+import { matchesName } from "../../mqtt/topicRelations.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { Route, Share } from "../../router/Route.ts"
+import type { Subscriber } from "../../router/Subscriber.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
+import { unmountedFilter } from "../mountpoint.ts"
+import { countDrop } from "../outgoing/ZoneDrops.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+
+/** Number of topics whose answer is remembered. */
+const remembered = 1_024
+
+/**
+ * How many subscriptions are searched for one topic while all messages are checked. Otherwise each new topic would cost
+ * as much as the client has subscriptions. Only subscriptions count that a source before Mosquitto's file has allowed.
+ */
+const lookedThrough = 1_000
+
+/** The members of shared groups that may not read a message. It is not offered to them again. */
+const refusedBy = new WeakMap<Message, Set<Subscriber>>()
+
+export class ReadJudge {
+  private readonly connection: ClientConnection
+  private readonly permissions: Permissions
+  /** The subscriptions of the session, without those that were denied and removed. */
+  private readonly subscriptions: () => Subscriptions | null
+  private readonly checksAll: boolean
+  private readonly answers = new Map<string, boolean>()
+  private authorization: Authorization
+  private removed = true
+
+  /**
+   * `permissions` are those of the connection's client. With `checksAll` the judge stays, because subscriptions are
+   * wider than what the client may read.
+   */
+  constructor(
+    connection: ClientConnection,
+    permissions: Permissions,
+    subscriptions: () => Subscriptions | null,
+    checksAll = permissions.checksMessages
+  ) {
+    this.connection = connection
+    this.permissions = permissions
+    this.subscriptions = subscriptions
+    this.checksAll = checksAll
+    this.authorization = connection.services.rules.authorization
+  }
+
+  /** False while there may be messages that have to be checked. */
+  get settled(): boolean {
+    return this.removed && !this.checksAll
+  }
+
+  /**
+   * False until the router knows that denied subscriptions were removed. Messages that it still delivers are checked.
+   */
+  set settled(removed: boolean) {
+    this.removed = removed
+  }
+
+  /**
+   * Returns true if the client may not read the message. The message is counted, and another member of a shared group
+   * gets it.
+   */
+  refuses(message: Message, qos: number, route: Route | null): boolean {
+    const { topic } = message
+    if (this.mayRead(topic, qos)) return false
+    const { services: { counters, drops, log }, subject: { clientId } } = this.connection
+    countDrop(drops, "denied")
+    if (!this.checksAll) {
+      counters.deliveries_dropped_denied_total++
+      log.warning("message not delivered: the client may not read it any more", { client_id: clientId, topic })
+      log.history.record(clientId, { event: "messages_dropped", reason: "the client may not read them any more" })
+      return true
+    }
+    counters.deliveries_filtered_total++
+    if (route?.group !== undefined) this.offer(message, route.group, route.subscriber)
+    return true
+  }
+
+  /**
+   * Offers the message to each other member on this node once. If it were offered to other nodes too, a message that no
+   * member may read would never stop moving between them.
+   */
+  private offer(message: Message, group: Share, subscriber: Subscriber): void {
+    const refused = refusedBy.get(message) ?? new Set()
+    refusedBy.set(message, refused)
+    refused.add(subscriber)
+    if (group.passOn(message, subscriber, refused)) this.connection.services.counters.shared_redispatched_total++
+  }
+
+  private mayRead(topic: string, qos: number): boolean {
+    const { authorization } = this.connection.services.rules
+    if (this.authorization !== authorization) this.answers.clear()
+    this.authorization = authorization
+    const key = `${qos}${topic}`
+    const known = this.answers.get(key)
+    if (known !== undefined) return known
+    const answer = authorization.awaits
+      ? this.isBrought(topic, qos) || this.isAllowed(topic, qos)
+      // Rules in memory are found by topic, while a client may have a hundred thousand subscriptions.
+      : this.isAllowed(topic, qos) || this.isBrought(topic, qos)
+    if (this.answers.size >= remembered) this.answers.clear()
+    this.answers.set(key, answer)
+    return answer
+  }
+
+  private isBrought(topic: string, qos: number): boolean {
+    let looked = 0
+    for (const { filter, topicFilter } of this.subscriptions()?.values() ?? []) {
+      if (this.checksAll && ++looked > lookedThrough) return false
+      if (matchesName(filter, topic) && (!this.checksAll || this.isAllowed(topicFilter, qos))) return true
+    }
+    return false
+  }
+
+  /** Returns true if the rules allow the whole filter. An answer that has to be fetched first counts as a refusal. */
+  private isAllowed(filter: string, qos: number): boolean {
+    const own = unmountedFilter(this.connection.mountpoint, filter)
+    if (own === undefined || own === "") return false
+    const { allowed, filtered } = this.permissions.subscribe(own, qos)
+    return allowed && filtered !== true
+  }
+}

@@ -1,0 +1,80 @@
+// Applies the access rules to a session that exists already: when a client resumes it, and when the rules change while a
+// client is connected. The session calls this in its turn. Invariant: a subscription that is denied to the client is
+// removed, and messages that came by it are checked before they are sent.
+import { Permissions } from "../../access/rules/Permissions.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { Subscriber } from "../../router/Subscriber.ts"
+import type { ClientConnection, SessionCommand } from "../ClientConnection.ts"
+import type { DurableState } from "../DurableState.ts"
+import type { Inbox } from "../Inbox.ts"
+import type { Outgoing } from "../outgoing/Outgoing.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { removeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
+import { deniedSubscriptions } from "./deniedSubscriptions.ts"
+import { ReadJudge } from "./ReadJudge.ts"
+
+/** The session, as the access rules see it. */
+export interface JudgedSession extends Subscriber {
+  readonly services: SessionServices
+  readonly client: ClientConnection | null
+  readonly durable: DurableState | null
+  readonly inbox: Inbox
+  readonly isLeaving: boolean
+  readonly lazyOutgoing: Outgoing | null
+  readonly outgoing: Outgoing
+  /** How many messages wait for the client or are in flight. */
+  readonly owed: number
+  readonly subscriptions: Subscriptions | null
+  /** The client for which the session was checked last, and the serial number of the rules. */
+  checkedFor: ClientIdentity | null
+  checkedUnder: number
+  command(command: SessionCommand): void
+}
+
+/** Removes the subscriptions that are denied to the client. Waiting messages are checked when they are sent. */
+export const applyRules = (
+  session: JudgedSession,
+  connection: ClientConnection,
+  denied: ReadonlyArray<string>,
+  permissions: Permissions
+): void => {
+  const client = { subject: connection.subject, mountpoint: connection.mountpoint }
+  const { checkedFor, checkedUnder, inbox, services } = session
+  const { serial } = services.rules.authorization
+  const isAsBefore = checkedUnder === serial && checkedFor !== null && isSameClient(checkedFor, client)
+  session.checkedUnder = serial
+  session.checkedFor = client
+  const owesNothing = session.owed === 0 && inbox.messageCount === 0
+  if (denied.length === 0 && !permissions.checksMessages && (isAsBefore || owesNothing)) return
+  const judge = session.outgoing.judge = new ReadJudge(connection, permissions, () => session.subscriptions)
+  if (denied.length === 0) return
+  judge.settled = false
+  removeSubscriptions(session, denied, () => {
+    judge.settled = true
+  })
+}
+
+/** The rules have changed while the client is connected. `permissions` are given if a check goes on. */
+export const applyChangedRules = (
+  session: JudgedSession,
+  whenRevoked: "unsubscribe" | "disconnect",
+  permissions?: Permissions
+): void => {
+  const { client, services } = session
+  if (client === null || session.isLeaving || session.checkedUnder === services.rules.authorization.serial) return
+  const asked = permissions ?? new Permissions(client.services.rules, client.subject, 0)
+  const goOn = () => applyChangedRules(session, whenRevoked, session.client === client ? asked : undefined)
+  const denied = deniedSubscriptions(
+    client,
+    session.subscriptions,
+    asked,
+    "the rules have changed",
+    () => session.command({ _tag: "Step", run: goOn })
+  )
+  if (denied === undefined) return
+  applyRules(session, client, denied, asked)
+  if (denied.length === 0 || whenRevoked === "unsubscribe") return
+  client.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: "a subscription is denied now" })
+}

@@ -1,0 +1,91 @@
+// Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
+// when a client resumes it, and when the rules have changed while a client is connected. It then removes the
+// subscriptions. Invariant: a subscription without an answer is denied to a client that resumes.
+import { awaited } from "../../access/rules/AskedRules.ts"
+import { LongCheck } from "../../access/rules/LongCheck.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Decision } from "../../access/rules/Rule.ts"
+import type { Steps } from "../../access/rules/steps.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
+import { unmountedFilter } from "../mountpoint.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+
+/** A client must not reach clients of another listener through a session that began there. */
+const outside: Decision = { allowed: false, file: undefined, line: 0, by: "the mount point of the listener" }
+
+const known = new WeakMap<ClientConnection, Permissions>()
+
+/** Returns the permissions of the connection's client. All checks of its session share one object. */
+export const awaitedPermissions = (connection: ClientConnection): Permissions => {
+  const { asking, services: { rules }, subject } = connection
+  if (rules.authorization.awaits) return asking.permissions
+  const permissions = known.get(connection) ?? new Permissions(rules, subject, 0)
+  known.set(connection, permissions)
+  return permissions
+}
+
+/** The reason for the check, for the log. */
+type JudgedWhen = "the session was resumed" | "the rules have changed"
+
+type Denied = ReadonlyArray<readonly [topicFilter: string, decision: Decision]>
+
+/** By connection, because a session that is being resumed has two. */
+const checks = new LongCheck<ClientConnection, Denied>()
+
+/**
+ * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. A client
+ * that resumes gets nothing without an answer. A client that is connected loses nothing for a missing answer, because
+ * otherwise a service that is away would cost all clients their subscriptions at a reload.
+ */
+export const deniedSubscriptions = (
+  connection: ClientConnection,
+  subscriptions: Subscriptions | null,
+  permissions: Permissions,
+  why: JudgedWhen,
+  goOn: () => void
+): ReadonlyArray<string> | undefined => {
+  if (subscriptions === null) return []
+  const { services, subject } = connection
+  const { authorization } = services.rules
+  const denied = checks.goOn(connection, authorization, () => judged(connection, subscriptions, permissions, why))
+  if (denied === undefined) {
+    goOn()
+    return undefined
+  }
+  if (authorization.awaits && denied.some(([, decision]) => decision === awaited)) {
+    services.counters.rule_answers_awaited_total++
+    permissions.fetch(goOn)
+    return undefined
+  }
+  if (authorization.awaits) permissions.settle()
+  return denied.map(([topicFilter, { by }]) => {
+    services.counters.subscriptions_denied_total++
+    services.log.warning("subscription removed: denied now", {
+      client_id: subject.clientId,
+      user_name: subject.userName,
+      topic_filter: topicFilter,
+      by,
+      why
+    })
+    const topic = unmountedFilter(connection.mountpoint, topicFilter) ?? topicFilter
+    services.log.history.record(subject.clientId, { event: "subscription_denied", topic, by, reason: why })
+    return topicFilter
+  })
+}
+
+function* judged(
+  { mountpoint }: ClientConnection,
+  subscriptions: Subscriptions,
+  permissions: Permissions,
+  why: JudgedWhen
+): Steps<Denied> {
+  const denied: Array<Denied[number]> = []
+  for (const { qos, topicFilter } of subscriptions.values()) {
+    const filter = unmountedFilter(mountpoint, topicFilter)
+    const decision = filter === undefined ? outside : permissions.subscribe(filter, qos)
+    const stays = why === "the rules have changed" && decision.unanswered === true
+    if (!decision.allowed && !stays) denied.push([topicFilter, decision])
+    yield
+  }
+  return denied
+}

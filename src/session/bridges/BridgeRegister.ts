@@ -1,0 +1,163 @@
+// What all nodes of a cluster know about their bridges, whichever of them runs a bridge: orders of an operator, the
+// number of connections, and the name under which peers know this cluster. Each entry is a record of the store, and the
+// cluster copies it to all nodes. Owned by Sessions. Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
+import { bridgeZone } from "../../config/bridgeNames.ts"
+import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { BridgeSpread } from "./BridgeSpread.ts"
+
+/** The kind of these records in the store. */
+export const bridgeRecords = "bridge"
+
+/** An operator has started or stopped the bridge. */
+export type BridgeOrder = "started" | "stopped"
+
+/** The name that a cluster has at its peers, and when a node made it, in ms since 1970. */
+export interface BridgeIdentity {
+  readonly name: string
+  readonly madeAt: number
+}
+
+/** How many sessions share the messages of a bridge. */
+export interface BridgeSize {
+  readonly connections: number
+  /** Set after the number has grown: so many sessions have messages that have to go before those of the others. */
+  readonly older: number | undefined
+}
+
+/** Another node cannot fill the memory of this one. */
+const mostEntries = 100_000
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+
+export class BridgeRegister {
+  private readonly journal: Pick<Journal, "deleteRecord" | "putRecord">
+  private readonly entries = new Map<string, string>()
+  private readonly spreads = new Map<string, BridgeSpread>()
+  private readonly followers: Array<() => void> = []
+
+  constructor(journal: Pick<Journal, "deleteRecord" | "putRecord">) {
+    this.journal = journal
+  }
+
+  /** `changed` is called when an entry has changed, here or on another node. */
+  follow(changed: () => void): void {
+    this.followers.push(changed)
+  }
+
+  /** Takes an entry from the store, before the broker listens. */
+  load(key: string, value: Uint8Array): void {
+    this.entries.set(key, decoder.decode(value))
+  }
+
+  /** Takes an entry from another node. Null means that it was removed there. Returns false if there is no room. */
+  take(key: string, value: Uint8Array | null): boolean {
+    if (value !== null && this.entries.size >= mostEntries && !this.entries.has(key)) return false
+    this.set(key, value === null ? undefined : decoder.decode(value))
+    return true
+  }
+
+  // --- orders ------------------------------------------------------------------------------------------------------
+
+  /** Undefined: the settings decide. */
+  orderOf(bridge: string): BridgeOrder | undefined {
+    const order = this.entries.get(`order ${bridge}`)
+    return order === "started" || order === "stopped" ? order : undefined
+  }
+
+  order(bridge: string, order: BridgeOrder | undefined): void {
+    this.set(`order ${bridge}`, order)
+  }
+
+  // --- bridges that were made while the broker ran -----------------------------------------------------------------
+
+  get made(): ReadonlyArray<MadeBridge> {
+    return [...this.entries].flatMap(([key, value]) => key.startsWith("made ") ? decodeMade(value) ?? [] : [])
+  }
+
+  make(bridge: MadeBridge): void {
+    this.set(`made ${madeBridgeName(bridge)}`, encodeMade(bridge))
+  }
+
+  /** Returns false if there is no such bridge. */
+  unmake(name: string): boolean {
+    if (!this.entries.has(`made ${name}`)) return false
+    this.set(`made ${name}`, undefined)
+    return true
+  }
+
+  // --- connections -------------------------------------------------------------------------------------------------
+
+  /** Decides which session of a bridge takes a message. `zone` is that of the sessions. */
+  spreadOf(zone: string): BridgeSpread {
+    let spread = this.spreads.get(zone)
+    if (spread === undefined) {
+      spread = new BridgeSpread(zone, this.sizeOf(zone.slice(bridgeZone("").length)).connections)
+      this.spreads.set(zone, spread)
+    }
+    return spread
+  }
+
+  /** The bridges that have had a session on this node. */
+  named(): ReadonlyArray<string> {
+    return [...this.spreads.keys()].map((zone) => zone.slice(bridgeZone("").length))
+  }
+
+  sizeOf(bridge: string): BridgeSize {
+    const [connections = 1, older] = this.entries.get(`connections ${bridge}`)?.split(" ").map(Number) ?? []
+    return { connections, older }
+  }
+
+  resize(bridge: string, { connections, older }: BridgeSize): void {
+    const size = older === undefined ? String(connections) : `${connections} ${older}`
+    this.set(`connections ${bridge}`, size === "1" ? undefined : size)
+  }
+
+  /** Returns numbers below `count`, one after the other. The session of this client id uses the range of that number. */
+  nextRange(clientId: string, count: number): number {
+    const range = (Number(this.entries.get(`range ${clientId}`) ?? -1) + 1) % count
+    // This happens in the middle of a turn of the session, and nobody else needs to know it.
+    this.entries.set(`range ${clientId}`, String(range))
+    this.journal.putRecord(bridgeRecords, `range ${clientId}`, encoder.encode(String(range)))
+    return range
+  }
+
+  // --- the name at the peers ---------------------------------------------------------------------------------------
+
+  /** If nodes have brought several, the oldest one counts, because peers have known it for longest. */
+  get identity(): BridgeIdentity | undefined {
+    let oldest: BridgeIdentity | undefined
+    for (const [key, value] of this.entries) {
+      if (!key.startsWith("identity ")) continue
+      const [name, madeAt] = [key.slice("identity ".length), Number(value)]
+      if (oldest === undefined || madeAt < oldest.madeAt || (madeAt === oldest.madeAt && name < oldest.name)) {
+        oldest = { name, madeAt }
+      }
+    }
+    return oldest
+  }
+
+  /** Also those that do not count. */
+  get identities(): ReadonlyArray<string> {
+    return [...this.entries.keys()].flatMap((key) => key.startsWith("identity ") ? [key.slice("identity ".length)] : [])
+  }
+
+  addIdentity({ madeAt, name }: BridgeIdentity): void {
+    this.set(`identity ${name}`, String(madeAt))
+  }
+
+  // --- inside ------------------------------------------------------------------------------------------------------
+
+  private set(key: string, value: string | undefined): void {
+    if (this.entries.get(key) === value) return
+    if (value === undefined) {
+      this.entries.delete(key)
+      this.journal.deleteRecord(bridgeRecords, key)
+    } else {
+      this.entries.set(key, value)
+      this.journal.putRecord(bridgeRecords, key, encoder.encode(value))
+    }
+    for (const changed of this.followers) changed()
+  }
+}

@@ -1,0 +1,94 @@
+// The session of one connection of a bridge. Its client is the peer. It takes only the messages that its bridge gives to
+// this connection (BridgeSpread.ts).
+import type { Message } from "../../mqtt/Message.ts"
+import type { RetainedReading } from "../../retain/RetainedCursor.ts"
+import type { Route } from "../../router/Route.ts"
+import type { Outgoing } from "../outgoing/Outgoing.ts"
+import { Session, type SessionOwner } from "../Session.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import type { BridgeRegister } from "./BridgeRegister.ts"
+import type { BridgeSpread } from "./BridgeSpread.ts"
+
+/** Packet identifiers above the ranges are for SUBSCRIBE. */
+const ranges = 15
+const rangeSize = 4_095
+/** Limit of retained messages for other connections that are passed over at a time. */
+const passedAtOnce = 1_000
+
+export class BridgeSession extends Session {
+  /** The number of the connection, from 0 on. */
+  readonly index: number
+  private readonly spread: BridgeSpread
+  private readonly register: BridgeRegister
+  /** How many messages have come since `mark`. */
+  private taken = 0
+
+  constructor(clientId: string, services: SessionServices, owner: SessionOwner, register: BridgeRegister) {
+    super(clientId, services, owner)
+    const { zone } = services
+    this.index = clientId === zone ? 0 : Number(clientId.slice(zone.length + 1)) - 1
+    this.spread = register.spreadOf(zone)
+    this.register = register
+  }
+
+  override deliver(message: Message, route: Route): void {
+    // No other subscriber gets a message of a shared group.
+    if (route.group === undefined && !this.spread.isFor(this.index, message.publisher)) return
+    this.taken++
+    super.deliver(message, route)
+  }
+
+  /**
+   * The peer keeps its session while the bridge moves from node to node. If a node has died, the peer may still know
+   * packet identifiers of QoS 2 that this node does not know, and it would take a new message with one of them for a
+   * copy. So each life of this session has a range of its own.
+   */
+  protected override prepare({ inflight }: Outgoing): void {
+    const first = this.register.nextRange(this.clientId, ranges) * rangeSize + 1
+    inflight.useRange(first, first + rangeSize - 1)
+  }
+
+  override get keepsExchanges(): boolean {
+    return true
+  }
+
+  /** True if nothing waits for the peer. */
+  get isEmpty(): boolean {
+    return this.owed + this.inbox.messageCount === 0
+  }
+
+  /** From now on, `hasPassedMark` tells whether the messages that are here now have gone. */
+  mark(): void {
+    this.taken = 0
+  }
+
+  get hasPassedMark(): boolean {
+    return this.owed + this.inbox.messageCount <= this.taken
+  }
+
+  protected override receive(): void {
+    super.receive()
+    this.spread.onTurn?.()
+  }
+
+  protected override retained(topicFilter: string): RetainedReading {
+    const cursor = super.retained(topicFilter)
+    return {
+      get done() {
+        return cursor.done
+      },
+      next: (maximumSteps) => {
+        for (let passed = 0; passed < passedAtOnce; passed++) {
+          const message = cursor.next(maximumSteps)
+          if (message === undefined || this.spread.isFor(this.index, message.publisher)) return message
+        }
+        return undefined
+      }
+    }
+  }
+}
+
+/** For `Sessions.makers`. */
+export const makeBridgeSession =
+  (register: BridgeRegister) => (clientId: string, services: SessionServices, owner: SessionOwner): BridgeSession =>
+    new BridgeSession(clientId, services, owner, register)

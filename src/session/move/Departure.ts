@@ -1,0 +1,191 @@
+// Reads a session out, page by page, so that the cluster can move it to another node. The client has gone, but the
+// session still takes messages. A durable session is read from the store, others from memory. Made by the Session in
+// its turn. Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
+// stay after all.
+import { Message } from "../../mqtt/Message.ts"
+import type { Route } from "../../router/Route.ts"
+import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
+import { contentOf } from "../../store/storedMessage.ts"
+import { whenCommitted } from "../../store/whenCommitted.ts"
+import type { SessionCommand } from "../ClientConnection.ts"
+import { type DurableState, userNameColumn } from "../DurableState.ts"
+import type { Outgoing } from "../outgoing/Outgoing.ts"
+import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { SessionDeparture, SessionHead } from "./RemoteSessions.ts"
+import type { SessionMove } from "./SessionMove.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+
+const pageSize = 128
+
+/** The session, as its departure sees it. */
+export interface DepartingSession {
+  readonly clientId: string
+  readonly userName: string | null | undefined
+  readonly expiresAt: number
+  readonly expiryMillis: number
+  readonly subscriptions: Subscriptions | null
+  readonly openReceipts: SessionHead["awaitingPubrel"]
+  readonly durable: DurableState | null
+  readonly move: SessionMove
+  readonly outgoing: Outgoing
+  readonly services: { readonly zone: string }
+  command(command: SessionCommand): void
+  /** All of the session is on the other node, so it ends here. Returns the batch of the store that has its end. */
+  departed(): number
+  /**
+   * The move has failed, so the session stays and a client may attach again. `done` is called in a turn of the
+   * registry, which has the session again.
+   */
+  stay(done: () => void): void
+}
+
+/** Each method runs in the session's turn. A session that has ended does not answer. */
+export class Departure implements SessionDeparture {
+  readonly head: SessionHead
+  readonly session: number
+  private readonly departing: DepartingSession
+  private readonly services: Pick<SessionServices, "journal" | "reads">
+  /** For a durable session, the sequence of the last delivery that was read out. */
+  private after = 0
+  /** Deliveries up to this sequence are read out. */
+  private marked: number
+  /** For a session in memory, the last delivery that was read out, and whether there was a first page. */
+  private last: Delivery | undefined
+  private begun = false
+  private over = false
+
+  constructor(session: DepartingSession, services: Pick<SessionServices, "journal" | "reads">) {
+    this.head = headOf(session)
+    this.session = session.durable?.number ?? 0
+    this.departing = session
+    this.services = services
+    this.marked = session.durable?.lastSequence ?? 0
+  }
+
+  read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void {
+    this.step(() => {
+      const { durable } = this.departing
+      if (durable === null) return reply(this.readMemory(), false)
+      const { journal, reads } = this.services
+      const { lastSequence } = durable
+      whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () =>
+        reads.request({
+          session: durable.number,
+          after: this.after,
+          limit: pageSize,
+          reply: (rows) => {
+            const read = rows[rows.length - 1]?.sequence ?? 0
+            // The other deliveries were finished before they were written.
+            this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
+            reply(rows, this.after < this.marked)
+          }
+        }))
+    })
+  }
+
+  mark(): void {
+    this.step(() => (this.marked = this.departing.durable?.lastSequence ?? 0))
+  }
+
+  accepts(origin: (name: string) => boolean): void {
+    if (!this.over) this.departing.move.accepts = origin
+  }
+
+  finish(done?: (batch: number) => void): void {
+    this.step(() => {
+      this.over = true
+      const batch = this.departing.departed()
+      done?.(batch)
+    })
+  }
+
+  /** The other node does not answer, so the session stays as it is. */
+  abort(done: () => void): void {
+    this.step(() => {
+      this.over = true
+      this.departing.stay(done)
+    })
+  }
+
+  private step(run: () => void): void {
+    this.departing.command({
+      _tag: "Step",
+      run: () => {
+        if (!this.over) run()
+      }
+    })
+  }
+
+  private readMemory(): ReadonlyArray<StoredDelivery> {
+    const { outgoing } = this.departing
+    const rows: Array<StoredDelivery> = []
+    if (!this.begun) {
+      this.begun = true
+      for (const { message, packetIdentifier, qos, retain, route, state } of outgoing.inflight.inOrder()) {
+        if (qos === 0) continue
+        rows.push(rowOf(message ?? acknowledged, route, qos, retain, state as DeliveryState, packetIdentifier))
+      }
+    }
+    const queued = outgoing.queue.toArray()
+    for (const delivery of queued.slice(this.last === undefined ? 0 : queued.indexOf(this.last) + 1)) {
+      const { message, route } = delivery
+      const qos = message.qos < route.qos ? message.qos : route.qos
+      this.last = delivery
+      if (qos === 0) continue
+      rows.push(rowOf(message, route, qos, route.retainAsPublished && message.retain, DeliveryState.Queued, 0))
+    }
+    return rows
+  }
+}
+
+const headOf = (
+  { clientId, durable, expiresAt, expiryMillis, move, openReceipts, services, subscriptions, userName }:
+    DepartingSession
+): SessionHead => ({
+  row: {
+    clientId,
+    expiryMillis,
+    expiresAt,
+    connected: false,
+    will: null,
+    zone: services.zone,
+    ...userNameColumn(userName)
+  },
+  subscriptions: [...subscriptions?.values() ?? []],
+  awaitingPubrel: openReceipts,
+  restored: durable?.storedSequence ?? 0,
+  seen: move.places,
+  taken: move.takenRanges
+})
+
+/** Stands for a message whose PUBREC has come, because only its identifier is needed. */
+const acknowledged = Message.make({
+  topic: "-",
+  payload: new Uint8Array(0),
+  qos: 2,
+  retain: false,
+  publisher: "",
+  properties: null,
+  now: 0
+})
+
+const rowOf = (
+  message: Message,
+  route: Route | null,
+  qos: 1 | 2,
+  retain: boolean,
+  state: DeliveryState,
+  packetIdentifier: number
+): StoredDelivery => ({
+  session: 0,
+  sequence: 0,
+  message: 0,
+  qos,
+  retain,
+  topicFilter: route?.topicFilter ?? "",
+  subscriptionIdentifiers: route?.subscriptionIdentifiers ?? [],
+  state,
+  packetIdentifier,
+  stored: { message: 0, ...contentOf(message) }
+})

@@ -1,0 +1,87 @@
+// The sessions of other nodes, as the registry sees them. Before it opens a session that this node does not hold, it
+// claims the client id, and it may get the session that another node has. Declared here and implemented by the cluster.
+// A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
+// turn of its own.
+import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
+import type { Place } from "../../router/RemoteRoutes.ts"
+import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
+
+/** The connection gets this reason when its client has connected to another node. */
+export const takenOverElsewhere = "taken over by a new connection on another node"
+
+/** A session without its deliveries. */
+export interface SessionHead {
+  readonly row: Omit<SessionRow, "session">
+  readonly subscriptions: ReadonlyArray<Omit<SubscriptionRow, "session">>
+  readonly awaitingPubrel: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>
+  /**
+   * The sequence of the last delivery that the store had when its node started. 0: the session is younger than that
+   * start.
+   */
+  readonly restored: number
+  /** How far the session has got the messages of each node. */
+  readonly seen: ReadonlyArray<Place>
+  /** The deliveries that it has taken from sessions that other nodes may still have. */
+  readonly taken: ReadonlyArray<TakenRange>
+}
+
+/** A session that comes from another node. Deliveries are in their order, with exchanges that are under way first. */
+export interface SessionState extends SessionHead {
+  readonly deliveries: ReadonlyArray<StoredDelivery>
+  readonly from: TakenFrom
+}
+
+/** A session that leaves this node (Departure.ts). A session that has ended does not answer. */
+export interface SessionDeparture {
+  readonly head: SessionHead
+  /** The number of the session in the store. 0: no store has it. */
+  readonly session: number
+  /** Reads the next page of the deliveries up to the last mark. `more` says that another page follows. */
+  read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void
+  /** Deliveries from now on are not read out: they reach the other node by another way. */
+  mark(): void
+  /**
+   * The other node has the session. From now on this one takes only messages of nodes that do not know that. The origin
+   * "" is this node.
+   */
+  accepts(origin: (name: string) => boolean): void
+  /** The other node has all of the session, so it ends here. `done` gets the batch that has its end. */
+  finish(done?: (batch: number) => void): void
+  /**
+   * The other node does not answer, so the session stays as it is. `done` is called in a turn of the registry, which
+   * has the session again.
+   */
+  abort(done: () => void): void
+}
+
+export type Claimed =
+  /** Another connection with this client id came later, on another node. */
+  | { readonly _tag: "Superseded" }
+  /** The session belongs to another user and stays where it is. */
+  | { readonly _tag: "Refused" }
+  /** `state` is null if no other node has a session. The token is for `installed`. */
+  | { readonly _tag: "Granted"; readonly token: number; readonly state: SessionState | null }
+
+export interface RemoteSessions {
+  /** Returns true if this node holds the client id, so nobody has to be asked. */
+  holds(clientId: string): boolean
+  /**
+   * The token under which this node holds the client id. Two nodes that do not see each other can both make a session;
+   * then the one with the greater token stays. So the store keeps it with the session.
+   */
+  tokenOf(clientId: string): number
+  /**
+   * The client has come back here, and nobody was asked. Returns a new token, because this is later than what any other
+   * node has.
+   */
+  attached(clientId: string): number
+  /**
+   * With `resume` the state is wanted; otherwise the session only has to end where it is. `mark` names the user who
+   * must own the session (userMark.ts). Null: any user.
+   */
+  claim(clientId: string, resume: boolean, mark: string | null, done: (claimed: Claimed) => void): void
+  /** The state that came with a claim is in a session. The store has it once this batch is committed. */
+  installed(clientId: string, token: number, batch: number): void
+  /** The session is over on all nodes. */
+  ended(clientId: string): void
+}

@@ -1,0 +1,97 @@
+// Counts the messages that one session sends and drops, and logs the dropped ones. Plain state of one Outgoing.
+// Invariants: each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
+// full, the log gets one line.
+import type { Counters } from "../../metrics/Counters.ts"
+import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { countDrop } from "./ZoneDrops.ts"
+
+export const countSent = (counters: Counters, { topicName }: Message, qos: number): void => {
+  if (topicName.isSystem) return
+  if (qos === 0) counters.messages_sent_qos0_total++
+  else if (qos === 1) counters.messages_sent_qos1_total++
+  else counters.messages_sent_qos2_total++
+}
+
+export class DropLog {
+  private readonly services: Pick<SessionServices, "counters" | "drops" | "log">
+  private readonly clientId: string
+  private congestionLogged = false
+  /** The event that sums up the last dropped messages. */
+  private lastDropped: RecordedEvent | undefined
+
+  constructor(services: Pick<SessionServices, "counters" | "drops" | "log">, clientId: string) {
+    this.services = services
+    this.clientId = clientId
+  }
+
+  private record(message: Message, reason: string, limit?: string): void {
+    const { topic, topicName } = message
+    if (topicName.isSystem) return
+    this.services.counters.follower?.deliveryDropped(this.clientId, message, reason)
+    this.lastDropped = this.services.log.history.dropped(this.lastDropped, this.clientId, topic, reason, limit)
+  }
+
+  /** `limit` is the setting whose limit was reached. */
+  queueFull(message: Message, limit: string): void {
+    this.record(message, "the queue is full", limit)
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_queue_full_total++
+    countDrop(this.services.drops, "queue_full")
+    const fields = { client_id: this.clientId, topic: message.topic, limit }
+    this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields)
+  }
+
+  /** The session gives its memory back. No message is dropped. */
+  leftOnDisk(messages: number): void {
+    this.services.counters.queues_left_on_disk_total++
+    const fields = { client_id: this.clientId, messages, limit: "queue.max_memory" }
+    this.services.log.about(
+      this.clientId,
+      "info",
+      "memory for queued messages full: a session leaves its messages on disk",
+      fields
+    )
+  }
+
+  /** A message with QoS 0 is not kept for a client that is away. */
+  offline(message: Message): void {
+    this.record(message, "QoS 0, and the client is away", "queue.store_qos0")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_offline_qos0_total++
+    countDrop(this.services.drops, "offline_qos0")
+  }
+
+  congested(message: Message): void {
+    this.record(message, "QoS 0, and the client reads too slowly", "connection.write_high_watermark")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_congested_total++
+    countDrop(this.services.drops, "slow_qos0")
+    if (this.congestionLogged) return
+    this.congestionLogged = true
+    const fields = { client_id: this.clientId, topic: message.topic, limit: "connection.write_high_watermark" }
+    this.services.log.warning("slow consumer: its socket is full, QoS 0 messages are dropped", fields)
+  }
+
+  /** The socket has room again. */
+  relieved(): void {
+    this.congestionLogged = false
+  }
+
+  /** [MQTT5-3.3.2-5] */
+  expired(): void {
+    this.services.counters.deliveries_dropped_expired_total++
+    countDrop(this.services.drops, "expired")
+  }
+
+  tooLarge(message: Message, bytes: number): void {
+    this.record(message, "larger than the Maximum Packet Size of the client")
+    if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_too_large_total++
+    countDrop(this.services.drops, "too_large")
+    const fields = { client_id: this.clientId, topic: message.topic, bytes }
+    this.services.log.about(
+      this.clientId,
+      "info",
+      "message dropped: it is larger than the client's Maximum Packet Size",
+      fields
+    )
+  }
+}

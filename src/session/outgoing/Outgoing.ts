@@ -1,0 +1,345 @@
+// The sending half of a session. It decides for each message whether it goes now, waits in the queue, or is dropped.
+// Plain code, owned by one Session and called in its turn. `deliver` is the way in, `pump` the way out; Exchanges.ts
+// has what follows a PUBLISH with QoS 1 or 2. Invariants: messages with QoS 1 and 2 leave in the order in which they
+// came [MQTT-4.6.0-5] [MQTT-4.6.0-6] [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+import type { Message } from "../../mqtt/Message.ts"
+import type { RetainedReading } from "../../retain/RetainedCursor.ts"
+import type { Route } from "../../router/Route.ts"
+import type { Subscriber } from "../../router/Subscriber.ts"
+import { DurableDelivery } from "../../store/DurableDelivery.ts"
+import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
+import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { ReadJudge } from "../access/ReadJudge.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
+import type { DurableState } from "../DurableState.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { Backlog, storedMessage, storedRoute } from "./Backlog.ts"
+import { DropLog } from "./DropLog.ts"
+import { Exchanges } from "./Exchanges.ts"
+import { handOver } from "./handOver.ts"
+import type { InflightWindow } from "./InflightWindow.ts"
+import { type Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
+import { PacketWriter } from "./PacketWriter.ts"
+import { type MemoryHolder, type QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+import { RetainedDeliveries } from "./RetainedDeliveries.ts"
+
+export class Outgoing implements MemoryHolder {
+  readonly queue: OutgoingQueue
+  private readonly exchanges: Exchanges
+  /** Null while no new subscription waits for retained messages. */
+  private retained: RetainedDeliveries | null = null
+  /** Messages that are on disk and not in memory. Null: there are none. */
+  private backlog: Backlog | null = null
+  private connection: ClientConnection | null = null
+  /** Checks each message. It is set while there may be messages that the client may not read. */
+  judge: ReadJudge | null = null
+  private readonly services: SessionServices
+  private readonly journal: Journal
+  private readonly session: Subscriber & Waiter
+  /** Null: the session does not outlive the process. */
+  private readonly durable: DurableState | null
+  private readonly drops: DropLog
+  private readonly writer: PacketWriter
+  private readonly memory: QueuedMemory
+  /** True once `memory` knows this session, and may ask it to give memory back. */
+  private isListed = false
+  private mustGiveBack = false
+
+  /** `stored` is the number of deliveries that are in the store and not in memory. */
+  constructor(
+    services: SessionServices,
+    session: Subscriber & Waiter,
+    durable: DurableState | null = null,
+    stored = 0
+  ) {
+    this.services = services
+    this.journal = services.journal
+    this.memory = services.memory
+    this.session = session
+    this.durable = durable
+    if (durable !== null && stored > 0) {
+      this.backlog = new Backlog(services, durable, stored, session)
+    }
+    this.drops = new DropLog(services, session.clientId)
+    this.writer = new PacketWriter(services, this.drops)
+    this.exchanges = new Exchanges(services, session, this.writer)
+    const { capacity, maxBytes, whenFull } = services.settings.queue
+    this.queue = new OutgoingQueue(capacity, whenFull, maxBytes, services.memory)
+  }
+
+  get inflight(): InflightWindow {
+    return this.exchanges.inflight
+  }
+
+  /** The number of messages for the client: in the queue, in flight and on disk. */
+  get owed(): number {
+    return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0)
+  }
+
+  /** The messages that are on disk and not in memory. Their size is an estimate, and 0 after a restart. */
+  get onDisk(): { readonly messages: number; readonly bytes: number } {
+    return { messages: this.backlog?.size ?? 0, bytes: this.backlog?.bytes ?? 0 }
+  }
+
+  // --- the connection comes and goes -------------------------------------------------------------------------------
+
+  attach(connection: ClientConnection): void {
+    this.connection = connection
+    this.exchanges.attach(connection)
+  }
+
+  /** Retained messages for a new subscription wait for the next connection. */
+  detach(): void {
+    this.connection = null
+    if (this.inflight.bytes > 0) this.watchMemory()
+    this.exchanges.detach()
+  }
+
+  // --- messages in -------------------------------------------------------------------------------------------------
+
+  /**
+   * The router has a message for this session. The subscription decides on RETAIN [MQTT-3.3.1-9] [MQTT5-3.3.1-12]
+   * [MQTT5-3.3.1-13].
+   */
+  deliver(message: Message, route: Route, record: DurableDelivery | null): void {
+    const { connection } = this
+    const qos = message.qos < route.qos ? message.qos : route.qos
+    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
+    const isPostponed = connection !== null && this.memory.postpones(message, this.session)
+    if (isPostponed) {
+      // The message goes with the queue, once other clients have read theirs.
+    } else if (qos === 0) {
+      if (connection !== null && this.queue.qos0Size === 0) {
+        if (!connection.outlet.congested) {
+          this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
+        } else this.drops.congested(message)
+        return
+      }
+      if (connection === null && !this.services.settings.queue.storeQoS0) return this.drops.offline(message)
+    } else if (connection !== null && this.queue.size === 0 && this.backlog === null && this.exchanges.canBegin) {
+      return this.exchanges.begin(message, route, route.retainAsPublished && message.retain, record)
+    }
+    // [MQTT-3.1.2-5] [MQTT31-8] The session keeps the message until it can go.
+    message.detach()
+    if (this.backlog === null || record === null) this.enqueue(message, route, record)
+    else this.addToBacklog(this.backlog, message, route, record)
+  }
+
+  private enqueue(message: Message, route: Route, record: DurableDelivery | null): void {
+    const dropped = this.queue.push(message, route, record)
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+    if (this.queue.bytes > this.queue.maxBytes) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
+    this.watchMemory()
+  }
+
+  /** The message stands behind those that are on disk. The bounds of the queue hold for all of them together. */
+  private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
+    const { queue } = this
+    const isLong = queue.size + backlog.size >= queue.capacity
+    if (isLong || queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes) {
+      this.drops.queueFull(message, isLong ? "queue.capacity" : "queue.max_bytes")
+      if (queue.whenFull === "drop_newest") return this.journal.done(record)
+      const oldest = queue.shift()
+      if (oldest === undefined) backlog.excess++
+      else this.forget(oldest.record)
+    }
+    backlog.add({ message, route, record })
+    this.watchMemory()
+    if (backlog.excess > 0) this.readBack()
+  }
+
+  /** Drops messages by the policy of the queue until it has at most `bytes`, or only `fewest` messages. */
+  private shorten(bytes: number, fewest: number, setting: string): void {
+    for (;;) {
+      const dropped = this.queue.takeExcess(bytes, fewest)
+      if (dropped === undefined) return
+      this.drop(dropped, setting)
+    }
+  }
+
+  private drop({ message, record }: Delivery, setting: string): void {
+    this.forget(record)
+    this.drops.queueFull(message, setting)
+  }
+
+  private forget(record: DurableDelivery | null): void {
+    if (record !== null) this.journal.done(record)
+  }
+
+  /**
+   * Retained messages for a new subscription are sent when the window and the socket have room. The limits of the queue
+   * never drop them.
+   */
+  replay(cursor: RetainedReading, route: Route): void {
+    this.retained ??= new RetainedDeliveries(this.session.clientId)
+    this.retained.add(cursor, route)
+  }
+
+  /** The subscription has ended or was replaced, so the client gets no more of its retained messages. */
+  stopReplay(topicFilter: string): void {
+    this.retained?.stop(topicFilter)
+  }
+
+  /** Goes on with an exchange of another node. Returns false if its packet identifier is in use. */
+  resume(message: Message, route: Route, record: DurableDelivery | null, row: StoredDelivery): boolean {
+    if (!this.exchanges.restore(message, route, record ?? DurableDelivery.stored(row))) return false
+    const entry = this.inflight.get(row.packetIdentifier)
+    if (entry !== undefined) entry.record = record
+    return true
+  }
+
+  acknowledge(type: number, packetIdentifier: number, reasonCode: number): void {
+    this.exchanges.acknowledge(type, packetIdentifier, reasonCode)
+  }
+
+  // --- messages out ------------------------------------------------------------------------------------------------
+
+  /**
+   * Sends what the client can take now: first repeated packets, then the queue, then retained messages. Returns true if
+   * there is more for the next turn.
+   */
+  pump(): boolean {
+    const { connection, exchanges, queue } = this
+    if (connection === null) return false
+    if (!connection.outlet.congested) this.drops.relieved()
+    if (!exchanges.sendWaiting(this.judge)) return false
+    while (queue.size > 0) {
+      const next = queue.peek()
+      if (next === undefined) break
+      const { message, record, route } = next
+      const isQos0 = message.qos === 0 || route.qos === 0
+      if (connection.outlet.congested || (!isQos0 && !exchanges.canBegin)) return false
+      if (this.memory.postpones(message, this.session)) return false
+      queue.shift()
+      this.send(message, route, route.retainAsPublished && message.retain, record)
+    }
+    this.backlog?.readOn(queue.size, true, queue.bytes)
+    if (this.backlog === null && this.judge?.settled === true) this.judge = null
+    if (this.exchangesUnread || this.retained === null) return false
+    return this.retained.pump(
+      // A retained message is read only when it can be sent at once, so the client gets the current one.
+      (route) =>
+        !connection.outlet.congested && !this.memory.postpones(null, this.session) &&
+        (route.qos === 0 || exchanges.canBegin),
+      (message, route) => {
+        if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)
+        // [MQTT-3.3.1-8] [MQTT5-3.3.1-9] RETAIN is 1 for a new subscription
+        this.send(message, route, true, this.durable?.deliver(message, route, true) ?? null)
+      }
+    )
+  }
+
+  private send(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
+    if (message.isExpired(this.services.scheduler.now)) {
+      this.forget(record)
+      this.drops.expired() // [MQTT5-3.3.2-5]
+      return
+    }
+    const qos = message.qos < route.qos ? message.qos : route.qos
+    if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
+    if (qos > 0) this.exchanges.begin(message, route, retain, record)
+    else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
+  }
+
+  /** Sends packets again that went out before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
+  retry(sentBefore: number): void {
+    this.exchanges.retry(sentBefore, this.judge)
+  }
+
+  /** Gives messages of shared subscriptions that this client has not acknowledged to another member. */
+  handOver(sessionEnds: boolean): void {
+    handOver(this, this.services, this.session, sessionEnds)
+  }
+
+  /** The session ends. Gives messages of shared subscriptions to other members. Returns how many messages are left. */
+  end(): number {
+    this.connection = null
+    this.handOver(true)
+    return this.owed
+  }
+
+  // --- the store ---------------------------------------------------------------------------------------------------
+
+  /** At the start of a turn: takes what was read from the store, and asks for more. */
+  readBack(): void {
+    if (this.mustGiveBack) this.relieveMemory()
+    const { backlog } = this
+    if (backlog === null) return
+    for (const row of backlog.take() ?? []) {
+      const record = DurableDelivery.stored(row)
+      const isQueued = row.state === DeliveryState.Queued
+      // An exchange that was under way is never dropped, because its client may hold the identifier.
+      if (backlog.excess > 0 && isQueued) {
+        backlog.excess--
+        this.journal.done(record)
+        continue
+      }
+      if (isQueued) backlog.exchangesUnread = false
+      const message = storedMessage(row, this.session.clientId, this.services)
+      if (message === undefined) continue
+      const route = storedRoute(row, this.session, this.services)
+      if (isQueued || !this.exchanges.restore(message, route, record)) this.enqueue(message, route, record)
+    }
+    const { rest } = backlog
+    if (rest === null) return backlog.readOn(this.queue.size, this.connection !== null, this.queue.bytes)
+    this.backlog = null
+    for (const { message, record, route } of rest) this.enqueue(message, route, record)
+    backlog.release()
+  }
+
+  /** True while some deliveries are in the store and not in memory. */
+  get hasBacklog(): boolean {
+    return this.backlog !== null
+  }
+
+  /** True until the session knows which packet identifiers were in use before a restart. */
+  get exchangesUnread(): boolean {
+    return this.backlog !== null && this.backlog.exchangesUnread
+  }
+
+  // --- memory ------------------------------------------------------------------------------------------------------
+
+  private watchMemory(): void {
+    if (!this.isListed) {
+      this.isListed = true
+      this.memory.add(this)
+    }
+    if (this.memory.isFull) this.memory.relieve()
+  }
+
+  get heldBytes(): number {
+    return this.queue.bytes + (this.backlog?.heldBytes ?? 0) + (this.connection === null ? this.inflight.bytes : 0)
+  }
+
+  get isStored(): boolean {
+    return this.durable !== null
+  }
+
+  giveBack(): void {
+    this.mustGiveBack = true
+    this.session.wake()
+  }
+
+  /** The node's memory for queued messages was full, and this session holds much of it. */
+  private relieveMemory(): void {
+    this.mustGiveBack = false
+    if (this.memory.isFull && this.durable !== null) {
+      const { backlog, connection, durable, inflight, queue, services, session } = this
+      const isConnected = connection !== null
+      this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, isConnected })
+      this.drops.leftOnDisk(this.backlog?.size ?? 0)
+    }
+    // The remaining messages are not stored.
+    if (this.memory.isFull) this.shorten(this.queue.bytes / 2, 0, "queue.max_memory")
+    this.memory.answered(this)
+  }
+
+  /** The session does not need its messages any more. */
+  release(): void {
+    this.memory.remove(this)
+    this.queue.removeWhere(() => true)
+    for (const entry of this.inflight.inOrder()) this.inflight.close(entry)
+    this.backlog?.release()
+    this.backlog = null
+  }
+}

@@ -1,0 +1,40 @@
+// The topic aliases that the broker sets for one MQTT 5 client. The first topics get them and keep them as long as the
+// connection lasts. Invariant: there are never more than the client's Topic Alias Maximum [MQTT5-3.1.2-26]
+// [MQTT5-3.1.2-27].
+import type { ConnectionSettings } from "../../config/Settings.ts"
+
+type Limits = Pick<ConnectionSettings, "outgoingTopicAliasMaximum">
+
+export class OutgoingAliases {
+  private readonly maximum: number
+  private readonly aliases = new Map<string, number>()
+
+  /** `maximum` is the smaller of the client's limit and the broker's. 0 sets none. */
+  constructor(maximum: number) {
+    this.maximum = maximum
+  }
+
+  /** `theirs` is the client's Topic Alias Maximum. Returns undefined if one of the two limits is 0. */
+  static within(theirs: number, { outgoingTopicAliasMaximum: ours }: Limits): OutgoingAliases | undefined {
+    return theirs === 0 || ours === 0 ? undefined : new OutgoingAliases(Math.min(theirs, ours))
+  }
+
+  /** For a live trace. It takes time for each alias. */
+  topicOf(alias: number): string | undefined {
+    for (const [topic, known] of this.aliases) if (known === alias) return topic
+    return undefined
+  }
+
+  /**
+   * Returns the alias of a known topic. A negative number is a new alias, which has to go with the topic. 0: none is
+   * left.
+   */
+  aliasFor(topic: string): number {
+    const known = this.aliases.get(topic)
+    if (known !== undefined) return known
+    if (this.aliases.size >= this.maximum) return 0
+    const alias = this.aliases.size + 1
+    this.aliases.set(topic, alias)
+    return -alias
+  }
+}

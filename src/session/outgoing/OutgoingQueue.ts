@@ -1,0 +1,180 @@
+// The messages that a session cannot send yet, in a bounded queue with a named policy for when it is full. Owned by one
+// session. Invariant: it never holds more than `capacity` messages, nor more than `maxBytes` unless it is one message.
+// It returns every message that it drops, and the caller counts it.
+import type { Message } from "../../mqtt/Message.ts"
+import type { Route } from "../../router/Route.ts"
+import type { DurableDelivery } from "../../store/DurableDelivery.ts"
+import { QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+
+/**
+ * Says which message the queue drops if a new one comes while it is full:
+ * - `drop_oldest_qos0_first`: the oldest QoS 0 message, or the oldest if there is none
+ * - `drop_oldest`: the oldest message
+ * - `drop_newest`: the message that came
+ */
+export type WhenFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
+
+/** A message on its way to one client. The route has the QoS and the identifiers. */
+export interface Delivery {
+  readonly message: Message
+  readonly route: Route
+  /** The record of the message in the store. Null: the store has none. */
+  readonly record: DurableDelivery | null
+}
+
+/** Shared by queues that were never used. Nothing is ever written to it. */
+const noItems: Array<Delivery | undefined> = []
+
+export class OutgoingQueue {
+  readonly capacity: number
+  readonly whenFull: WhenFull
+  readonly maxBytes: number
+  /** Size in bytes of the packets that wait. */
+  bytes = 0
+  private readonly memory: QueuedMemory
+  private items: Array<Delivery | undefined> = noItems
+  private head = 0
+  private qos0 = 0
+  private live = 0
+
+  constructor(capacity: number, whenFull: WhenFull, maxBytes = Infinity, memory = new QueuedMemory(Infinity)) {
+    this.capacity = capacity
+    this.whenFull = whenFull
+    this.maxBytes = maxBytes
+    this.memory = memory
+  }
+
+  get size(): number {
+    return this.live
+  }
+
+  /** How many of the messages go out with QoS 0. */
+  get qos0Size(): number {
+    return this.qos0
+  }
+
+  /** Appends a message. Returns the message that was dropped for it (which may be the same one), or undefined. */
+  push(message: Message, route: Route, record: DurableDelivery | null = null): Delivery | undefined {
+    const delivery = { message, route, record }
+    let dropped: Delivery | undefined
+    if (this.live >= this.capacity) {
+      if (this.whenFull === "drop_newest" || this.capacity === 0) return delivery
+      dropped = this.takeOldest()
+    }
+    if (this.items === noItems) this.items = [delivery]
+    else this.items.push(delivery)
+    this.live++
+    this.bytes += sizeOf(message)
+    this.memory.hold(message)
+    if (effectiveQos(delivery) === 0) this.qos0++
+    return dropped
+  }
+
+  /**
+   * Removes and returns the next message to drop, while the queue has more than `atMost` bytes and more than `fewest`
+   * messages.
+   */
+  takeExcess(atMost: number, fewest: number): Delivery | undefined {
+    if (this.bytes <= atMost || this.live <= fewest) return undefined
+    return this.whenFull === "drop_newest" ? this.takeNewest() : this.takeOldest()
+  }
+
+  shift(): Delivery | undefined {
+    while (this.head < this.items.length) {
+      const delivery = this.items[this.head]
+      this.items[this.head++] = undefined
+      if (delivery === undefined) continue
+      this.left(delivery)
+      this.compact()
+      return delivery
+    }
+    return undefined
+  }
+
+  peek(): Delivery | undefined {
+    while (this.head < this.items.length) {
+      const delivery = this.items[this.head]
+      if (delivery !== undefined) return delivery
+      this.head++
+    }
+    return undefined
+  }
+
+  /** The oldest message comes first. */
+  toArray(): Array<Delivery> {
+    return this.items.slice(this.head).filter((delivery) => delivery !== undefined)
+  }
+
+  /** Returns the next messages to be sent, at most `count`. */
+  first(count: number): Array<Delivery> {
+    const found: Array<Delivery> = []
+    for (let at = this.head; at < this.items.length && found.length < count; at++) {
+      const delivery = this.items[at]
+      if (delivery !== undefined) found.push(delivery)
+    }
+    return found
+  }
+
+  /** The youngest message. */
+  get last(): Delivery | undefined {
+    return this.items[this.items.length - 1]
+  }
+
+  /** Removes and returns every message for which `gone` returns true, oldest first. */
+  removeWhere(gone: (delivery: Delivery) => boolean): Array<Delivery> {
+    const removed: Array<Delivery> = []
+    const kept: Array<Delivery> = []
+    for (let i = this.head; i < this.items.length; i++) {
+      const delivery = this.items[i]
+      if (delivery !== undefined) (gone(delivery) ? removed : kept).push(delivery)
+    }
+    this.items = kept
+    this.head = 0
+    for (const delivery of removed) this.left(delivery)
+    return removed
+  }
+
+  private left(delivery: Delivery): void {
+    this.live--
+    this.bytes -= sizeOf(delivery.message)
+    this.memory.release(delivery.message)
+    if (effectiveQos(delivery) === 0) this.qos0--
+  }
+
+  private takeOldest(): Delivery | undefined {
+    return this.whenFull === "drop_oldest_qos0_first" && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
+  }
+
+  private takeNewest(): Delivery | undefined {
+    while (this.items.length > this.head) {
+      const delivery = this.items.pop()
+      if (delivery === undefined) continue
+      this.left(delivery)
+      return delivery
+    }
+    return undefined
+  }
+
+  private takeOldestQos0(): Delivery | undefined {
+    for (let i = this.head; i < this.items.length; i++) {
+      const delivery = this.items[i]
+      if (delivery === undefined || effectiveQos(delivery) !== 0) continue
+      this.items[i] = undefined
+      this.left(delivery)
+      this.compact()
+      return delivery
+    }
+    return undefined
+  }
+
+  /** Closes gaps and removes the used start in one go, so that a queue that is always half full does not grow. */
+  private compact(): void {
+    if (this.items.length < 64 || this.live * 2 > this.items.length) return
+    const kept: Array<Delivery | undefined> = []
+    for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
+    this.items = kept
+    this.head = 0
+  }
+}
+
+const effectiveQos = (delivery: Delivery): number => Math.min(delivery.message.qos, delivery.route.qos)

@@ -1,0 +1,177 @@
+// The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
+// append to it. The scheduler flushes it when no actor has anything left to do. Invariant: bytes leave in the order in
+// which they were appended, and nothing leaves after `close`.
+import type { Output } from "../../mqtt/Output.ts"
+import type { Scheduler, Task } from "../../otp/Scheduler.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { FollowedClient, PacketFollower } from "../PacketFollower.ts"
+import { QueuedMemory } from "./QueuedMemory.ts"
+
+/** The part of a socket that an outlet needs (`platform/Tcp.ts`). */
+export interface OutletSocket {
+  write(buffer: Buffer, start: number, end: number): boolean
+  readonly bufferedBytes: number
+}
+
+/**
+ * If more than this waits within a turn, it is written at once. Otherwise the burst of one turn would look like
+ * congestion.
+ */
+const earlyFlushBytes = 256 * 1024
+
+/**
+ * The buffer in which the packets of a turn are encoded. All outlets of a broker share it. It starts again at 0 when
+ * every outlet that has ranges in it was flushed, because sockets take or copy all bytes of a write.
+ */
+export class Arena {
+  readonly output: Output
+  /** A live trace. Null: nobody looks at the packets of clients. */
+  follower: PacketFollower | null = null
+  private users = 0
+
+  constructor(output: Output) {
+    this.output = output
+  }
+
+  acquire(): void {
+    this.users++
+  }
+
+  release(): void {
+    if (--this.users === 0) this.output.clear()
+  }
+}
+
+export class Outlet implements Task {
+  /** True while the socket holds more than the high watermark. Then QoS 0 is dropped, and QoS 1 and 2 wait. */
+  congested = false
+  /** The client that gets these bytes, for a live trace. */
+  client: FollowedClient | null = null
+  private readonly socket: OutletSocket
+  private readonly scheduler: Scheduler
+  readonly arena: Arena
+  readonly counters: Counters
+  private readonly highWatermark: number
+  private buffer: Buffer | null = null
+  private start = 0
+  private end = 0
+  /** The ranges before the last one. Most turns have only the last. */
+  private earlier: Array<{ buffer: Buffer; start: number; end: number }> | null = null
+  private pending = 0
+  private scheduled = false
+  private closed = false
+  private readonly memory: QueuedMemory
+  /** The bytes that the socket holds, as `memory` knows them. */
+  private unsent = 0
+
+  constructor(
+    socket: OutletSocket,
+    scheduler: Scheduler,
+    arena: Arena,
+    counters: Counters,
+    highWatermark: number,
+    memory = new QueuedMemory(Infinity)
+  ) {
+    this.memory = memory
+    this.socket = socket
+    this.scheduler = scheduler
+    this.arena = arena
+    this.counters = counters
+    this.highWatermark = highWatermark
+  }
+
+  /**
+   * Adds one whole packet, `buffer[start..end)`, which must not change until the end of the turn. Neighbouring ranges
+   * become one.
+   */
+  append(buffer: Buffer, start: number, end: number): void {
+    if (this.closed) return
+    if (this.arena.follower !== null && this.client !== null) this.arena.follower.sent(this.client, buffer, start, end)
+    if (this.buffer === buffer && this.end === start) {
+      this.end = end
+    } else {
+      if (this.buffer !== null) {
+        const range = { buffer: this.buffer, start: this.start, end: this.end }
+        if (this.earlier === null) this.earlier = [range]
+        else this.earlier.push(range)
+      } else if (!this.scheduled) {
+        this.scheduled = true
+        this.arena.acquire()
+        this.scheduler.enqueueFlush(this)
+      }
+      this.buffer = buffer
+      this.start = start
+      this.end = end
+    }
+    this.pending += end - start
+    if (this.pending >= earlyFlushBytes) this.flush()
+  }
+
+  /** Adds a whole control packet, whose bytes nobody else changes. */
+  appendBytes(bytes: Uint8Array): void {
+    this.counters.packetSent((bytes[0] ?? 0) >> 4)
+    const buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    this.append(buffer, 0, buffer.length)
+  }
+
+  run(): void {
+    this.scheduled = false
+    try {
+      this.flush()
+    } finally {
+      this.arena.release()
+    }
+  }
+
+  /** Writes everything that waits. */
+  flush(): void {
+    const buffer = this.buffer
+    if (buffer === null) return
+    const pending = this.pending
+    this.buffer = null
+    this.pending = 0
+    this.counters.bytes_sent_total += pending
+    const taken = this.earlier === null
+      ? this.socket.write(buffer, this.start, this.end)
+      : this.writeJoined(this.earlier, buffer, pending)
+    // `drained` follows only if the socket did not take the whole write.
+    if (taken && this.unsent === 0) this.congested = false
+    else this.measure(taken ? 0 : this.socket.bufferedBytes)
+  }
+
+  /** The socket has sent everything. */
+  drained(): void {
+    this.measure(this.socket.bufferedBytes)
+  }
+
+  private measure(unsent: number): void {
+    this.congested = unsent > this.highWatermark
+    this.memory.unsentChanged(unsent - this.unsent)
+    this.unsent = unsent
+  }
+
+  close(): void {
+    this.closed = true
+    if (this.unsent > 0) this.measure(0)
+    this.buffer = null
+    this.earlier = null
+    this.pending = 0
+  }
+
+  private writeJoined(
+    earlier: Array<{ buffer: Buffer; start: number; end: number }>,
+    last: Buffer,
+    total: number
+  ): boolean {
+    const output = this.arena.output
+    output.reserve(total)
+    const joined = output.buffer
+    const from = output.position
+    let position = from
+    for (const range of earlier) position += range.buffer.copy(joined, position, range.start, range.end)
+    position += last.copy(joined, position, this.start, this.end)
+    output.position = position
+    this.earlier = null
+    return this.socket.write(joined, from, position)
+  }
+}

@@ -1,0 +1,30 @@
+// Counts the messages that the sessions of each bridge drop, by reason, for the status of the bridge. Sessions that
+// come from the store exist before their bridge does, so both find the counts by the zone of the bridge. Clients have
+// no such counts.
+
+export type SessionDrop =
+  | "queue_full"
+  | "mailbox_full"
+  | "expired"
+  | "too_large"
+  | "denied"
+  | "offline_qos0"
+  | "slow_qos0"
+
+export type DropCounts = { [Reason in SessionDrop]?: number }
+
+export class ZoneDrops {
+  private readonly byZone = new Map<string, DropCounts>()
+
+  /** Returns undefined for a zone of clients. */
+  of(zone: string): DropCounts | undefined {
+    if (!zone.includes(":")) return undefined
+    let counts = this.byZone.get(zone)
+    if (counts === undefined) this.byZone.set(zone, counts = {})
+    return counts
+  }
+}
+
+export const countDrop = (counts: DropCounts | undefined, reason: SessionDrop): void => {
+  if (counts !== undefined) counts[reason] = (counts[reason] ?? 0) + 1
+}

@@ -1,0 +1,72 @@
+// The subscriptions of one session by topic filter, as the client wrote it. Most sessions have a handful. Those stand
+// in a short array, which takes a fifth of a Map's memory. Invariant: a topic filter is in here at most once.
+import { parseSharedFilter } from "../../mqtt/Topic.ts"
+import type { Subscription } from "../../router/Subscriber.ts"
+import type { SubscriptionRow } from "../../store/Engine.ts"
+
+/** Up to this number, subscriptions are searched one by one. */
+const few = 8
+
+export class Subscriptions {
+  private list: Array<Subscription> = []
+  private map: Map<string, Subscription> | null = null
+
+  get size(): number {
+    return this.map === null ? this.list.length : this.map.size
+  }
+
+  get(topicFilter: string): Subscription | undefined {
+    if (this.map !== null) return this.map.get(topicFilter)
+    return this.list.find((subscription) => subscription.topicFilter === topicFilter)
+  }
+
+  /** Replaces the subscription with the same topic filter. */
+  set(subscription: Subscription): void {
+    const { topicFilter } = subscription
+    if (this.map !== null) {
+      this.map.set(topicFilter, subscription)
+      return
+    }
+    const at = this.list.findIndex((one) => one.topicFilter === topicFilter)
+    if (at >= 0) this.list[at] = subscription
+    else if (this.list.length < few) this.list = [...this.list, subscription]
+    else {
+      this.map = new Map(this.list.map((one) => [one.topicFilter, one]))
+      this.map.set(topicFilter, subscription)
+      this.list = []
+    }
+  }
+
+  /** Returns false if there was none. */
+  delete(topicFilter: string): boolean {
+    if (this.map !== null) return this.map.delete(topicFilter)
+    const left = this.list.filter((one) => one.topicFilter !== topicFilter)
+    const found = left.length < this.list.length
+    this.list = left
+    return found
+  }
+
+  values(): Iterable<Subscription> {
+    return this.map === null ? this.list : this.map.values()
+  }
+
+  /** Returns the filters without a copy. They must not change while they are read. */
+  keys(): Iterable<string> {
+    return this.map === null ? this.list.map((one) => one.topicFilter) : this.map.keys()
+  }
+
+  topicFilters(): Array<string> {
+    return this.map === null ? this.list.map((one) => one.topicFilter) : [...this.map.keys()]
+  }
+}
+
+/** Reads a subscription from the store or another node. Returns an empty array if its filter is invalid. */
+export const storedSubscription = (row: Omit<SubscriptionRow, "session">): ReadonlyArray<Subscription> => {
+  const parsed = parseSharedFilter(row.topicFilter)
+  if (parsed === undefined) return []
+  const { noLocal, qos, retainAsPublished, retainHandling, subscriptionIdentifier, topicFilter } = row
+  const { filter, group, local } = parsed
+  return [
+    { topicFilter, filter, group, local, qos, noLocal, retainAsPublished, retainHandling, subscriptionIdentifier }
+  ]
+}

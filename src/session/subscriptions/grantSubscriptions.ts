@@ -1,0 +1,154 @@
+// Decides on each filter of a SUBSCRIBE: it gets a Subscription or a reason code. Plain functions. The session keeps
+// the result and tells the router.
+import type { Settings } from "../../config/Settings.ts"
+import type { Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { hasWildcard, levelsOf, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Subscription } from "../../router/Subscriber.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import type { Subscriptions } from "./Subscriptions.ts"
+
+/**
+ * Returns the granted subscription, or the reason code of the refusal [MQTT-3.8.4-5] [MQTT5-3.8.4-6] [MQTT5-3.8.4-7].
+ */
+export const judgeSubscription = (
+  settings: Settings,
+  request: SubscriptionRequest,
+  subscriptionIdentifier: number
+): Subscription | number => {
+  const { connection, access } = settings
+  const { topicFilter } = request
+  if (access.refusedSubscriptions.includes(topicFilter)) return ReasonCode.UnspecifiedError
+  const parsed = parseSharedFilter(topicFilter)
+  if (parsed === undefined || !validateTopicFilter(parsed.filter)) return ReasonCode.TopicFilterInvalid
+  if (
+    levelsOf(parsed.filter) > connection.maxTopicLevels || Buffer.byteLength(topicFilter) > connection.maxTopicLength
+  ) {
+    return ReasonCode.TopicFilterInvalid
+  }
+  if (parsed.group !== undefined && !connection.sharedAvailable) return ReasonCode.SharedSubscriptionsNotSupported
+  // [MQTT-3.8.3-2]
+  if (hasWildcard(parsed.filter) && !connection.wildcardAvailable) return ReasonCode.WildcardSubscriptionsNotSupported
+  if (request.denied === true) return ReasonCode.NotAuthorized
+  return {
+    topicFilter,
+    filter: parsed.filter,
+    group: parsed.group,
+    local: parsed.local,
+    // [MQTT5-3.2.2-10] A client may ask for any QoS. It gets at most the QoS that the broker supports.
+    qos: request.qos < connection.maximumQoS ? request.qos : connection.maximumQoS,
+    noLocal: request.noLocal,
+    retainAsPublished: request.retainAsPublished,
+    retainHandling: request.retainHandling,
+    subscriptionIdentifier
+  }
+}
+
+/** Returns the setting because of which a filter was refused. Undefined: it was no setting. */
+const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode: number): string | undefined => {
+  switch (reasonCode) {
+    case ReasonCode.UnspecifiedError:
+      return "access.refused_subscriptions"
+    case ReasonCode.SharedSubscriptionsNotSupported:
+      return "connection.shared_available"
+    case ReasonCode.WildcardSubscriptionsNotSupported:
+      return "connection.wildcard_available"
+    case ReasonCode.TopicFilterInvalid:
+      if (Buffer.byteLength(topicFilter) > connection.maxTopicLength) return "connection.max_topic_length"
+      return levelsOf(topicFilter) > connection.maxTopicLevels ? "connection.max_topic_levels" : undefined
+    default:
+      return undefined
+  }
+}
+
+/** The decisions on the filters of one SUBSCRIBE. */
+export interface Judged {
+  /** One for each filter, in their order. */
+  readonly reasonCodes: ReadonlyArray<number>
+  readonly granted: ReadonlyArray<Subscription>
+  /** The granted subscriptions whose retained messages the client wants. */
+  readonly replays: ReadonlyArray<Subscription>
+  /**
+   * Restores the former subscriptions, because the router could not take the new ones. Returns refusals for all
+   * filters.
+   */
+  readonly takeBack: () => ReadonlyArray<number>
+}
+
+/** Adds the granted subscriptions to `subscriptions`. */
+export const grantSubscriptions = (
+  services: SessionServices,
+  clientId: string,
+  subscriptions: Subscriptions,
+  packet: Subscribe
+): Judged => {
+  const { counters, log, settings } = services
+  const granted: Array<Subscription> = []
+  const before: Array<Subscription | undefined> = []
+  const replays: Array<Subscription> = []
+  // [MQTT-3.8.4-4] [MQTT5-3.8.4-5] The filters are handled one after the other, [MQTT-3.9.3-1] [MQTT5-3.9.3-1] and
+  // their codes have the same order.
+  const reasonCodes = packet.subscriptions.map((request) => {
+    const judged = judgeSubscription(settings, request, packet.subscriptionIdentifier)
+    if (typeof judged === "number") {
+      counters.subscriptions_refused_total++
+      // A refusal by the access rules has its own line in the log, with the rule.
+      if (request.denied !== true) {
+        const { topicFilter } = request
+        const limit = settingBehind(settings, topicFilter, judged)
+        const named = { client_id: clientId, topic_filter: topicFilter, reason_code: judged, limit }
+        log.info("subscription refused", named)
+        const reason = reasonName(judged)
+        log.history.record(clientId, { event: "subscription_denied", topic: topicFilter, by: limit, reason })
+      }
+      return judged
+    }
+    const previous = subscriptions.get(judged.topicFilter)
+    const existed = previous !== undefined
+    const isFull = services.router.subscriptionCount + granted.length >= services.mostSubscriptions
+    if (!existed && (isFull || subscriptions.size >= settings.session.maxSubscriptions)) {
+      counters.quota_exceeded_total++
+      const { topicFilter } = judged
+      const limit = isFull ? "router.max_subscriptions" : "session.max_subscriptions"
+      log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topicFilter, limit })
+      log.history.record(clientId, {
+        event: "subscription_denied",
+        topic: topicFilter,
+        by: limit,
+        reason: "too many subscriptions"
+      })
+      return ReasonCode.QuotaExceeded
+    }
+    subscriptions.set(judged) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
+    granted.push(judged)
+    before.push(previous)
+    // [MQTT-3.3.1-6] [MQTT5-3.8.4-4] [MQTT5-3.3.1-9] [MQTT5-3.3.1-10] [MQTT5-3.3.1-11] Retain Handling. A shared
+    // subscription gets no retained messages.
+    if (judged.group === undefined && (judged.retainHandling === 0 || (judged.retainHandling === 1 && !existed))) {
+      replays.push(judged)
+    }
+    return judged.qos
+  })
+  const takeBack = () => {
+    // The last one goes first, because the same filter may stand in one packet twice.
+    for (let i = granted.length - 1; i >= 0; i--) {
+      const previous = before[i]
+      if (previous === undefined) subscriptions.delete(granted[i]?.topicFilter ?? "")
+      else subscriptions.set(previous)
+    }
+    return reasonCodes.map((code) => code < 0x80 ? ReasonCode.ImplementationSpecificError : code)
+  }
+  return { reasonCodes, granted, replays, takeBack }
+}
+
+export const routerIsFull = (
+  { counters, log }: Pick<SessionServices, "counters" | "log">,
+  clientId: string,
+  subscriptions: number
+): void => {
+  counters.subscriptions_refused_total += subscriptions
+  log.warning("subscriptions refused: the router's mailbox is full", {
+    client_id: clientId,
+    limit: "router.mailbox_capacity"
+  })
+}

@@ -1,0 +1,37 @@
+// Keeps the will of a client in the store for the case that the broker crashes. Only sessions that end with their
+// connection need this. The will is stored as the row of a session without other data. So a starting broker handles it
+// like any other session that has lost its client. The client does not wait for the store: a CONNECT adds one row to
+// its next batch, at most 100 ms later, and the end of the session deletes the row. Invariant: the row is deleted with
+// the session.
+import type { Journal } from "../../store/Journal.ts"
+import type { LastWill } from "./LastWill.ts"
+import { userNameColumn } from "../DurableState.ts"
+import type { SessionServices } from "../SessionServices.ts"
+
+export class KeptWill {
+  private readonly journal: Journal
+  private readonly session: number
+
+  private constructor(journal: Journal) {
+    this.journal = journal
+    this.session = journal.nextSession()
+  }
+
+  /** Returns null if there is no will or no store. */
+  static of(
+    { journal, zone }: Pick<SessionServices, "journal" | "zone">,
+    { clientId, userName }: { readonly clientId: string; readonly userName: string | null | undefined },
+    lastWill: LastWill | null
+  ): KeptWill | null {
+    const will = journal.enabled ? lastWill?.row(clientId) ?? null : null
+    if (will === null) return null
+    const kept = new KeptWill(journal)
+    const ends = { expiresAt: Infinity, expiryMillis: 0, connected: true }
+    journal.sessionLazily({ session: kept.session, clientId, will, zone, ...ends, ...userNameColumn(userName) })
+    return kept
+  }
+
+  forget(): void {
+    this.journal.sessionLeft(this.session)
+  }
+}

@@ -1,0 +1,169 @@
+// The Will Message of one session. It is kept while the client is connected. If the connection ends without a
+// DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
+// one Session. Invariant: a will is published at most once, and never after it was cancelled.
+import { Permissions } from "../../access/rules/Permissions.ts"
+import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
+import { type Decision, nobodyKnown, type Subject } from "../../access/rules/Rule.ts"
+import { Message } from "../../mqtt/Message.ts"
+import type { Will } from "../../mqtt/Packet.ts"
+import { Shape } from "../../mqtt/publishLayout.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { PublishQueue } from "../../publish/PublishQueue.ts"
+import { Answer, type Source } from "../../publish/Source.ts"
+import type { SessionRow } from "../../store/Engine.ts"
+import { contentOf, readableMessage } from "../../store/storedMessage.ts"
+import type { SessionServices } from "../SessionServices.ts"
+import { storedSubject, subjectText } from "./storedSubject.ts"
+
+/**
+ * The shape of a packet from `Message.make`, without the expiry, because the expiry of a will counts from its
+ * publication.
+ */
+const willShape = (packet: Uint8Array): number => Shape.Version5 | ((packet[0] ?? 0) & (Shape.QoS | Shape.Retain))
+
+/** After a crash of the broker, its clients have this long to return before their wills are published, in ms. */
+const returnMillis = 3_000
+
+export class LastWill {
+  /** The will. Undefined after it was published. */
+  private will: Will | undefined
+  /** The time at which the will has to be published, in ms. Infinity: there is none. */
+  dueAt = Infinity
+
+  private packet: Uint8Array | undefined
+
+  private readonly subject: Subject | undefined
+
+  private readonly mountpoint: string
+
+  /**
+   * `subject` is the client of the will, for the access rules. Undefined: only the client id is known. The topic
+   * contains the mount point.
+   */
+  constructor(will: Will, subject: Subject | undefined, mountpoint: string) {
+    this.will = will
+    this.subject = subject
+    this.mountpoint = mountpoint
+  }
+
+  /**
+   * Restores a will from the store, with its former deadline. Returns null if its bytes are not a valid message. Then
+   * the log says so.
+   */
+  static restore(
+    row: NonNullable<SessionRow["will"]>,
+    clientId: string,
+    services: Pick<SessionServices, "log" | "topics">
+  ): LastWill | null {
+    const content = { packet: row.packet, shape: willShape(row.packet), publisher: "", receivedAt: 0, expiresAt: 0 }
+    const message = readableMessage(
+      content,
+      services.topics,
+      (reason) =>
+        services.log.error("store: a will cannot be read and will not be published", { client_id: clientId, reason })
+    )
+    if (message === undefined) return null
+    const { payload, properties, qos, retain, topic } = message
+    const { mountpoint, subject } = storedSubject(row.by ?? "", clientId)
+    const will = new LastWill(
+      { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
+      subject,
+      mountpoint
+    )
+    will.packet = row.packet
+    will.dueAt = row.dueAt
+    return will
+  }
+
+  /** Undefined after the will was published. */
+  get content(): Will | undefined {
+    return this.will
+  }
+
+  /** Returns the row for the store, or null after the will was published. */
+  row(clientId: string): SessionRow["will"] {
+    const { dueAt, will } = this
+    if (will === undefined) return null
+    const { payload, properties, qos, retain, topic } = will
+    this.packet ??=
+      contentOf(Message.make({ topic, payload, qos, retain, properties, publisher: clientId, now: 0 })).packet
+    const by = subjectText(this.subject, this.mountpoint, will)
+    const row = { packet: this.packet, delaySeconds: will.delayIntervalSeconds, dueAt }
+    return by === "" ? row : { ...row, by }
+  }
+
+  /** Sets the deadline of a will whose connection ended at `at`, while the broker did not run. */
+  armAt(at: number, expiryMillis: number, { settings }: Pick<SessionServices, "settings">): void {
+    const delay = (this.will?.delayIntervalSeconds ?? 0) * 1000
+    this.dueAt = at + Math.min(delay, settings.will.maxDelayMillis, expiryMillis)
+  }
+
+  /**
+   * The broker has crashed, and the client may connect again soon. Returns the time until which its session has to stay
+   * for that.
+   */
+  awaitReturn(now: number): number {
+    this.dueAt = Math.max(this.dueAt, now + returnMillis)
+    return now + returnMillis
+  }
+
+  /**
+   * The connection has ended without DISCONNECT 0x00. `expiryMillis` says how long the session stays. With 0 the will
+   * is published at once.
+   */
+  arm(services: SessionServices, clientId: string, now: number, expiryMillis: number): void {
+    if (this.will === undefined) return
+    const delay = Math.min(this.will.delayIntervalSeconds * 1000, services.settings.will.maxDelayMillis, expiryMillis)
+    if (delay <= 0) this.publish(services, clientId)
+    else this.dueAt = now + delay
+  }
+
+  publish(services: SessionServices, clientId: string): void {
+    const will = this.will
+    if (will === undefined) return
+    this.will = undefined
+    this.dueAt = Infinity
+    // The present access rules decide, and not those at the CONNECT. The same applies to the rights of a superuser.
+    const before = this.subject ?? nobodyKnown(clientId)
+    const subject = before.superuser && !services.isStillSuperuser(before) ? { ...before, superuser: false } : before
+    const source: Source = {
+      permissions: new Permissions(services.rules, subject, 0),
+      mountpoint: this.mountpoint,
+      answer: Answer.None,
+      isDurable: true,
+      isLocal: false
+    }
+    const message = Message.make({
+      topic: services.topics.of(will.topic),
+      payload: will.payload,
+      qos: will.qos,
+      retain: will.retain, // [MQTT-3.1.2-16] [MQTT-3.1.2-17] [MQTT5-3.1.2-14] [MQTT5-3.1.2-15]
+      publisher: clientId,
+      properties: will.properties,
+      now: services.scheduler.now
+    })
+    // The session may be over before the access rules have answered.
+    new PublishQueue(services, source, 1).push(message, ({ denied, reasonCode }) => {
+      if (reasonCode !== ReasonCode.UnspecifiedError) this.published(services, message, denied)
+    })
+  }
+
+  private published(
+    { counters, log }: Pick<SessionServices, "counters" | "log">,
+    { publisher, topic }: Message,
+    denied: Decision | undefined
+  ): void {
+    if (denied === undefined) {
+      counters.wills_published_total++
+      log.history.record(publisher, { event: "will_published", topic: unmountedTopic(this.mountpoint, topic) })
+      return
+    }
+    counters.wills_denied_total++
+    log.warning("will denied", { client_id: publisher, user_name: this.subject?.userName, topic, by: denied.by })
+    log.history.record(publisher, {
+      event: "will_denied",
+      topic: unmountedTopic(this.mountpoint, topic),
+      by: denied.by
+    })
+  }
+}

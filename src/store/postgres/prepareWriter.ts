@@ -1,0 +1,126 @@
+// Prepares a new writing connection before its first commit: settings, advisory lock, tables and lease. Used by
+// PostgresEngine.ts.
+// Invariant: a schema that another running broker uses is not changed. This also holds for brokers of release 0.1.0,
+// which know only the lock.
+import type { PgConnection } from "@effect/sql-pg/PgConnection"
+import * as PgTypes from "@effect/sql-pg/PgTypes"
+import { Effect } from "effect"
+import type { SqlError } from "effect/sql/SqlError"
+import { type StoreFailure, storeFailure } from "../Engine.ts"
+import type { Lease } from "./Lease.ts"
+import { migrationsFor, statementsFor, storeVersion } from "./schema.ts"
+
+type Step<A = void> = Effect.Effect<A, SqlError | StoreFailure>
+
+export interface WriterOptions {
+  readonly schema: string
+  /** The name of the store, for messages. */
+  readonly name: string
+  readonly lease: Lease
+}
+
+/** After a broker was killed, its server session ends within moments. The next broker waits for that. */
+const lockWithin = "3s"
+
+const lockKeys = "hashtext($1), 1883"
+const lockName = (schema: string) => [PgTypes.text(`emqttd ${schema}`)]
+
+/** The lock lasts as long as the connection. */
+const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+  Effect.gen(function* () {
+    // These settings end the session of a machine that lost power, and release its lock.
+    yield* connection.query("SET tcp_keepalives_idle = 10")
+    yield* connection.query("SET tcp_keepalives_interval = 5")
+    yield* connection.query("SET tcp_keepalives_count = 3")
+    yield* connection.query(`SET lock_timeout = '${lockWithin}'`)
+    yield* connection.query(`SELECT pg_advisory_lock(${lockKeys})`, lockName(schema)).pipe(
+      Effect.catchIf(
+        ({ reason }) => reason._tag === "LockTimeoutError",
+        () =>
+          Effect.fail(storeFailure(
+            "locked",
+            `store ${name}: another emqttd uses this store; choose another ?schema= in store.url`
+          ))
+      )
+    )
+    yield* connection.query("SET lock_timeout = 0")
+  })
+
+/**
+ * A pooler gives the connection to other clients after each transaction. So this only checks that no other broker has
+ * the lock.
+ */
+const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+  Effect.gen(function* () {
+    const { rows: [row] } = yield* connection.query(
+      "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
+        "AND classid = (hashtext($1)::bigint & 4294967295)::oid " +
+        "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
+      lockName(schema)
+    )
+    if (row === undefined) return
+    const pid = Number(row["pid"])
+    return yield* Effect.fail(storeFailure(
+      "locked",
+      `store ${name}: another emqttd uses this store, through server process ${pid}; if no other emqttd runs, ` +
+        "the pooler has kept the lock of an earlier release, and this statement releases it: " +
+        `SELECT pg_terminate_backend(${pid})`
+    ))
+  })
+
+const isThere = (connection: PgConnection, question: string, name: string): Step<boolean> =>
+  Effect.map(
+    connection.query(`SELECT ${question}($1) IS NOT NULL AS there`, [PgTypes.text(name)]),
+    ({ rows: [row] }) => row?.["there"] === true
+  )
+
+/** Runs all statements or none. Only one broker at a time can do this. */
+const change = (connection: PgConnection, schema: string, statements: ReadonlyArray<string>): Step =>
+  Effect.gen(function* () {
+    yield* connection.query("BEGIN")
+    yield* connection.query("SELECT pg_advisory_xact_lock(hashtext($1), 1884)", lockName(schema))
+    for (const statement of statements) yield* connection.query(statement)
+    yield* connection.query("COMMIT")
+  })
+
+export const versionOf = (connection: PgConnection, schema: string, name: string): Step<number> =>
+  Effect.gen(function* () {
+    const { rows } = yield* connection.query(`SELECT version FROM ${schema}.highest`)
+    const version = Number(rows[0]?.["version"] ?? 0)
+    if (version <= storeVersion) return version
+    return yield* Effect.fail(storeFailure(
+      "newer_version",
+      `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion})`
+    ))
+  })
+
+/** Keeps tables that an administrator has created: each statement runs only if its result is missing. */
+const prepareTables = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+  Effect.gen(function* () {
+    const { first, schema: make, tables } = statementsFor(schema)
+    if (!(yield* isThere(connection, "to_regclass", `${schema}.highest`))) {
+      const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
+      yield* change(connection, schema, [...hasSchema ? [] : [make], ...tables, first])
+    }
+    const version = yield* versionOf(connection, schema, name)
+    if (version === 0) yield* connection.query(first)
+    else if (version < storeVersion) yield* change(connection, schema, migrationsFor(schema, version))
+  })
+
+export const prepareWriter = (options: WriterOptions, durability: "fsync" | "process") =>
+(
+  connection: PgConnection,
+  isPooled: boolean
+): Step =>
+  Effect.gen(function* () {
+    if (isPooled) yield* requireUnlocked(connection, options)
+    else {
+      yield* connection.query(`SET synchronous_commit = ${synchronous(durability)}`)
+      yield* connection.query("SET client_min_messages = warning")
+      yield* lock(connection, options)
+    }
+    yield* prepareTables(connection, options)
+    yield* options.lease.take(connection, isPooled)
+  })
+
+export const synchronous = (durability: "fsync" | "process"): "on" | "off" => durability === "fsync" ? "on" : "off"

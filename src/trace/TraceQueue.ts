@@ -1,0 +1,55 @@
+// The lines of one live trace until its reader takes them. Plain state.
+// Invariant: there are never more than `capacity` lines. Further lines are counted, and the reader is told.
+import type { Fields } from "./describePacket.ts"
+
+export interface TraceLine {
+  /** The time of the system clock, ms. */
+  readonly at: number
+  /** "trace" is about the trace itself: it begins or ends, or lines are missing. */
+  readonly kind: "received" | "sent" | "event" | "trace"
+  /** The type of the packet, such as PUBLISH, or the short name of the event. */
+  readonly name: string
+  /** "" while it is not known. */
+  readonly client_id: string
+  readonly peer: string
+  /** For people: the fields of a packet, or the sentence about an event. */
+  readonly text: string
+  readonly fields: Fields
+}
+
+const capacity = 1_000
+
+export class TraceQueue {
+  private lines: Array<TraceLine> = []
+  private missing = 0
+
+  /** True if the next line would be lost. It is counted. The caller can save the work of making it. */
+  get refuses(): boolean {
+    if (this.lines.length < capacity) return false
+    this.missing++
+    return true
+  }
+
+  push(line: TraceLine): void {
+    this.lines.push(line)
+  }
+
+  /** Returns the waiting lines, with one at the end that says how many are missing. */
+  take(now: number): ReadonlyArray<TraceLine> {
+    const { lines, missing } = this
+    this.lines = []
+    this.missing = 0
+    if (missing === 0) return lines
+    return [...lines, aboutTrace(now, "lines_missing", `${missing} lines are missing here: there were too many`)]
+  }
+}
+
+export const aboutTrace = (at: number, name: string, text: string): TraceLine => ({
+  at,
+  kind: "trace",
+  name,
+  client_id: "",
+  peer: "",
+  text,
+  fields: {}
+})

@@ -1,0 +1,14 @@
+// A request to the HTTP listener, as the parts of the site get it.
+import type { CallerFacts } from "../admin/Caller.ts"
+import type { HttpPeer } from "../http/HttpServer.ts"
+
+export interface SiteRequest {
+  readonly request: Request
+  readonly url: URL
+  readonly peer: HttpPeer
+  /** Checks the credentials of the request. Returns the answer 401 or 429 if they are missing or wrong. */
+  readonly caller: () => Promise<CallerFacts | Response>
+}
+
+/** A part of the site. It answers the requests whose path it knows, and returns undefined for the others. */
+export type SitePart = (request: SiteRequest) => Promise<Response> | undefined

@@ -1,0 +1,39 @@
+// A path below /api/v5 and what its methods do. emqxPart.ts has checked the caller's role before.
+import { Effect, Schema } from "effect"
+import type { CallerFacts } from "../../admin/Caller.ts"
+import type { Refused } from "../../admin/faults.ts"
+import type { HttpPeer } from "../../http/HttpServer.ts"
+import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+
+export interface EmqxRequest {
+  readonly request: Request
+  readonly peer: HttpPeer
+  readonly query: URLSearchParams
+  /** The decoded texts in place of each `*` of the path. */
+  readonly names: ReadonlyArray<string>
+  readonly caller: CallerFacts
+}
+
+export type EmqxHandler = (asked: EmqxRequest) => Effect.Effect<Response, EmqxFault | Refused>
+
+export interface EmqxRoute {
+  /** Without /api/v5. `*` stands for one segment. */
+  readonly path: string
+  readonly methods: Readonly<Partial<Record<"GET" | "POST" | "PUT" | "DELETE", EmqxHandler>>>
+}
+
+export const noContent = (): Response => new Response(null, { status: 204 })
+
+/** Reads the body as JSON. */
+export const readBody = <A>(request: Request, schema: Schema.Codec<A, unknown>): Effect.Effect<A, EmqxFault> =>
+  Effect.tryPromise({
+    try: (): Promise<unknown> => request.json(),
+    catch: () => badRequest("The body is not valid JSON.")
+  }).pipe(Effect.flatMap((value) => decodeAs(schema, value)))
+
+/** The error says in one line which field is wrong. */
+export const decodeAs = <A>(schema: Schema.Codec<A, unknown>, value: unknown): Effect.Effect<A, EmqxFault> =>
+  Effect.mapError(
+    Schema.decodeUnknownEffect(schema)(value),
+    ({ message }) => badRequest(message.replaceAll(/\s*\n\s*/g, " "))
+  )

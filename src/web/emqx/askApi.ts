@@ -1,0 +1,37 @@
+// Asks /api/v1 on behalf of a caller of /api/v5, where the answer concerns all nodes of a cluster.
+import { Effect } from "effect"
+import { missingHeader } from "../../admin/allNodes/allNodes.ts"
+import { nodeHeader } from "../../admin/allNodes/ways.ts"
+import type { CallerFacts } from "../../admin/Caller.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import { EmqxFault } from "./EmqxFault.ts"
+
+export interface ApiReply<A> {
+  readonly body: A
+  /** The node that has the client of the request. Undefined if the node is in no cluster. */
+  readonly node: string | undefined
+  /** Names the nodes without an answer, for the headers of the own answer. */
+  readonly missing: Readonly<Record<string, string>>
+}
+
+export type AskApi = <A>(caller: CallerFacts, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxFault>
+
+/** `A` is the answer that the definition of /api/v1 gives for this path. */
+export const askApi = (api: ApiHandler): AskApi => <A>(caller: CallerFacts, method: string, path: string) =>
+  Effect.gen(function* () {
+    const answer = yield* Effect.promise(() => api(new Request(`http://localhost/api/v1${path}`, { method }), caller))
+    const text = yield* Effect.promise(() => answer.text())
+    const body: unknown = text === "" ? undefined : JSON.parse(text)
+    if (!answer.ok) {
+      const message = String(Object(body).message ?? `The status is ${answer.status}.`)
+      return yield* new EmqxFault({ status: answer.status, code: codes.get(answer.status) ?? "BAD_REQUEST", message })
+    }
+    const missing = answer.headers.get(missingHeader)
+    return {
+      body: body as A,
+      node: answer.headers.get(nodeHeader) ?? undefined,
+      missing: missing === null ? {} : { [missingHeader]: missing }
+    }
+  })
+
+const codes: ReadonlyMap<number, string> = new Map([[404, "NOT_FOUND"], [503, "SERVICE_UNAVAILABLE"]])

@@ -1,0 +1,113 @@
+// The endpoints below /api/v5 that existing tools call, with the requests and answers of EMQX. They have no logic of
+// their own: each asks AdminNode or /api/v1. docs/compatible-api.md lists them.
+// Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
+import { Effect } from "effect"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../admin/Caller.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { SitePart, SiteRequest } from "../SiteRequest.ts"
+import { askApi } from "./askApi.ts"
+import { bannedRoutes } from "./banned.ts"
+import { clientsRoutes } from "./clients.ts"
+import { EmqxFault, faultAnswer, faultOf } from "./EmqxFault.ts"
+import type { EmqxRoute } from "./EmqxRoute.ts"
+import { login, type LoginParts } from "./login.ts"
+import { nodesRoutes } from "./nodes.ts"
+import { rulesRoutes } from "./rules.ts"
+import { unsupported } from "./unsupported.ts"
+import { usersRoutes } from "./users.ts"
+
+const prefix = "/api/v5"
+
+export interface EmqxParts extends LoginParts {
+  readonly node: AdminNode
+  /** Answers /api/v1 for all nodes of the cluster. */
+  readonly api: ApiHandler
+  /** Returns the settings in force. */
+  readonly settings: () => Settings
+}
+
+/** Answers every path below /api/v5, so parts for some of these paths have to come before this one. */
+export const emqxPart = (parts: EmqxParts): SitePart => {
+  const { node } = parts
+  const ask = askApi(parts.api)
+  const routes = [
+    ...usersRoutes(node),
+    ...rulesRoutes(node),
+    ...clientsRoutes(node, ask, parts.settings),
+    ...bannedRoutes(node),
+    ...nodesRoutes(node, ask)
+  ].map(({ methods, path }) => ({ methods, segments: path.split("/") }))
+  const answer = async (asked: SiteRequest, path: string): Promise<Response> => {
+    const { peer, request, url } = asked
+    if (path === "/login" && request.method === "POST") return run(login(parts, asked))
+    const segments = segmentsOf(path)
+    if (segments === undefined) {
+      return faultAnswer({ status: 400, code: "BAD_REQUEST", message: "The path has a % that is not valid." })
+    }
+    const route = routes.find((one) => matches(one.segments, segments))
+    if (route === undefined) return faultAnswer({ status: 404, code: "NOT_FOUND", message: unsupported(path) })
+    const handler = isMethod(request.method) ? route.methods[request.method] : undefined
+    if (handler === undefined) {
+      const allow = Object.keys(route.methods).join(", ")
+      const message = `${request.method} is not supported here. Possible: ${allow}.`
+      return faultAnswer({ status: 405, code: "METHOD_NOT_ALLOWED", message }, { allow })
+    }
+    const caller = await asked.caller()
+    if (caller instanceof Response) return withoutCaller(caller)
+    const refusal = refusalOf(caller, rolesOfMethod(request.method))
+    if (refusal !== undefined) return faultAnswer({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
+    const names = segments.filter((_, index) => route.segments[index] === "*")
+    return run(handler({ request, peer, query: url.searchParams, names, caller }), caller)
+  }
+  return (asked) => {
+    const { pathname } = asked.url
+    if (pathname !== prefix && !pathname.startsWith(`${prefix}/`)) return undefined
+    return answer(asked, pathname.slice(prefix.length))
+  }
+}
+
+const isMethod = (method: string): method is keyof EmqxRoute["methods"] =>
+  method === "GET" || method === "POST" || method === "PUT" || method === "DELETE"
+
+/** Returns undefined if the path is not valid. A slash at its end does not matter. */
+const segmentsOf = (path: string): ReadonlyArray<string> | undefined => {
+  try {
+    return path.replace(/\/$/, "").split("/").map(decodeURIComponent)
+  } catch {
+    return undefined
+  }
+}
+
+const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boolean =>
+  route.length === path.length && route.every((segment, index) => segment === "*" || segment === path[index])
+
+const run = (
+  handled: Effect.Effect<Response, EmqxFault | Parameters<typeof faultOf>[0]>,
+  caller?: CallerFacts
+): Promise<Response> =>
+  Effect.runPromise(
+    handled.pipe(
+      Effect.catch((fault) => Effect.succeed(faultAnswer(fault instanceof EmqxFault ? fault : faultOf(fault)))),
+      Effect.provideService(Author, caller?.name ?? "nobody")
+    )
+  )
+
+const codes: Readonly<Record<number, string>> = {
+  401: "BAD_API_KEY_OR_SECRET",
+  403: "FORBIDDEN",
+  429: "TOO_MANY_REQUESTS"
+}
+
+/** Gives the refusal of the credentials the form that callers of EMQX know. */
+const withoutCaller = async (refused: Response): Promise<Response> => {
+  const { message } = await refused.json() as { readonly message: string }
+  const headers = Object.fromEntries(
+    ["www-authenticate", "retry-after"].flatMap((name) => {
+      const value = refused.headers.get(name)
+      return value === null ? [] : [[name, value]]
+    })
+  )
+  return faultAnswer({ status: refused.status, code: codes[refused.status] ?? "SERVICE_UNAVAILABLE", message }, headers)
+}

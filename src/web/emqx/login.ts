@@ -1,0 +1,43 @@
+// EMQX's login of dashboard users, for API keys: name and secret for a token that is valid for an hour.
+import { Effect, Schema } from "effect"
+import packageJson from "../../../package.json" with { type: "json" }
+import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { IdentifyCaller } from "../identifyCaller.ts"
+import type { LoginTokens } from "../LoginTokens.ts"
+import { EmqxFault } from "./EmqxFault.ts"
+import { type EmqxRequest, readBody } from "./EmqxRoute.ts"
+
+export interface LoginParts {
+  readonly identify: IdentifyCaller
+  readonly keys: Pick<ApiKeys, "find">
+  readonly tokens: LoginTokens
+}
+
+const Login = Schema.Struct({ username: Schema.String, password: Schema.String })
+
+const refused = (status: number, message: string) => new EmqxFault({ status, code: "BAD_USERNAME_OR_PWD", message })
+
+/** Checks the secret like that of any other request, so the limit of wrong passwords applies. */
+export const login = (
+  { identify, keys, tokens }: LoginParts,
+  { peer, request }: Pick<EmqxRequest, "peer" | "request">
+): Effect.Effect<Response, EmqxFault> =>
+  Effect.gen(function* () {
+    const { password, username } = yield* readBody(request, Login)
+    const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
+    const caller = yield* Effect.promise(() => identify(new Request(request.url, { headers: { authorization } }), peer))
+    if (caller instanceof Response) {
+      return yield* refused(
+        caller.status,
+        caller.status === 401
+          ? `The name or the secret is wrong. Log in with an API key: "emqttd ctl keys add NAME" makes one.`
+          : "The broker refuses this name or address for now."
+      )
+    }
+    const key = keys.find(username)
+    if (key === undefined || (caller.role !== "administrator" && caller.role !== "viewer")) {
+      return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")
+    }
+    const token = tokens.make(key, Date.now())
+    return Response.json({ token, version: packageJson.version, license: { edition: "opensource" }, role: key.role })
+  })

@@ -1,0 +1,12 @@
+// The workers of this node are members of the cluster, but callers of EMQX's endpoints see them as one node.
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+
+/** Returns the name of the node for a name of the cluster. Workers of other nodes keep their own names. */
+export type NodeNames = (name: string) => string
+
+export const nodeNames = ({ cluster, name: self }: Pick<AdminNode, "cluster" | "name">): NodeNames => {
+  const others = cluster?.nodes.workers ?? []
+  const workers = new Set(others.length === 0 ? [] : [self, ...others])
+  return (name) => (workers.has(name) ? nodeOfWorker(name) : undefined) ?? name
+}

@@ -1,0 +1,106 @@
+// EMQX's endpoints for the nodes of the cluster and for the present load, which exporters and boards read.
+import { Effect } from "effect"
+import { loadavg } from "node:os"
+import { combinedStatus } from "../../admin/allNodes/combine.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { Counts, JointStatus, Status } from "../../admin/Api.ts"
+import type { AskApi } from "./askApi.ts"
+import { notFound } from "./EmqxFault.ts"
+import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
+import { MessageRates } from "./MessageRates.ts"
+import { type NodeNames, nodeNames } from "./nodeNames.ts"
+
+export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+  const nameOf = nodeNames(node)
+  const all = ({ caller }: EmqxRequest) =>
+    Effect.map(ask<typeof JointStatus.Type>(caller, "GET", "/status"), ({ body }) => {
+      const running = nodesOf(body.nodes ?? [body], nameOf)
+      const names = new Set(running.map((one) => one.node))
+      const missing = new Set(
+        (body.missing ?? []).map((one) => nameOf(one.node)).filter((one) => !names.has(one))
+      )
+      return [
+        // The load of other machines is not known here.
+        ...running.map((one) => ({ ...asEmqx(one), ...(one.node === nameOf(node.name) ? loads() : {}) })),
+        ...[...missing].map((name) => ({ node: name, node_status: "stopped" }))
+      ]
+    })
+  const rates = new Map<string, MessageRates>()
+  /** `name` is "" for the whole cluster. */
+  const current = (asked: EmqxRequest, name: string) =>
+    Effect.gen(function* () {
+      const query = name === "" ? "" : `?node=${encodeURIComponent(name)}`
+      const { body: status } = yield* ask<Status>(asked.caller, "GET", `/status${query}`)
+      const { body: counters } = yield* ask<Counts>(asked.caller, "GET", `/counters${query}`)
+      // Only names of nodes come here, because another name has got an error before.
+      let known = rates.get(name)
+      if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))
+      const { families } = yield* Effect.promise(() => node.metrics())
+      const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
+      return Response.json({
+        connections: status.sessions,
+        live_connections: status.connections,
+        subscriptions: status.subscriptions,
+        topics,
+        retained_msg_count: status.retained.messages,
+        ...known.take(counters, performance.now())
+      })
+    })
+  const currentOfNode: EmqxHandler = (asked) => current(asked, asked.names[0] ?? "")
+  return [
+    { path: "/nodes", methods: { GET: (asked) => Effect.map(all(asked), (nodes) => Response.json(nodes)) } },
+    {
+      path: "/nodes/*",
+      methods: {
+        GET: (asked) =>
+          Effect.flatMap(all(asked), (nodes) => {
+            const found = nodes.find((one) => one.node === asked.names[0])
+            return found === undefined
+              ? notFound(`There is no node ${asked.names[0]}.`)
+              : Effect.succeed(Response.json(found))
+          })
+      }
+    },
+    { path: "/monitor_current", methods: { GET: (asked) => current(asked, "") } },
+    { path: "/monitor_current/nodes/*", methods: { GET: currentOfNode } }
+  ]
+}
+
+/** The workers of a node count as one node. */
+const nodesOf = (all: ReadonlyArray<Status>, nameOf: NodeNames): ReadonlyArray<Status> => {
+  const nodes = new Map<string, [Status, ...Array<Status>]>()
+  for (const one of all) {
+    const name = nameOf(one.node)
+    const workers = nodes.get(name)
+    if (workers === undefined) nodes.set(name, [one])
+    else workers.push(one)
+  }
+  return [...nodes].map(([node, workers]) => ({ ...combinedStatus(workers), node }))
+}
+
+const loads = () => {
+  const [load1, load5, load15] = loadavg()
+  return { load1, load5, load15 }
+}
+
+const asEmqx = ({ connections, memory, node, sessions, uptime_seconds, version }: Status) => ({
+  node,
+  node_status: "running",
+  version,
+  uptime: uptime_seconds * 1_000,
+  // In EMQX a connection can be offline, so it means a session.
+  connections: sessions,
+  live_connections: connections,
+  memory_total: sizeText(memory.limit_bytes),
+  memory_used: sizeText(memory.resident_bytes),
+  edition: "Opensource",
+  role: "core"
+})
+
+/** Such as "512.00M". */
+const sizeText = (bytes: number): string =>
+  bytes >= 1024 ** 3
+    ? `${(bytes / 1024 ** 3).toFixed(2)}G`
+    : bytes >= 1024 ** 2
+    ? `${(bytes / 1024 ** 2).toFixed(2)}M`
+    : `${(bytes / 1024).toFixed(2)}K`

@@ -1,0 +1,205 @@
+// EMQX's endpoints for the access rules of its built-in database, for the built-in rules of this broker. EMQX asks the
+// rules of the client id first, then those of the user name, then those for all. Here the order of one list decides, so
+// this file puts each rule into the place that has the same effect.
+import { Effect, Schema } from "effect"
+import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
+import type { NewRule } from "../../admin/accessApi.ts"
+import type { AdminNode, AdminRules } from "../../admin/AdminNode.ts"
+import { alreadyExists, badRequest, type EmqxFault, faultOf, notFound } from "./EmqxFault.ts"
+import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
+import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
+import { pageAsked, pageOf } from "./pages.ts"
+
+const path = "/authorization/sources/built_in_database/rules"
+
+const Rules = Schema.Struct({ rules: Schema.Array(EmqxRule) })
+
+const noSource = notFound(
+  `The broker does not ask the built-in rules. Add { type = "built_in" } to authorization.sources.`
+)
+
+/** The kinds of owners in the order in which their rules are asked. */
+const order = ["client", "user", "all"] as const
+
+export const rulesRoutes = ({ rules }: AdminNode): ReadonlyArray<EmqxRoute> => [
+  ...ownedRoutes(rules, "users", "user", "username"),
+  ...ownedRoutes(rules, "clients", "client", "clientid"),
+  {
+    path: `${path}/all`,
+    methods: ifAsked(rules, {
+      GET: () => Effect.sync(() => Response.json({ rules: rulesOf(rules, everybody) })),
+      POST: ({ request }) =>
+        Effect.gen(function* () {
+          const { rules: wanted } = yield* readBody(request, Rules)
+          yield* replaceRules(rules, everybody, wanted)
+          return noContent()
+        }),
+      DELETE: () => Effect.map(replaceRules(rules, everybody, []), noContent)
+    })
+  }
+]
+
+const everybody: RuleOwner = { kind: "all", name: "" }
+
+/** `key` is the field with the name of the user or client. */
+const ownedRoutes = (
+  rules: AdminRules,
+  folder: string,
+  kind: "user" | "client",
+  key: "username" | "clientid"
+): ReadonlyArray<EmqxRoute> => {
+  const Entry = Schema.Struct({ [key]: Schema.String, rules: Schema.Array(EmqxRule) })
+  const shown = (name: string, found: ReadonlyArray<EmqxRule>) => ({ [key]: name, rules: found })
+  const none = (name: string): EmqxFault => notFound(`There are no rules for the ${kind} ${name}.`)
+  return [
+    {
+      path: `${path}/${folder}`,
+      methods: ifAsked(rules, {
+        GET: ({ query }) =>
+          Effect.map(pageAsked(query), (asked) => {
+            const like = query.get(`like_${key}`) ?? ""
+            const all = [...allRules(rules, kind)].filter(([name]) => name.includes(like))
+            return pageOf(all.map(([name, found]) => shown(name, found)), asked)
+          }),
+        POST: ({ request }) =>
+          Effect.gen(function* () {
+            const given = yield* readBody(request, Schema.Array(Schema.Unknown))
+            const entries: Array<Owned> = []
+            for (const one of given) {
+              const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
+              const name = String(rest[key])
+              entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
+              if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
+            }
+            const seen = new Set(allRules(rules, kind).keys())
+            const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
+            if (twice.length > 0) {
+              return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
+            }
+            yield* addAll(rules, kind, entries)
+            return noContent()
+          })
+      })
+    },
+    {
+      path: `${path}/${folder}/*`,
+      methods: ifAsked(rules, {
+        GET: ({ names: [name = ""] }) =>
+          Effect.suspend(() => {
+            const found = rulesOf(rules, { kind, name })
+            return found.length === 0 ? none(name) : Effect.succeed(Response.json(shown(name, found)))
+          }),
+        PUT: ({ names: [name = ""], request }) =>
+          Effect.gen(function* () {
+            const { rules: wanted } = yield* readBody(request, Rules)
+            yield* replaceRules(rules, { kind, name }, wanted)
+            return noContent()
+          }),
+        DELETE: ({ names: [name = ""] }) =>
+          Effect.suspend(() =>
+            rulesOf(rules, { kind, name }).length === 0
+              ? none(name)
+              : Effect.map(replaceRules(rules, { kind, name }, []), noContent)
+          )
+      })
+    }
+  ]
+}
+
+/** A rule without effect would be a danger that nobody sees. */
+const ifAsked = (rules: AdminRules, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
+  Object.fromEntries(
+    Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [
+      method,
+      (asked) => Effect.suspend(() => rules.isAsked() ? handler(asked) : noSource)
+    ])
+  )
+
+/** Returns the rules of each user or client that has some. */
+const allRules = (rules: AdminRules, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
+  const found = new Map<string, Array<EmqxRule>>()
+  for (const { rule } of rules.list()) {
+    const owner = ownerOf(rule)
+    if (owner?.kind !== kind) continue
+    const known = found.get(owner.name)
+    if (known === undefined) found.set(owner.name, [...asEmqxRule(rule)])
+    else known.push(...asEmqxRule(rule))
+  }
+  return found
+}
+
+const rulesOf = (rules: AdminRules, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
+  rules.list().flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
+
+const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
+  one?.kind === other.kind && one.name === other.name
+
+const checkRules = (
+  owner: RuleOwner,
+  wanted: ReadonlyArray<EmqxRule>
+): Effect.Effect<ReadonlyArray<NewRule["rule"]>, EmqxFault> =>
+  Effect.forEach(wanted, (rule) => {
+    const table = tableOf(rule, owner)
+    if (typeof table === "string") return badRequest(table)
+    const [fault] = readRuleTable(table, 0).faults
+    return fault === undefined ? Effect.succeed(table) : badRequest(`The rule for ${rule.topic}: ${fault.message}`)
+  })
+
+/** The rules of one user or client. */
+interface Owned {
+  readonly name: string
+  readonly tables: ReadonlyArray<NewRule["rule"]>
+}
+
+const entriesAtATime = 50
+const rulesAtATime = 100
+
+/** Adds the rules of many users or clients. If there is no room for all, none stays. */
+const addAll = (
+  rules: AdminRules,
+  kind: RuleOwner["kind"],
+  entries: ReadonlyArray<Owned>
+): Effect.Effect<void, EmqxFault> => {
+  const tables = entries.flatMap((one) => one.tables)
+  const names = new Set(entries.map(({ name }) => name))
+  const removeAdded = Effect.suspend(() => {
+    const added = rules.list().filter(({ rule }) => {
+      const owner = ownerOf(rule)
+      return owner?.kind === kind && names.has(owner.name)
+    })
+    return rules.replace(added.map(({ number }) => number), [])
+  })
+  return Effect.gen(function* () {
+    for (let at = 0; at < tables.length; at += rulesAtATime) {
+      const before = firstAfter(rules, kind)
+      yield* rules.replace([], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
+    }
+  }).pipe(
+    Effect.tapError(() => Effect.ignore(removeAdded)),
+    Effect.mapError(faultOf)
+  )
+}
+
+/** Returns the number of the first rule that EMQX would ask after all rules of this kind. */
+const firstAfter = (rules: AdminRules, kind: RuleOwner["kind"]): number | undefined => {
+  const later = order.slice(order.indexOf(kind) + 1)
+  return rules.list().find(({ rule }) => {
+    const owner = ownerOf(rule)
+    return later.some((one) => one === owner?.kind)
+  })?.number
+}
+
+const replaceRules = (
+  rules: AdminRules,
+  owner: RuleOwner,
+  wanted: ReadonlyArray<EmqxRule>
+): Effect.Effect<void, EmqxFault> =>
+  Effect.gen(function* () {
+    const tables = yield* checkRules(owner, wanted)
+    const former = rules.list().filter(({ rule }) => isSame(ownerOf(rule), owner))
+    const before = firstAfter(rules, owner.kind)
+    yield* Effect.mapError(
+      rules.replace(former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
+      faultOf
+    )
+  })

@@ -1,0 +1,115 @@
+// EMQX's endpoints for the users of its built-in database, for the built-in users of this broker.
+import { Effect, Schema } from "effect"
+import type { KeptUser } from "../../admin/accessApi.ts"
+import type { AdminNode, AdminUsers } from "../../admin/AdminNode.ts"
+import { badRequest, type EmqxFault, notFound } from "./EmqxFault.ts"
+import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
+import { readImport } from "./readImport.ts"
+import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
+
+const path = "/authentication/password_based:built_in_database"
+
+const NewUser = Schema.Struct({
+  user_id: Schema.String,
+  password: Schema.String,
+  is_superuser: Schema.optional(Schema.Boolean)
+})
+const UserChange = Schema.Struct({
+  password: Schema.optional(Schema.String),
+  is_superuser: Schema.optional(Schema.Boolean)
+})
+
+const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser: superuser })
+
+const noUser = (name: string): EmqxFault => notFound(`There is no user ${name}.`)
+
+export const usersRoutes = ({ users }: AdminNode): ReadonlyArray<EmqxRoute> => {
+  const shown = (name: string): Effect.Effect<Response, EmqxFault> =>
+    Effect.suspend(() => {
+      const user = users.find(name)
+      return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
+    })
+  return [
+    {
+      path: `${path}/users`,
+      methods: {
+        GET: ({ query }) => Effect.flatMap(pageAsked(query), (asked) => listed(users, asked, query)),
+        POST: ({ request }) =>
+          Effect.gen(function* () {
+            const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
+            yield* users.add({ name, password, superuser })
+            return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
+          })
+      }
+    },
+    {
+      path: `${path}/users/*`,
+      methods: {
+        GET: ({ names: [name = ""] }) => shown(name),
+        PUT: ({ names: [name = ""], request }) =>
+          Effect.gen(function* () {
+            const { is_superuser: superuser, password } = yield* readBody(request, UserChange)
+            if (superuser === undefined && password === undefined) {
+              return yield* badRequest("The body has neither password nor is_superuser.")
+            }
+            if (!(yield* users.change(name, { password, superuser }, false))) return yield* noUser(name)
+            return yield* shown(name)
+          }),
+        DELETE: ({ names: [name = ""] }) =>
+          Effect.flatMap(users.remove(name, false), (found) => found ? Effect.sync(noContent) : noUser(name))
+      }
+    },
+    {
+      path: `${path}/import_users`,
+      methods: {
+        POST: ({ query, request }) =>
+          Effect.gen(function* () {
+            const rows = yield* readImport(request, query.get("type"))
+            const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
+            for (const row of rows) {
+              // The caller has gone. It will send the users again.
+              if (request.signal.aborted) break
+              counts[yield* imported(users, row)]++
+            }
+            return Response.json(counts)
+          })
+      }
+    }
+  ]
+}
+
+/** A user that exists already gets the new password. */
+const imported = (users: AdminUsers, row: typeof NewUser.Type): Effect.Effect<"success" | "override" | "failed"> => {
+  const { is_superuser: superuser = false, password, user_id: name } = row
+  return users.find(name) === undefined
+    ? Effect.match(users.add({ name, password, superuser }), { onFailure: () => "failed", onSuccess: () => "success" })
+    : Effect.match(users.change(name, { password, superuser }, false), {
+      onFailure: () => "failed",
+      onSuccess: (found) => found ? "override" : "failed"
+    })
+}
+
+const usersAtATime = 1_000
+
+const listed = (users: AdminUsers, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response> =>
+  Effect.gen(function* () {
+    const from = (asked.page - 1) * asked.limit
+    const like = query.get("like_user_id") ?? ""
+    const superuser = query.get("is_superuser")
+    if (like === "" && superuser === null) {
+      const page = users.list("", asked.limit, from)
+      return pageAnswer(page.users.map(asEmqx), asked, page.total)
+    }
+    const found: Array<KeptUser> = []
+    let count = 0
+    for (let skip = 0;; skip += usersAtATime) {
+      const some = users.list("", usersAtATime, skip).users
+      for (const user of some) {
+        if (!user.name.includes(like) || (superuser !== null && String(user.superuser) !== superuser)) continue
+        if (count >= from && found.length < asked.limit) found.push(user)
+        count++
+      }
+      if (some.length < usersAtATime) return pageAnswer(found.map(asEmqx), asked, count)
+      yield* Effect.yieldNow
+    }
+  })

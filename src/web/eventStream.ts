@@ -1,0 +1,75 @@
+// Writes the messages of a subscription as an endless answer: server-sent events, or a JSON object a line for
+// `accept: application/x-ndjson`.
+// Invariant: the next messages are taken when the client has read the former ones, so a slow client fills no memory.
+import { Buffer } from "node:buffer"
+import type { OpenStream, StreamEntry } from "../admin/AdminNode.ts"
+import { isValidUtf8 } from "../mqtt/scanUtf8.ts"
+
+/** After this time without a message the client gets an empty comment, so that proxies keep the connection. */
+export const heartbeatMillis = 15_000
+
+export const eventStream = (stream: OpenStream, asLines: boolean, signal: AbortSignal): Response => {
+  const write = asLines ? lineOf : eventOf
+  const heartbeat = Buffer.from(asLines ? "\n" : ":\n\n")
+  let isOver = false
+  const close = () => {
+    isOver = true
+    stream.close()
+  }
+  signal.addEventListener("abort", close, { once: true })
+  const body = new ReadableStream<Uint8Array>({
+    pull: async (controller) => {
+      const entries = await stream.read(heartbeatMillis)
+      if (isOver) return
+      controller.enqueue(entries.length === 0 ? heartbeat : Buffer.from(entries.map(write).join("")))
+      if (entries.at(-1)?._tag !== "End") return
+      close()
+      controller.close()
+    },
+    cancel: close
+  }, { highWaterMark: 0 })
+  return new Response(body, {
+    headers: {
+      "content-type": asLines ? "application/x-ndjson" : "text/event-stream",
+      "transfer-encoding": "chunked",
+      "cache-control": "no-store",
+      // Without it, nginx collects the events before it passes them on.
+      "x-accel-buffering": "no"
+    }
+  })
+}
+
+const lineOf = (entry: StreamEntry): string => `${JSON.stringify(dataOf(entry))}\n`
+
+const eventOf = (entry: StreamEntry): string => {
+  const name = entry._tag === "Message" ? "" : `event: ${entry._tag === "Dropped" ? "dropped" : "end"}\n`
+  return `${name}data: ${JSON.stringify(dataOf(entry))}\n\n`
+}
+
+const dataOf = (entry: StreamEntry): object => {
+  if (entry._tag === "Dropped") return { dropped: entry.count }
+  if (entry._tag === "End") return { end: entry.reason }
+  const { payload, properties, qos, retain, time, topic } = entry
+  const isText = isValidUtf8(payload, 0, payload.length)
+  const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+  return {
+    topic,
+    payload: bytes.toString(isText ? "utf8" : "base64"),
+    payload_encoding: isText ? "text" : "base64",
+    qos,
+    retain,
+    time,
+    ...(properties === null ? {} : {
+      properties: {
+        content_type: properties.contentType,
+        response_topic: properties.responseTopic,
+        correlation_data: properties.correlationData === undefined
+          ? undefined
+          : Buffer.from(properties.correlationData).toString("base64"),
+        message_expiry_interval: properties.messageExpiryInterval,
+        user_properties: properties.userProperties,
+        payload_format_indicator: properties.payloadFormatIndicator
+      }
+    })
+  }
+}

@@ -1,0 +1,42 @@
+// The health checks for Kubernetes, containers and load balancers. They need no credentials, answer from memory, and
+// work before the rest of the site does.
+import { errorAnswer, textAnswer } from "./answers.ts"
+
+export interface HealthCheck {
+  readonly name: string
+  /** Undefined means that all is well. */
+  readonly fault: string | undefined
+}
+
+export interface HealthChecks {
+  /** Is the recovery over? */
+  readonly startup: () => ReadonlyArray<HealthCheck>
+  /** Should clients connect to this node? */
+  readonly ready: () => ReadonlyArray<HealthCheck>
+}
+
+/** The event loop turns, because this code runs. */
+const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", fault: undefined }]
+
+/** Returns undefined for other paths. */
+export const answerHealth = (request: Request, health: HealthChecks): Response | undefined => {
+  const { pathname, searchParams } = new URL(request.url)
+  const checks = pathname === "/livez"
+    ? alive
+    : pathname === "/readyz"
+    ? health.ready()
+    : pathname === "/startupz"
+    ? health.startup()
+    : undefined
+  if (checks === undefined) return undefined
+  if (request.method !== "GET" && request.method !== "HEAD") {
+    return errorAnswer(405, "MethodNotAllowed", "Health checks are GET requests.", { allow: "GET, HEAD" })
+  }
+  const failed = checks.filter(({ fault }) => fault !== undefined)
+  const shown = searchParams.has("verbose") ? checks : failed
+  const lines = shown.map(({ fault, name }) => fault === undefined ? `[+] ${name} ok` : `[-] ${name}: ${fault}`)
+  const headers = { "cache-control": "no-store" }
+  return failed.length === 0
+    ? textAnswer(200, [...lines, "ok", ""].join("\n"), headers)
+    : textAnswer(503, [...lines, "failed", ""].join("\n"), { ...headers, "retry-after": "1" })
+}

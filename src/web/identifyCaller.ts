@@ -1,0 +1,193 @@
+// Finds out who sends an HTTP request: an API key or an MQTT user, both by Basic authentication. Every request needs
+// one of them, also on this machine, because behind a proxy every visitor looks local.
+// Invariant: no answer says whether the name or the secret was wrong.
+import { Buffer } from "node:buffer"
+import { randomUUID } from "node:crypto"
+import { type Authentication, type AuthenticationInForce, chainFor } from "../access/authentication/Authentication.ts"
+import { checkedUserName, type Credentials, type Verdict } from "../access/authentication/Authenticator.ts"
+import { credentialsKey } from "../access/authentication/credentialsKey.ts"
+import type { Bans } from "../access/bans/Bans.ts"
+import type { ApiKey } from "../access/keys/ApiKey.ts"
+import type { ApiKeys } from "../access/keys/ApiKeys.ts"
+import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
+import type { CallerFacts } from "../admin/Caller.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { HttpPeer } from "../http/HttpServer.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { mountpointFor } from "../session/mountpoint.ts"
+import { errorAnswer } from "./answers.ts"
+import type { LoginLinks } from "./loginLinks.ts"
+import { callerWithCookie } from "./loginLinksCookie.ts"
+import type { LoginTokens } from "./LoginTokens.ts"
+
+export interface IdentifyParts {
+  readonly keys: ApiKeys
+  readonly tokens: LoginTokens
+  readonly loginLinks: LoginLinks
+  readonly authentication: AuthenticationInForce
+  readonly bans: Pick<Bans, "refusal">
+  /** Returns the settings in force. */
+  readonly settings: () => Settings
+}
+
+export type IdentifyCaller = (request: Request, peer: HttpPeer) => Promise<CallerFacts | Response>
+
+export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
+  const { authentication, bans, keys, settings } = parts
+  return async (request, peer) => {
+    const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
+    const haveUsers = usersMayCall(settings())
+    const header = request.headers.get("authorization")
+    if (header === null) {
+      return callerWithCookie(parts.loginLinks, request, peer) ??
+        unauthorized("This request needs credentials.", haveUsers)
+    }
+    const token = /^bearer +(\S+) *$/i.exec(header)?.[1]
+    if (token !== undefined) return callerWithToken(parts, token, peer)
+    const given = basicCredentials(header)
+    if (given === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
+    const { name, secret } = given
+    const { address } = peer
+    if (bans.refusal({ clientId: callerId(name), userName: name, address }) !== undefined) {
+      return banned()
+    }
+    const now = Date.now()
+    const key = keys.check(name, secret, now)
+    // Nobody can guess a secret that the broker has made. So wrong guesses of others do not keep out its owner.
+    if (key !== undefined && keys.isStored(name)) return callerWithKey(key, peer)
+    const credentials: Credentials = {
+      // A client may have one connection, but a program may send several requests at the same time.
+      clientId: randomUUID(),
+      assigned: true,
+      userName: name,
+      password: Buffer.from(secret),
+      address,
+      listener: usersOf,
+      certificateName: undefined,
+      certificateSubject: undefined,
+      protocolVersion: 5
+    }
+    // Guesses over HTTP and MQTT count together, for each address.
+    const chain = chainFor(authentication, usersOf)
+    if (chain.pauseOf(credentials) !== undefined) {
+      const seconds = Math.ceil(failurePauseMillis / 1000)
+      const message = `There were too many wrong passwords from this address. Try again in ${seconds} seconds.`
+      return errorAnswer(429, "TooManyFailures", message, { "retry-after": String(seconds) })
+    }
+    if (key !== undefined) return callerWithKey(key, peer)
+    const user = keys.find(name) === undefined ? await callerWithPassword(chain, credentials, settings()) : undefined
+    if (user === "busy") {
+      return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
+    }
+    if (user !== undefined) return user
+    chain.countGuess(credentials, credentialsKey(credentials))
+    return unauthorized("The name or the password is wrong, or the key has expired.", haveUsers)
+  }
+}
+
+/** False if no MQTT user can have a password that works here. */
+const usersMayCall = ({ authentication, http, listeners }: Settings): boolean => {
+  const listener = listeners.find(({ name }) => name === http.usersOf)
+  const links = listener?.authentication.length === 0 ? authentication.links : listener?.authentication ?? []
+  return links.some((link) => link !== "anonymous")
+}
+
+const unauthorized = (message: string, haveUsers: boolean): Response => {
+  const users = !haveUsers ? "" : " To publish and receive, the name and password of an MQTT user also work."
+  return errorAnswer(
+    401,
+    "Unauthorized",
+    `${message} Send an API key as user name and password (Basic authentication). ` +
+      `"emqttd ctl keys add NAME" makes one.${users}`,
+    { "www-authenticate": `Basic realm="emqttd", charset="UTF-8"` }
+  )
+}
+
+/** The client id of a caller in access rules and in the log. */
+const callerId = (name: string): string => `http:${name}`
+
+const basicCredentials = (header: string): { readonly name: string; readonly secret: string } | undefined => {
+  const encoded = /^basic +([\w+/-]+=*) *$/i.exec(header)?.[1]
+  if (encoded === undefined) return undefined
+  const text = Buffer.from(encoded, "base64").toString()
+  const colon = text.indexOf(":")
+  return colon < 1 ? undefined : { name: text.slice(0, colon), secret: text.slice(colon + 1) }
+}
+
+const callerWithToken = (
+  { bans, settings, tokens }: IdentifyParts,
+  token: string,
+  peer: HttpPeer
+): CallerFacts | Response => {
+  const key = tokens.find(token, Date.now())
+  if (key === undefined) {
+    return unauthorized("The token is not valid, or it has expired.", usersMayCall(settings()))
+  }
+  const refusal = bans.refusal({ clientId: callerId(key.name), userName: key.name, address: peer.address })
+  return refusal === undefined ? callerWithKey(key, peer) : banned()
+}
+
+const banned = (): Response =>
+  errorAnswer(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
+
+const callerWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): CallerFacts => ({
+  name: `key ${name}`,
+  role,
+  isKey: true,
+  subject: {
+    ...nobodyKnown(callerId(name)),
+    address,
+    superuser: topics.length === 0,
+    rules: topics.length === 0 ? undefined : onlyTopics(name, topics)
+  },
+  mountpoint: ""
+})
+
+/** The rules of a publisher key with topic filters: it may publish there and do nothing else. */
+const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
+  const rule = { who: { _tag: "All" }, qos: 7, retain: undefined, line: 0 } as const
+  return {
+    file: `API key ${name}`,
+    dialect: "first_match",
+    rules: [
+      {
+        ...rule,
+        effect: "allow",
+        action: "publish",
+        topics: topics.map((filter) => ({ filter, exact: false, placeholders: "none" }))
+      },
+      { ...rule, effect: "deny", action: "pubsub", topics: undefined }
+    ]
+  }
+}
+
+/** An MQTT user has the rights that it has as a client of the listener `http.users_of`. */
+const callerWithPassword = async (
+  chain: Authentication,
+  credentials: Credentials,
+  { listeners }: Settings
+): Promise<CallerFacts | "busy" | undefined> => {
+  const { address, listener: name, userName: givenName = "" } = credentials
+  const listener = listeners.find((one) => one.name === name)
+  if (listener === undefined) return undefined
+  const verdict = await answerOf(chain, credentials)
+  if (verdict._tag === "Deny") return isTemporary(verdict.reasonCode) ? "busy" : undefined
+  const userName = checkedUserName(credentials, verdict)
+  // A client that may connect without a password has no rights here. Otherwise a deleted key would still be let in.
+  if (userName === undefined || verdict.by === "anonymous") return undefined
+  const clientId = verdict.clientId ?? callerId(givenName)
+  const mountpoint = mountpointFor(listener.mountpoint, clientId, userName)
+  if (mountpoint === undefined) return undefined
+  const { by, rules, superuser } = verdict
+  const subject = { clientId, userName, address, listener: name, certificateName: undefined, superuser, rules, by }
+  return { name: `user ${userName}`, role: "user", subject, mountpoint }
+}
+
+const isTemporary = (reasonCode: number): boolean =>
+  reasonCode === ReasonCode.ServerBusy || reasonCode === ReasonCode.ServerUnavailable
+
+const answerOf = (chain: Authentication, credentials: Credentials): Promise<Verdict> =>
+  new Promise((resolve) => {
+    const answer = chain.ask(credentials, resolve)
+    if (answer._tag !== "Awaited") resolve(answer)
+  })

@@ -1,0 +1,170 @@
+// Shows the metrics under the names of EMQX, so that boards which were made for it work. EMQX's counters do not end with
+// `_total`. Pure, except for the highest values.
+// Invariant: boards find every name that they read. What this broker does not have or count is 0.
+import type { Family, Labels } from "../../metrics/Family.ts"
+
+/** The sum of the samples that have these labels. */
+type Source = readonly [family: string, labels?: Labels]
+
+const received = { direction: "received" }
+const sent = { direction: "sent" }
+
+const packet = (type: string, labels: Labels): Source => ["packets_total", { ...labels, type }]
+const dropped = (reason: string): Source => ["deliveries_dropped_total", { reason }]
+const messages = (qos: string, labels: Labels): Source => ["messages_total", { ...labels, qos }]
+
+const bothWays = (type: string): ReadonlyArray<readonly [string, ReadonlyArray<Source>]> => [
+  [`packets_${type}_received`, [packet(type, received)]],
+  [`packets_${type}_sent`, [packet(type, sent)]]
+]
+
+/** The names without the prefix `emqx_`, and what they add up. */
+const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Source>]> = [
+  ["bytes_received", [["traffic_bytes_total", received]]],
+  ["bytes_sent", [["traffic_bytes_total", sent]]],
+  ["packets_received", [["packets_total", received]]],
+  ["packets_sent", [["packets_total", sent]]],
+  ["packets_connect", [packet("connect", received)]],
+  ["packets_connack_sent", [packet("connack", sent)]],
+  ["packets_connack_error", [["connections_refused_total"]]],
+  ["packets_connack_auth_error", [["authentications_denied_total"]]],
+  ...["publish", "puback", "pubrec", "pubrel", "pubcomp", "disconnect", "auth"].flatMap(bothWays),
+  ["packets_publish_error", [["messages_refused_total"]]],
+  ["packets_publish_auth_error", [["messages_denied_total"]]],
+  ["packets_publish_dropped", [["messages_refused_total"]]],
+  ...["puback", "pubrec", "pubrel", "pubcomp"].map((type) =>
+    [`packets_${type}_missed`, [["acknowledgements_missed_total", { type }]]] as const
+  ),
+  ["packets_subscribe_received", [packet("subscribe", received)]],
+  ["packets_subscribe_error", [["subscriptions_refused_total"]]],
+  ["packets_subscribe_auth_error", [["subscriptions_denied_total"]]],
+  ["packets_suback_sent", [packet("suback", sent)]],
+  ["packets_unsubscribe_received", [packet("unsubscribe", received)]],
+  ["packets_unsubscribe_error", []],
+  ["packets_unsuback_sent", [packet("unsuback", sent)]],
+  ["packets_pingreq_received", [packet("pingreq", received)]],
+  ["packets_pingresp_sent", [packet("pingresp", sent)]],
+  ["messages_received", [["messages_total", received]]],
+  ["messages_sent", [["messages_total", sent]]],
+  ...["0", "1", "2"].flatMap((qos) =>
+    [
+      [`messages_qos${qos}_received`, [messages(qos, received)]],
+      [`messages_qos${qos}_sent`, [messages(qos, sent)]]
+    ] as const
+  ),
+  ["messages_publish", [["messages_total", received]]],
+  ["messages_acked", [packet("puback", received), packet("pubcomp", received)]],
+  ["messages_delivered", [["messages_total", sent]]],
+  ["messages_delayed", []],
+  ["messages_forward", [["forward_sent_total"]]],
+  ["messages_dropped", [["messages_no_subscribers_total"], ["pubrel_timed_out_total"]]],
+  ["messages_dropped_expired", [dropped("expired")]],
+  ["messages_dropped_await_pubrel_timeout", [["pubrel_timed_out_total"]]],
+  ["messages_dropped_no_subscribers", [["messages_no_subscribers_total"]]],
+  ["delivery_dropped", [["deliveries_dropped_total"]]],
+  ["delivery_dropped_no_local", []],
+  ["delivery_dropped_too_large", [dropped("too_large")]],
+  ["delivery_dropped_qos0_msg", [dropped("congested"), dropped("offline_qos0")]],
+  ["delivery_dropped_queue_full", [dropped("queue_full"), dropped("mailbox_full")]],
+  ["delivery_dropped_expired", [dropped("expired")]],
+  ["client_connect", [packet("connect", received)]],
+  ["client_connack", [packet("connack", sent)]],
+  ["client_connected", [["clients_connected_total"]]],
+  ["client_disconnected", [["clients_disconnected_total"]]],
+  ["client_authenticate", [["authentications_allowed_total"], ["authentications_denied_total"]]],
+  ["client_auth_anonymous", []],
+  ["client_authorize", []],
+  ["client_subscribe", [packet("subscribe", received)]],
+  ["client_unsubscribe", [packet("unsubscribe", received)]],
+  ["session_created", [["sessions_created_total"]]],
+  ["session_resumed", [["sessions_resumed_total"]]],
+  ["session_takenover", [["sessions_taken_over_total"]]],
+  ["session_terminated", [["sessions_ended_total"]]],
+  ["authentication_success", [["authentications_allowed_total"]]],
+  ["authentication_failure", [["authentications_denied_total"]]]
+]
+
+/** `emqx_NAME_count` and `emqx_NAME_max`. In EMQX a connection can be offline, so it means a session. */
+const levels: ReadonlyArray<readonly [name: string, source: Source | undefined]> = [
+  ["connections", ["sessions"]],
+  ["live_connections", ["clients"]],
+  ["sessions", ["sessions"]],
+  ["channels", ["sessions"]],
+  ["subscribers", ["subscriptions"]],
+  ["subscriptions", ["subscriptions"]],
+  ["subscriptions_shared", ["subscriptions_shared"]],
+  ["suboptions", ["subscriptions"]],
+  ["topics", ["topic_filters"]],
+  ["routes", ["topic_filters"]],
+  ["retained", ["retained_messages"]],
+  ["delayed", undefined]
+]
+
+const gauges: ReadonlyArray<readonly [name: string, source: Source]> = [
+  ["messages_retained", ["retained_messages"]],
+  ["vm_used_memory", ["memory_resident_bytes"]],
+  ["vm_total_memory", ["memory_limit_bytes"]],
+  ["vm_max_fds", ["open_files_limit"]],
+  ["cluster_nodes_running", ["cluster_nodes", { state: "running" }]],
+  ["cluster_nodes_stopped", ["cluster_nodes", { state: "stopped" }]]
+]
+
+/** Returns a function that remembers the highest values of the `_max` metrics from one call to the next. */
+export const emqxStats = (): (families: ReadonlyArray<Family>) => ReadonlyArray<Family> => {
+  const highest = new Map<string, number>()
+  return (families) => {
+    const total = totalsOf(families)
+    return [
+      ...levels.flatMap(([name, source]) => {
+        const value = source === undefined ? 0 : total(source)
+        const most = Math.max(value, highest.get(name) ?? 0)
+        highest.set(name, most)
+        return [family("gauge", `${name}_count`, value), family("gauge", `${name}_max`, most)]
+      }),
+      ...gauges.map(([name, source]) => family("gauge", name, total(source))),
+      ...counters.map(([name, sources]) =>
+        family("counter", name, sources.reduce((sum, source) => sum + total(source), 0))
+      )
+    ]
+  }
+}
+
+/** `/prometheus/auth`: how often each authenticator was asked, and what the chains have answered. */
+export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
+  const total = totalsOf(families)
+  const asked = families.find(({ name }) => name === "emqttd_authentication_seconds")?.samples ?? []
+  return [
+    {
+      ...family("counter", "authn_total", 0),
+      samples: asked.map(({ buckets = [], labels }) => ({
+        labels: { id: labels["authenticator"] ?? "" },
+        value: buckets.reduce((sum, count) => sum + count, 0)
+      }))
+    },
+    family("counter", "authentication_success", total(["authentications_allowed_total"])),
+    family("counter", "authentication_failure", total(["authentications_denied_total"]))
+  ]
+}
+
+/** `/prometheus/data_integration`: this broker has no rules yet. */
+export const emqxDataIntegration = (): ReadonlyArray<Family> =>
+  ["rules_count", "actions_count", "connectors_count"].map((name) => family("gauge", name, 0))
+
+const totalsOf = (families: ReadonlyArray<Family>): (source: Source) => number => {
+  const byName = new Map(families.map(({ name, samples }) => [name, samples]))
+  return ([name, wanted = {}]) => {
+    const labels = Object.entries(wanted)
+    return (byName.get(`emqttd_${name}`) ?? []).reduce(
+      (sum, sample) => labels.every(([label, value]) => sample.labels[label] === value) ? sum + sample.value : sum,
+      0
+    )
+  }
+}
+
+const family = (type: "counter" | "gauge", name: string, value: number): Family => ({
+  name: `emqx_${name}`,
+  type,
+  help: `The value that EMQX calls ${name}.`,
+  across: "sum",
+  samples: [{ labels: {}, value }]
+})

@@ -1,0 +1,39 @@
+// Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
+// answers over HTTP.
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { ProcessMetrics } from "../../admin/metricsApi.ts"
+import { askWorkers } from "../../admin/OtherNodes.ts"
+import { combineFamilies, type WorkerFamilies } from "../../metrics/combineFamilies.ts"
+import { type Family, gauge } from "../../metrics/Family.ts"
+import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
+
+export type NodeMetrics = () => Promise<ReadonlyArray<Family>>
+
+export const nodeMetrics = ({ cluster, metrics }: AdminNode): NodeMetrics => {
+  const nodes = cluster?.nodes
+  const others = nodes?.workers ?? []
+  if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]
+  let totals: WorkerTotals | undefined
+  return async () => {
+    const [own, { answers }] = await Promise.all([metrics(), askWorkers<ProcessMetrics>(nodes, "/api/v1/metrics")])
+    const sums = totals ??= new WorkerTotals(own.started_at)
+    const workers: ReadonlyArray<WorkerFamilies> = [
+      { worker: 1, families: own.families },
+      ...others.map((name, index) => {
+        // The first worker is this one.
+        const worker = index + 2
+        const answer = answers.find(({ node }) => node === name)?.answer
+        const families = answer === undefined
+          ? sums.missing(worker)
+          : sums.take(worker, answer.started_at, answer.families)
+        return { worker, families }
+      })
+    ]
+    return [...workerGauges(workers.length, answers.length + 1), ...combineFamilies(workers)]
+  }
+}
+
+const workerGauges = (all: number, answering: number): ReadonlyArray<Family> => [
+  gauge("workers", "Processes of the node.", all),
+  gauge("workers_answering", "Processes whose present values are included.", answering)
+]

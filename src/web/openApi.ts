@@ -1,0 +1,192 @@
+// Makes the OpenAPI document of the management API from its one definition in src/admin/Api.ts. /openapi.json sends it,
+// and docsPage.ts shows it to people.
+// Invariant: nothing in the document is secret or belongs to this node, because it needs no credentials.
+import packageJson from "../../package.json" with { type: "json" }
+import { Context, Option, SchemaAST } from "effect"
+import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
+import { ExampleQuery } from "../admin/about.ts"
+import { Api } from "../admin/Api.ts"
+import { type CallerRole, rolesFor } from "../admin/Caller.ts"
+
+/** A JSON schema, as far as this document uses it. */
+export interface JsonSchema {
+  readonly $ref?: string
+  readonly type?: string
+  readonly enum?: ReadonlyArray<unknown>
+  readonly anyOf?: ReadonlyArray<JsonSchema>
+  readonly items?: JsonSchema
+  readonly prefixItems?: ReadonlyArray<JsonSchema>
+  readonly properties?: Readonly<Record<string, JsonSchema>>
+  readonly required?: ReadonlyArray<string>
+  readonly minimum?: number
+  readonly minLength?: number
+  readonly minItems?: number
+  readonly description?: string
+}
+
+type Content = Readonly<Record<string, { readonly schema: JsonSchema }>>
+
+export interface Parameter {
+  readonly name: string
+  readonly in: string
+  readonly required: boolean
+  readonly schema: JsonSchema
+  /** Optional parameters with an example belong into a first request. */
+  readonly example?: string
+}
+
+export interface Operation {
+  readonly operationId: string
+  readonly tags: ReadonlyArray<string>
+  readonly summary?: string
+  readonly description?: string
+  readonly parameters: ReadonlyArray<Parameter>
+  readonly requestBody?: { readonly content: Content }
+  readonly responses: Readonly<Record<string, { readonly description: string; readonly content?: Content }>>
+  readonly security: ReadonlyArray<Readonly<Record<string, ReadonlyArray<string>>>>
+  /** The roles that may use the operation. */
+  readonly "x-emqttd-roles": ReadonlyArray<CallerRole>
+}
+
+export interface ApiDocument {
+  readonly openapi: string
+  readonly info: { readonly title: string; readonly version: string; readonly description: string }
+  readonly tags: ReadonlyArray<{
+    readonly name: string
+    readonly description?: string
+    /** A title for people. */
+    readonly "x-displayName": string
+  }>
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>
+  readonly components: {
+    readonly schemas: Readonly<Record<string, JsonSchema>>
+    readonly securitySchemes?: Readonly<Record<string, object>>
+  }
+}
+
+const introduction = `The management API of emqttd, which "emqttd ctl" uses too.
+
+Every request needs credentials by Basic authentication: an API key ("emqttd ctl keys add NAME" makes one), or the name and password of an MQTT user. Each operation names the roles that may use it.
+
+In a cluster, one node answers for all. Add the parameter node=NAME to ask one of them.
+
+Bodies are JSON. Times are milliseconds since 1970. Errors have the form {"_tag": "NotFound", "message": "…"}: programs read the status and _tag, and people read the message. Later versions add fields to answers, so ignore fields that you do not know.`
+
+const securitySchemes = {
+  api_key: {
+    type: "http",
+    scheme: "basic",
+    description: "The name and the secret of an API key. Its role is administrator, viewer or publisher."
+  },
+  mqtt_user: {
+    type: "http",
+    scheme: "basic",
+    description: "The name and the password of an MQTT user. Its access rules decide what it may do."
+  }
+}
+
+const fault = (description: string, tag: string) => ({
+  description,
+  content: {
+    "application/json": {
+      schema: {
+        type: "object",
+        properties: { _tag: { type: "string", enum: [tag] }, message: { type: "string" } },
+        required: ["_tag", "message"]
+      }
+    }
+  }
+})
+
+let made: ApiDocument | undefined
+
+export const openApi = (): ApiDocument => made ??= makeDocument()
+
+const makeDocument = (): ApiDocument => {
+  const endpoints = new Map<string, HttpApiEndpoint.Top>()
+  const titles = new Map<string, string>()
+  HttpApi.reflect(Api, {
+    onGroup: ({ group }) => {
+      const title = Option.getOrElse(Context.getOption(group.annotations, OpenApi.Summary), () => group.identifier)
+      titles.set(group.identifier, title)
+    },
+    onEndpoint: ({ endpoint, group }) => void endpoints.set(`${group.identifier}.${endpoint.identifier}`, endpoint)
+  })
+  const document = tidy(OpenApi.fromApi(Api)) as ApiDocument
+  const schemas = Object.entries(document.components.schemas).map(([name, schema]) => [withoutSuffix(name), schema])
+  const paths = Object.entries(document.paths).map(([path, operations]) => [
+    path,
+    Object.fromEntries(
+      Object.entries(operations).map(([method, operation]) => {
+        const endpoint = endpoints.get(operation.operationId)
+        return [method, endpoint === undefined ? operation : completed(operation, endpoint)]
+      })
+    )
+  ])
+  return {
+    ...document,
+    tags: document.tags.map((tag) => ({ ...tag, "x-displayName": titles.get(tag.name) ?? tag.name })),
+    info: { title: "emqttd", version: packageJson.version, description: introduction },
+    paths: Object.fromEntries(paths),
+    components: { schemas: Object.fromEntries(schemas), ...{ securitySchemes } }
+  }
+}
+
+/** Adds what the definition of the API says about callers, and the types of parameters. */
+const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operation => {
+  const roles = rolesFor(endpoint)
+  const examples = Context.get(endpoint.annotations, ExampleQuery)
+  const keyRoles = roles.filter((role) => role !== "user")
+  const allowed = [
+    ...(keyRoles.length > 0 ? [`API keys with the role ${keyRoles.join(" or ")}`] : []),
+    ...(roles.includes("user") ? ["MQTT users"] : [])
+  ]
+  return {
+    ...operation,
+    description: `${operation.description ?? ""}\n\nFor ${allowed.join(" and for ")}.`.trim(),
+    parameters: operation.parameters.map((parameter) => {
+      const example = parameter.in === "query" ? examples[parameter.name] : undefined
+      return {
+        ...parameter,
+        ...(isNumeric(typeOf(endpoint, parameter)) ? { schema: { type: "number" } } : {}),
+        ...(example === undefined ? {} : { example })
+      }
+    }),
+    security: [
+      ...(keyRoles.length > 0 ? [{ api_key: [] }] : []),
+      ...(roles.includes("user") ? [{ mqtt_user: [] }] : [])
+    ],
+    responses: { ...operation.responses, 401: fault("The credentials are missing or wrong", "Unauthorized") },
+    "x-emqttd-roles": roles
+  }
+}
+
+/** Numbers in paths and queries are text for Effect, but numbers for callers. */
+const typeOf = (endpoint: HttpApiEndpoint.Top, { in: place, name }: Parameter): SchemaAST.AST | undefined => {
+  const ast = (place === "path" ? endpoint.params : endpoint.query)?.ast
+  if (ast === undefined || !SchemaAST.isObjects(ast)) return undefined
+  return ast.propertySignatures.find((property) => property.name === name)?.type
+}
+
+const isNumeric = (ast: SchemaAST.AST | undefined): boolean =>
+  ast !== undefined && (SchemaAST.isNumber(ast) || (SchemaAST.isUnion(ast) && ast.types.some(isNumeric)))
+
+/**
+ * Makes the schemas shorter, and right for later versions: an answer may get more fields. The limits of safe integers
+ * say nothing to a reader.
+ */
+const tidy = (value: unknown, isRequest = false): unknown => {
+  if (Array.isArray(value)) return value.map((one) => tidy(one, isRequest))
+  if (typeof value !== "object" || value === null) return value
+  return Object.fromEntries(
+    Object.entries(value).flatMap(([name, inner]) => {
+      if (name === "additionalProperties" && inner === false && !isRequest) return []
+      if ((name === "minimum" || name === "maximum") && Math.abs(inner) === Number.MAX_SAFE_INTEGER) return []
+      if (name === "$ref") return [[name, withoutSuffix(inner)]]
+      return [[name, tidy(inner, isRequest || name === "requestBody")]]
+    })
+  )
+}
+
+/** Effect names the schemas of errors "NotFoundEncoded". */
+const withoutSuffix = (name: string): string => name.replace(/(?<=\w)Encoded$/, "")

@@ -1,0 +1,94 @@
+// Protects the HTTP listener from web pages of other sites. A page can make a browser send requests to this machine,
+// with passwords that the browser remembers. Browsers say which page sends a request (Origin); other programs do not.
+// Invariant: a page of another site changes and reads nothing, unless `http.origins` names its site.
+import { isIP } from "node:net"
+import { errorAnswer } from "./answers.ts"
+
+export interface PageRules {
+  /** `http.origins`. */
+  readonly origins: ReadonlyArray<string>
+  /** `http.hosts`. */
+  readonly hosts: ReadonlyArray<string>
+}
+
+/** Returns the answer to a preflight request, or to a page that may not send this request. */
+export const refusePage = (request: Request, rules: PageRules): Response | undefined => {
+  const origin = request.headers.get("origin")
+  if (origin === null) {
+    return embeds(request) ? forbidden("Pages of other sites may not embed answers of the API.") : undefined
+  }
+  if (isOwnPage(origin, request)) {
+    // A page with an https origin has shown the certificate of its host. Any other name can be a trick.
+    if (origin.toLowerCase().startsWith("https:") || isKnownHost(request, rules)) return undefined
+    return forbidden("Browsers may not use the API by this host name. The setting http.hosts lists the names for them.")
+  }
+  if (!isAllowed(origin, rules)) {
+    return forbidden("Pages of this origin may not use the API. The setting http.origins lists those that may.")
+  }
+  // The browser asks first, without credentials.
+  const { headers, method } = request
+  if (method !== "OPTIONS" || !headers.has("access-control-request-method")) return undefined
+  return withOrigin(
+    request,
+    new Response(null, {
+      status: 204,
+      headers: {
+        "access-control-allow-methods": "GET, POST, PUT, PATCH, DELETE",
+        "access-control-allow-headers": headers.get("access-control-request-headers") ?? "authorization, content-type",
+        "access-control-max-age": "600",
+        // Browsers ask this before a page of the internet reaches a machine in a local network.
+        ...(headers.has("access-control-request-private-network")
+          ? { "access-control-allow-private-network": "true" }
+          : {})
+      }
+    }),
+    rules
+  )
+}
+
+/** Adds the headers with which a browser lets the page read the answer. */
+export const withOrigin = (request: Request, response: Response, rules: PageRules): Response => {
+  if (rules.origins.length === 0) return response
+  // The headers of an answer that came from another node cannot be changed.
+  const headers = new Headers(response.headers)
+  // Caches must not give the answer for one page to another one.
+  headers.append("vary", "origin")
+  const origin = request.headers.get("origin")
+  if (origin !== null && !isOwnPage(origin, request) && isAllowed(origin, rules)) {
+    headers.set("access-control-allow-origin", origin)
+    headers.set("access-control-expose-headers", "retry-after")
+  }
+  return new Response(response.body, { status: response.status, headers })
+}
+
+const forbidden = (message: string): Response => errorAnswer(403, "Forbidden", message)
+
+/**
+ * True for an image, a script or a similar part of a page of another site. Browsers send no origin with them, but they
+ * send remembered passwords.
+ */
+const embeds = ({ headers }: Request): boolean =>
+  headers.get("sec-fetch-mode") === "no-cors" && /^(?:cross|same)-site$/.test(headers.get("sec-fetch-site") ?? "")
+
+/**
+ * False if a page of another site may have given its own name to this machine's address (DNS rebinding). Answers
+ * without credentials need this check.
+ */
+export const isKnownHost = (request: Request, { hosts }: PageRules): boolean => {
+  const host = hostOf(request.headers.get("host") ?? "")
+  return host === "" || isIP(host) !== 0 || host === "localhost" || host.endsWith(".localhost") || hosts.includes(host)
+}
+
+const hostOf = (header: string): string => {
+  const inBrackets = /^\[([^\]]*)\]/.exec(header)?.[1]
+  return (inBrackets ?? header.replace(/:\d*$/, "")).toLowerCase()
+}
+
+/** True for a page of this broker, whatever its address is. */
+export const isOwnPage = (origin: string, request: Request): boolean => {
+  const host = (request.headers.get("host") ?? "").toLowerCase()
+  return host !== "" && /^https?:\/\/(.*)$/i.exec(origin)?.[1]?.toLowerCase() === host
+}
+
+const isAllowed = (origin: string, { origins }: PageRules): boolean =>
+  origins.some((one) => one === "*" || one.toLowerCase() === origin.toLowerCase())

@@ -1,0 +1,40 @@
+// Publishes over HTTP: the short way of `POST /api/v1/publish`, because the general code of the API costs more than the
+// message itself, and the paths of older programs. The code for those is loaded at the first request.
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { publishers } from "../../admin/messagesApi.ts"
+import { publishRequest } from "../../admin/publishRequest.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { HttpSettings } from "../../config/Settings.ts"
+import type { SitePart } from "../SiteRequest.ts"
+
+/** `http.legacy_publish` turns these off. */
+const legacyPaths: ReadonlySet<string> = new Set([
+  "/mqtt/publish",
+  "/api/v2/mqtt/publish",
+  "/api/v4/mqtt/publish",
+  "/api/v4/mqtt/publish_batch"
+])
+const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publish/bulk"])
+
+/** `api` refuses callers that may not publish. */
+export const publishPart = (
+  node: AdminNode,
+  api: ApiHandler,
+  settings: () => Pick<HttpSettings, "legacyPublish">
+): SitePart =>
+(asked) => {
+  const { caller, request, url } = asked
+  if (request.method !== "POST") return undefined
+  if (url.pathname === "/api/v1/publish" && url.search === "") {
+    return caller().then((found) =>
+      found instanceof Response
+        ? found
+        : publishers.includes(found.role)
+        ? publishRequest(request, found, node.messages)
+        : api(request, found)
+    )
+  }
+  return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().legacyPublish)
+    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.messages))
+    : undefined
+}

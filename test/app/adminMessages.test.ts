@@ -1,0 +1,128 @@
+// Publishing without a socket in a running broker: what the answer waits for, and who has to wait.
+import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { Authorization } from "../../src/access/rules/Authorization.ts"
+import type { AskedSource } from "../../src/access/rules/AskedRules.ts"
+import { nobodyKnown } from "../../src/access/rules/Rule.ts"
+import type { CallerFacts } from "../../src/admin/Caller.ts"
+import { readMessage } from "../../src/admin/readMessages.ts"
+import { adminMessages } from "../../src/app/admin/adminMessages.ts"
+import type { Settings } from "../../src/config/Settings.ts"
+import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
+import { storeFailure } from "../../src/store/Engine.ts"
+import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
+import { engineWith } from "../support/engineWith.ts"
+
+const callerOf = (name: string): CallerFacts => ({
+  name: `user ${name}`,
+  role: "user",
+  subject: { ...nobodyKnown(`http:${name}`), userName: name, listener: "tcp" },
+  mountpoint: ""
+})
+
+describe("adminMessages", () => {
+  let isFull = false
+  /** Commits wait for these. */
+  let held: Promise<void> | undefined
+  let limits: Partial<Settings["limits"]> = {}
+  let broker: DurableBroker
+  const openEngine = Effect.map(openMemory, (engine) =>
+    engineWith(engine, {
+      commit: (changes, now) =>
+        Effect.suspend(() =>
+          isFull
+            ? Effect.fail(storeFailure("full", "no space left"))
+            : Effect.andThen(Effect.promise(async () => await held), engine.commit(changes, now))
+        )
+    }))
+
+  beforeEach(() => {
+    isFull = false
+    held = undefined
+    limits = {}
+    broker = new DurableBroker((settings) => ({ ...settings, limits: { ...settings.limits, ...limits } }), openEngine)
+  })
+  afterEach(() => broker.stop())
+
+  const publisher = () => {
+    const messages = adminMessages(broker.broker)
+    return async (caller: string, topic: string, qos = 1, count = 1) => {
+      const given = Array.from({ length: count }, () => readMessage({ topic, payload: "x", qos }))
+      const answer = await messages.publish(given, callerOf(caller))
+      return "fault" in answer ? answer.fault.reasonCode : answer.results[0]?.reasonCode
+    }
+  }
+
+  it("answers for QoS 1 and 2 when the store has the message, and for QoS 0 at once", async () => {
+    await broker.start()
+    const subscriber = await broker.durable(5, "s")
+    await subscriber.subscribe("q", 2)
+    const publish = publisher()
+    let commit = () => {}
+    held = new Promise((resolve) => commit = resolve)
+    const order: Array<string> = []
+    const one = publish("a", "q", 1).then(() => order.push("one"))
+    const two = publish("a", "q", 2).then(() => order.push("two"))
+    assert.strictEqual(await publish("a", "q", 0), ReasonCode.Success)
+    // The subscriber has the messages, but a crash would still lose them.
+    await subscriber.receive("publish", { qos: 1 })
+    assert.deepStrictEqual(order, [])
+    commit()
+    await Promise.all([one, two])
+  })
+
+  it("refuses what a failing store cannot take", async () => {
+    await broker.start()
+    const subscriber = await broker.durable(5, "s")
+    await subscriber.subscribe("q", 1)
+    const publish = publisher()
+    isFull = true
+    assert.strictEqual(await publish("a", "q"), ReasonCode.QuotaExceeded)
+    assert.strictEqual(await publish("a", "q"), ReasonCode.QuotaExceeded)
+    assert.strictEqual(await publish("a", "other"), ReasonCode.NoMatchingSubscribers)
+  })
+
+  it("lets only that request wait for which an access rule is slow", async () => {
+    await broker.start()
+    const waiting: Array<() => void> = []
+    let asked = () => {}
+    const isAsked = new Promise<void>((resolve) => asked = resolve)
+    const allow = { allowed: true, file: "slow", line: 0, by: "slow" }
+    const source: AskedSource = {
+      file: "slow",
+      now: () => 0,
+      cacheSize: 10,
+      cacheMillis: 1,
+      fetch: (_, questions, answered, done) => {
+        const answer = () => {
+          for (const question of questions) answered(question, { decision: allow, keeps: true })
+          done()
+        }
+        if (questions.some(({ topic }) => topic === "slow")) {
+          waiting.push(answer)
+          asked()
+        } else answer()
+        return () => {}
+      }
+    }
+    broker.broker.services.rules.authorization = new Authorization([source], { noMatch: "deny", denyCovers: false })
+    const publish = publisher()
+    const slow = publish("a", "slow")
+    await isAsked
+    assert.strictEqual(await publish("a", "fast"), ReasonCode.NoMatchingSubscribers)
+    assert.strictEqual(await publish("b", "fast"), ReasonCode.NoMatchingSubscribers)
+    for (const answer of waiting) answer()
+    assert.strictEqual(await slow, ReasonCode.NoMatchingSubscribers)
+  })
+
+  it("holds a user to the rate of one connection, whatever the number of its requests", async () => {
+    limits = { messageRate: 1, messageBurst: 5 }
+    await broker.start()
+    const publish = publisher()
+    assert.strictEqual(await publish("a", "t", 0, 1_000), ReasonCode.NoMatchingSubscribers)
+    assert.strictEqual(await publish("a", "t", 0), ReasonCode.MessageRateTooHigh)
+    assert.strictEqual(await publish("b", "t", 0), ReasonCode.NoMatchingSubscribers)
+    assert.strictEqual(broker.broker.counters.messages_rate_refused_total, 1)
+  })
+})

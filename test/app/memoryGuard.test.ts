@@ -1,0 +1,53 @@
+import { assert, describe, it } from "@effect/vitest"
+import { memoryGuard, mostSubscriptions, ownMemory, queueMemory, retainWithin } from "../../src/app/memoryGuard.ts"
+import { defaultSettings } from "../../src/config/Settings.ts"
+import { memoryLimit } from "../../src/platform/memoryLimit.ts"
+
+describe("the guard of memory", () => {
+  it("collects garbage first, and refuses clients only if memory is still high", () => {
+    let used = 90
+    let collected = 0
+    const isHigh = memoryGuard(0.8, () => used, 100, () => void collected++)
+    assert.deepStrictEqual([isHigh(0), collected], [false, 1])
+    used = 50
+    assert.deepStrictEqual([isHigh(1_000), collected], [false, 1])
+    used = 90
+    assert.deepStrictEqual([isHigh(2_000), isHigh(3_000), isHigh(4_000), collected], [false, true, true, 2])
+  })
+})
+
+describe("the memory for queued messages", () => {
+  const { node, queue } = defaultSettings
+
+  it("follows the memory that there is, below the mark for new clients", () => {
+    assert.closeTo(queueMemory({ ...defaultSettings, node: { ...node, memoryHighWatermark: 0.6 } }, 1_000), 200, 1e-9)
+    assert.closeTo(queueMemory({ ...defaultSettings, node: { ...node, memoryHighWatermark: 0 } }, 1_200), 400, 1e-9)
+  })
+
+  it("is shared by the workers of a node, as the mark for new clients is", () => {
+    assert.strictEqual(ownMemory({ ...node, workers: 4 }), memoryLimit() / 4)
+    const four = { ...defaultSettings, node: { ...node, workers: 4 } }
+    assert.closeTo(queueMemory(four), queueMemory(defaultSettings) / 4, 1)
+  })
+
+  it("is what the setting says", () => {
+    assert.strictEqual(queueMemory({ ...defaultSettings, queue: { ...queue, maxMemoryBytes: 77 } }, 1_000), 77)
+  })
+})
+
+describe("retained messages", () => {
+  it("take at most half of the memory below the mark, whatever the setting says", () => {
+    const settings = { ...defaultSettings, retain: { ...defaultSettings.retain, maxTotalBytes: 500 } }
+    assert.strictEqual(retainWithin(settings, 10_000).maxTotalBytes, 500)
+    assert.strictEqual(retainWithin(settings, 1_000).maxTotalBytes, 400)
+  })
+})
+
+describe("subscriptions", () => {
+  it("are as many as memory has room for, or as the setting says", () => {
+    const { node, router } = defaultSettings
+    const settings = { ...defaultSettings, node: { ...node, memoryHighWatermark: 0.5 } }
+    assert.strictEqual(mostSubscriptions(settings, 4 * 1024 ** 3), 1_048_576)
+    assert.strictEqual(mostSubscriptions({ ...settings, router: { ...router, maxSubscriptions: 7 } }, 1024), 7)
+  })
+})

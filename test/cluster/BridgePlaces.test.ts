@@ -1,0 +1,160 @@
+// Which node runs a bridge, over the network in memory: one at a time, the same in the eyes of all, whoever comes and goes.
+import { assert, describe, it } from "@effect/vitest"
+import { BridgePlaces } from "../../src/cluster/bridges/BridgePlaces.ts"
+import { HybridClock } from "../../src/cluster/HybridClock.ts"
+import { MemberSwarm, nameOf } from "./MemberSwarm.ts"
+
+const [a, b, c] = [nameOf(0), nameOf(1), nameOf(2)]
+const bridges = Array.from({ length: 8 }, (_, index) => `bridge-${index}`)
+
+class Bridging {
+  readonly swarm: MemberSwarm
+  readonly places = new Map<string, BridgePlaces>()
+  /** The sessions that each node keeps over a restart, by node and bridge. */
+  readonly kept = new Map<string, number>()
+
+  constructor(members: number, seed = 1) {
+    this.swarm = new MemberSwarm({ members, seed })
+    for (const name of this.swarm.members.keys()) this.equip(name)
+  }
+
+  equip(name: string, offered: ReadonlyArray<string> = bridges): void {
+    const member = this.swarm.members.get(name)
+    if (member === undefined) throw new Error(name)
+    const { network } = this.swarm
+    const places = new BridgePlaces({
+      bus: member.node,
+      members: member.membership,
+      clock: new HybridClock(() => network.now),
+      now: () => network.now,
+      expectsPeers: () => true
+    })
+    places.heldSince = (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
+    member.membership.listen(places)
+    member.node.add(places)
+    this.places.set(name, places)
+    places.offer(offered, () => {})
+  }
+
+  /** Where each bridge runs in the eyes of these nodes. */
+  runners(seenBy: ReadonlyArray<string> = [...this.places.keys()]): ReadonlyArray<string> {
+    return bridges.map((bridge) => {
+      const [first, ...others] = new Set(seenBy.map((name) => this.places.get(name)?.nodeOf(bridge)))
+      return others.length === 0 && first !== undefined ? first : `${first}, ${others.join()}`
+    })
+  }
+
+  kill(name: string): void {
+    for (const bridge of bridges) {
+      if (this.places.get(name)?.nodeOf(bridge) === name) {
+        this.kept.set(`${name} ${bridge}`, this.swarm.network.now * 1024)
+      }
+    }
+    this.places.delete(name)
+    this.swarm.kill(name)
+  }
+
+  start(name: string): void {
+    this.swarm.start(name).want(c)
+    this.equip(name)
+  }
+}
+
+const joined = (members: number, seed?: number): Bridging => {
+  const bridging = new Bridging(members, seed)
+  bridging.swarm.seedAll()
+  bridging.swarm.advance(5_000)
+  assert.isTrue(bridging.swarm.isMesh)
+  return bridging
+}
+
+describe("BridgePlaces", () => {
+  it("spreads the bridges over the nodes, and all nodes name the same one", () => {
+    const bridging = joined(3)
+    const runners = bridging.runners()
+    assert.deepStrictEqual([...new Set(runners)].sort(), [a, b, c])
+  })
+
+  it("moves only the bridges of a node that goes away, and moves nothing when it returns", () => {
+    const bridging = joined(3)
+    const before = bridging.runners()
+    bridging.kill(a)
+    bridging.swarm.advance(15_000)
+    const meanwhile = bridging.runners()
+    assert.notInclude(meanwhile, a)
+    for (const [index, runner] of before.entries()) if (runner !== a) assert.strictEqual(meanwhile[index], runner)
+    bridging.start(a)
+    bridging.swarm.advance(15_000)
+    assert.deepStrictEqual(bridging.runners(), meanwhile)
+  })
+
+  it("leaves the bridges where they are if their node returns before the others have given it up", () => {
+    const bridging = joined(3)
+    const before = bridging.runners()
+    bridging.kill(a)
+    bridging.swarm.advance(1_000)
+    bridging.start(a)
+    bridging.swarm.advance(15_000)
+    assert.deepStrictEqual(bridging.runners(), before)
+  })
+
+  it("gives a bridge only to nodes that have it in their settings", () => {
+    const bridging = joined(3)
+    bridging.places.get(a)?.offer([], () => {})
+    bridging.places.get(b)?.offer([], () => {})
+    bridging.swarm.advance(1_000)
+    assert.deepStrictEqual([...new Set(bridging.runners())], [c])
+    bridging.places.get(c)?.offer([], () => {})
+    bridging.swarm.advance(1_000)
+    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+  })
+
+  it("runs each bridge on both sides of a split, and on the later one of the two when it has healed", () => {
+    for (let seed = 1; seed <= 5; seed++) {
+      const bridging = joined(3, seed)
+      const before = bridging.runners()
+      bridging.swarm.split([a], [b, c])
+      bridging.swarm.advance(20_000)
+      assert.deepStrictEqual([...new Set(bridging.runners([a]))], [a])
+      const others = bridging.runners([b, c])
+      assert.notInclude(others, a)
+      bridging.swarm.heal()
+      bridging.swarm.advance(20_000)
+      const after = bridging.runners()
+      // Each side has taken the bridges of the other one.
+      for (const [index, runner] of after.entries()) {
+        assert.strictEqual(runner, before[index] === a ? others[index] : a, `seed ${seed}`)
+      }
+    }
+  })
+
+  it("hands its bridges over before it stops, and takes part again when it rejoins", () => {
+    const bridging = joined(2)
+    const [one, two] = [bridging.places.get(a), bridging.places.get(b)]
+    assert.deepStrictEqual(one?.withdraw(), bridges)
+    bridging.swarm.advance(100)
+    assert.deepStrictEqual([...new Set(bridging.runners())], [b])
+    assert.deepStrictEqual(two?.withdraw(), [])
+    one?.rejoin()
+    bridging.swarm.advance(100)
+    assert.deepStrictEqual([...new Set(bridging.runners())], [a])
+  })
+
+  it("one node runs a bridge even if two others have no link to each other", () => {
+    const bridging = new Bridging(3)
+    bridging.swarm.cut = (one, other) => one !== c && other !== c
+    bridging.swarm.seedAll()
+    for (const name of [a, b]) bridging.swarm.members.get(name)?.want(c)
+    bridging.swarm.advance(20_000)
+    assert.isTrue(bridging.runners().every((runner) => !runner.includes(",")))
+  })
+
+  it("a node that starts runs nothing before it has heard of the others, or waited for them", () => {
+    const bridging = new Bridging(2)
+    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+    bridging.swarm.advance(1_000)
+    assert.isUndefined(bridging.places.get(a)?.nodeOf("bridge-0"))
+    bridging.swarm.advance(1_500)
+    assert.strictEqual(bridging.places.get(a)?.nodeOf("bridge-0"), a)
+  })
+})

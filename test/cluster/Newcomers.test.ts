@@ -1,0 +1,75 @@
+// Strangers who open connections to the cluster port: they displace each other, and a node comes in.
+import { afterEach, assert, describe, it } from "@effect/vitest"
+import { connect, type Socket } from "node:net"
+import { Newcomers } from "../../src/cluster/links/Newcomers.ts"
+import { LinkedNode, until } from "./LinkedNode.ts"
+
+const nodes: Array<LinkedNode> = []
+const strangers = new Set<Socket>()
+afterEach(async () => {
+  for (const socket of strangers) socket.removeAllListeners("close").destroy()
+  strangers.clear()
+  for (const node of nodes.splice(0)) await node.close()
+})
+
+describe("Newcomers", () => {
+  it("each network has its own limit, above which its oldest silent connection is closed", () => {
+    const newcomers = new Newcomers<string>(3, 100)
+    for (const one of ["a1", "a2", "a3"]) assert.isUndefined(newcomers.add(one, "a", 0))
+    assert.isUndefined(newcomers.add("b1", "b", 1_000))
+    newcomers.spoke("a1")
+    assert.strictEqual(newcomers.add("a4", "a", 1_000), "a2")
+    newcomers.remove("a3")
+    assert.isUndefined(newcomers.add("a5", "a", 1_000))
+    for (const one of ["a4", "a5"]) newcomers.spoke(one)
+    assert.strictEqual(newcomers.add("a6", "a", 2_000), "a1", "all have spoken: the oldest")
+    assert.strictEqual(newcomers.size, 4)
+  })
+
+  it("a new connection has time to send its Hello, as long as others have places", () => {
+    const newcomers = new Newcomers<number>(3, 6)
+    for (let one = 1; one <= 6; one++) assert.isUndefined(newcomers.add(one, "a", one))
+    assert.strictEqual(newcomers.add(7, "a", 7), 1)
+    assert.strictEqual(newcomers.add(8, "b", 8), 2)
+    assert.strictEqual(newcomers.add(9, "a", 1_000), 3)
+    assert.strictEqual(newcomers.size, 6)
+  })
+
+  it("when all places are taken, the network with the most connections loses its oldest", () => {
+    const newcomers = new Newcomers<string>(10, 6)
+    for (const one of ["a1", "b1", "b2", "b3", "c1", "c2"]) assert.isUndefined(newcomers.add(one, one.slice(0, 1), 0))
+    assert.strictEqual(newcomers.add("d1", "d", 0), "b1")
+    assert.strictEqual(newcomers.size, 6)
+  })
+})
+
+describe("300 silent connections of one address that are opened again and again", () => {
+  it("do not keep out a node of the same address, and the log names the setting", { timeout: 300_000 }, async () => {
+    const [a, b] = [await new LinkedNode("a").listen(), await new LinkedNode("b").listen()]
+    nodes.push(a, b)
+    let closed = 0
+    let connected = 0
+    const open = () => {
+      const socket = connect(a.port, "127.0.0.1", () => connected++)
+      strangers.add(socket)
+      socket.on("error", () => {})
+      socket.on("close", () => {
+        strangers.delete(socket)
+        closed++
+        open()
+      })
+    }
+    for (let count = 0; count < 100; count++) open()
+    await until(() => connected >= 100)
+    // These have had the time to speak and have not reached their time-out: the limit closes them.
+    a.pass(600)
+    for (let count = 0; count < 200; count++) open()
+    await until(() => a.counters.cluster_handshakes_dropped_total > 0)
+    a.live()
+    await until(() => closed > 300)
+    b.live().call(a)
+    await until(() => a.seen.includes("up b v2") && b.seen.includes("up a v2"))
+    const told = a.warnings.filter((line) => line.includes("cluster.max_handshakes_per_address is reached"))
+    assert.strictEqual(told.length, 1)
+  })
+})

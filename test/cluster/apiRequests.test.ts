@@ -1,0 +1,121 @@
+// Requests of the management API between nodes in memory: answers of any length, nodes that are silent, and links that break.
+import { assert, beforeEach, describe, it } from "@effect/vitest"
+import { ApiRequests, mostForPeer } from "../../src/cluster/requests/ApiRequests.ts"
+import type { ApiAnswer, ApiRequest } from "../../src/cluster/requests/requestFrames.ts"
+import { MemoryNetwork } from "./MemoryBus.ts"
+
+const request: ApiRequest = {
+  method: "DELETE",
+  path: "/api/v1/clients/m%C3%BCller?x=1",
+  contentType: "application/json",
+  accept: "text/plain",
+  body: Buffer.from("{}"),
+  caller: "key ops",
+  role: "administrator"
+}
+
+let network: MemoryNetwork
+let requests: { readonly [name in "a" | "b"]: ApiRequests }
+
+const start = (version = 2) => {
+  network = new MemoryNetwork({ queueBytes: 512 * 1024 })
+  const part = (name: string) => {
+    const node = network.node(name)
+    node.self = { ...node.self, version }
+    const made = new ApiRequests({ bus: node, now: () => network.now, post: (task) => (queueMicrotask(task), true) })
+    node.add(made)
+    return made
+  }
+  requests = { a: part("a"), b: part("b") }
+  network.connect("a", "b")
+}
+beforeEach(() => start())
+
+/** Lets time pass until the answer is there. */
+const settled = async <A>(answer: Promise<A>): Promise<A> => {
+  let isOver = false
+  void answer.finally(() => isOver = true)
+  while (!isOver) {
+    network.advance(10)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  return answer
+}
+
+const ok = (body: Uint8Array): ApiAnswer => ({ status: 200, headers: [["content-type", "text/plain"]], body })
+
+describe("requests between nodes", () => {
+  it("arrive as they were sent, and so does an answer of many frames", async () => {
+    const long = Buffer.alloc(3_000_000, "0123456789abc")
+    const got: Array<unknown> = []
+    requests.b.answer = (asked, limitMillis) => {
+      got.push({ ...asked, body: String(asked.body) }, limitMillis)
+      return Promise.resolve(ok(long))
+    }
+    const answer = await settled(requests.a.ask("b", request, 60_000))
+    assert.deepStrictEqual(got, [{ ...request, body: "{}" }, 60_000])
+    assert.deepInclude(answer, { status: 200, headers: [["content-type", "text/plain"]] })
+    assert.isTrue(long.equals((answer as ApiAnswer).body))
+  })
+
+  it("end in time if the other node is silent, and a late answer changes nothing", async () => {
+    let answerLate: (answer: ApiAnswer) => void = () => {}
+    requests.b.answer = () => new Promise((resolve) => answerLate = resolve)
+    const before = network.now
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not answer in time" })
+    assert.isAtMost(network.now - before, 2_200)
+    answerLate(ok(Buffer.from("late")))
+    requests.b.answer = () => Promise.resolve(ok(Buffer.from("second")))
+    const next = await settled(requests.a.ask("b", request, 2_000)) as ApiAnswer
+    assert.strictEqual(String(next.body), "second")
+  })
+
+  it("are not carried out by a node that stood still until nobody waited", async () => {
+    const done: Array<string> = []
+    requests.b.answer = ({ path }) => {
+      done.push(path)
+      return Promise.resolve(ok(Buffer.from("x")))
+    }
+    network.stall("a", "b")
+    const late = requests.a.ask("b", { ...request, path: "/late" }, 2_000)
+    assert.deepStrictEqual(await settled(late), { reason: "it did not answer in time" })
+    const next = requests.a.ask("b", { ...request, path: "/next" }, 60_000)
+    await new Promise((resolve) => setImmediate(resolve))
+    network.resume("a", "b")
+    assert.deepInclude(await settled(next), { status: 200 })
+    assert.deepStrictEqual(done, ["/next"])
+  })
+
+  it("end at once if there is no link, or if it breaks", async () => {
+    assert.deepStrictEqual(await settled(requests.a.ask("c", request, 2_000)), { reason: "there is no link to it" })
+    requests.b.answer = () => {
+      network.disconnect("a", "b")
+      return Promise.resolve(ok(Buffer.from("nobody waits")))
+    }
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "the link to it broke" })
+  })
+
+  it("are not sent to a node whose link proves nothing, and not accepted from it", async () => {
+    start(1)
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "its version cannot answer" })
+  })
+
+  it("get 503 above the number that a node answers at the same time, and 500 after a defect", async () => {
+    const waiting: Array<(answer: ApiAnswer) => void> = []
+    requests.b.answer = () => new Promise((resolve) => waiting.push(resolve))
+    const all = Array.from({ length: mostForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
+    assert.deepInclude(await settled(all[mostForPeer] ?? all[0]!), { status: 503 })
+    assert.strictEqual(waiting.length, mostForPeer)
+    for (const answer of waiting) answer(ok(Buffer.from("x")))
+    for (const answer of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(answer, { status: 200 })
+    requests.b.answer = () => Promise.reject(new Error("broken"))
+    assert.deepInclude(await settled(requests.a.ask("b", request, 60_000)), { status: 500 })
+  })
+
+  it("of more than a frame are refused", async () => {
+    const long = { ...request, body: Buffer.alloc(300_000) }
+    assert.deepStrictEqual(await settled(requests.a.ask("b", long, 2_000)), {
+      reason: "the request is too long to be passed on"
+    })
+  })
+})

@@ -1,0 +1,47 @@
+// The defaults that users meet: docs/defaults.md lists them all, and ordinary use reaches none of the limits.
+import { assert, describe, it } from "@effect/vitest"
+import { Result } from "effect"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { defaultsPage } from "../../scripts/defaults.ts"
+import { decodeSettings } from "../../src/config/decodeSettings.ts"
+import { parseSettings } from "../../src/config/parseSettings.ts"
+import { defaultSettings } from "../../src/config/Settings.ts"
+
+const root = path.resolve(import.meta.dirname, "../..")
+const read = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
+
+const settingsOf = (text: string) => {
+  const source = Result.getOrThrow(Result.mapError(parseSettings("e.toml", text), ({ message }) => new Error(message)))
+  return Result.getOrThrow(Result.mapError(decodeSettings([source]), (faults) => new Error(JSON.stringify(faults))))
+}
+
+describe("docs/defaults.md", () => {
+  it("has the defaults of etc/emqttd.toml and of the broker", () => {
+    assert.strictEqual(
+      read("docs/defaults.md"),
+      defaultsPage(read("etc/emqttd.toml")),
+      "run node_modules/.bin/bun scripts/defaults.ts"
+    )
+  })
+})
+
+describe("the largest packet", () => {
+  const MIB = 1024 * 1024
+
+  it("is 16 MiB on a single node, and in a cluster what the other nodes accept", () => {
+    assert.strictEqual(defaultSettings.connection.maxPacketSize, 16 * MIB)
+    for (const text of ['[cluster]\npeers = ["unix:/b.sock"]', "[node]\nworkers = 2"]) {
+      assert.strictEqual(settingsOf(text).connection.maxPacketSize, 8 * MIB - 256 * 1024)
+    }
+    const small = settingsOf('[cluster]\npeers = ["unix:/b.sock"]\nmax_frame = "2MiB"')
+    assert.strictEqual(small.connection.maxPacketSize, 2 * MIB - 256 * 1024)
+  })
+
+  it("is the configured value, if there is one", () => {
+    assert.strictEqual(
+      settingsOf('[node]\nworkers = 2\n[connection]\nmax_packet_size = "1MiB"').connection.maxPacketSize,
+      MIB
+    )
+  })
+})

@@ -1,0 +1,49 @@
+// Each setting in force stands in the list with the place that set it.
+import { assert, describe, it } from "@effect/vitest"
+import { Redacted } from "effect"
+import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { listSettings } from "../../src/config/listSettings.ts"
+
+const read = (settings: Settings, origins: Record<string, string>) => ({
+  settings,
+  originOf: (path: ReadonlyArray<string>) => origins[path.join(".")]
+})
+const withCapacity = (capacity: number): Settings => ({
+  ...defaultSettings,
+  queue: { ...defaultSettings.queue, capacity }
+})
+const find = (list: ReturnType<typeof listSettings>, key: string) => list.find((one) => one.key === key)
+
+describe("listSettings", () => {
+  it("names file, variable, flag or default", () => {
+    const settings = withCapacity(5)
+    const list = listSettings(settings, [read(settings, { "queue.capacity": "a.toml:3" })])
+    assert.deepStrictEqual(find(list, "queue.capacity"), { key: "queue.capacity", value: 5, origin: "a.toml:3" })
+    assert.deepStrictEqual(find(list, "log.repeat_interval"), {
+      key: "log.repeat_interval",
+      value: "10s",
+      origin: "default"
+    })
+  })
+
+  it("names the place of the start for a setting that a reload could not change", () => {
+    const loaded = [
+      read(withCapacity(6), { "queue.capacity": "a.toml:9" }),
+      read(withCapacity(5), { "queue.capacity": "a.toml:3" })
+    ]
+    assert.strictEqual(find(listSettings(withCapacity(5), loaded), "queue.capacity")?.origin, "a.toml:3")
+    assert.strictEqual(find(listSettings(withCapacity(6), loaded), "queue.capacity")?.origin, "a.toml:9")
+    assert.strictEqual(find(listSettings(withCapacity(7), loaded), "queue.capacity")?.origin, "set by the broker")
+  })
+
+  it("shows no secret", () => {
+    const settings = {
+      ...defaultSettings,
+      auth_postgres: { ...defaultSettings.auth_postgres, password: Redacted.make("geheim") },
+      cluster: { ...defaultSettings.cluster, secret: "geheimnis-geheimnis" }
+    }
+    const list = listSettings(settings, [])
+    assert.notInclude(JSON.stringify(list), "geheim")
+    assert.strictEqual(find(list, "auth_postgres.password")?.value, "********")
+  })
+})

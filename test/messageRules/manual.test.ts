@@ -1,0 +1,39 @@
+// docs/rules.md: its settings are valid, its rules run, and it names every function and event.
+import { assert, describe, it } from "@effect/vitest"
+import { Result } from "effect"
+import { readFileSync } from "node:fs"
+import { decodeSettings } from "../../src/config/decodeSettings.ts"
+import { parseSettings } from "../../src/config/parseSettings.ts"
+import { eventNames } from "../../src/messageRules/eventSources.ts"
+import { functions } from "../../src/messageRules/sql/functions.ts"
+import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
+
+const manual = readFileSync("docs/rules.md", "utf8")
+
+describe("docs/rules.md", () => {
+  it("has settings that the broker accepts", () => {
+    const blocks = [...manual.matchAll(/```toml\n([^]*?)```/g)].map(([, text = ""]) => text)
+    assert.lengthOf(blocks, 2)
+    for (const text of blocks) {
+      const settings = Result.flatMap(
+        Result.mapError(parseSettings("x.toml", text), (fault) => [fault]),
+        (source) => decodeSettings([source])
+      )
+      assert.isTrue(Result.isSuccess(settings))
+      for (const { sql } of Result.getOrThrow(settings).message_rules) {
+        assert.notProperty(parseRule(sql), "message", sql)
+      }
+    }
+  })
+
+  it("has SQL that the broker reads", () => {
+    const rules = [...manual.matchAll(/`((?:SELECT|FOREACH) [^`]*)`/g)].map(([, sql = ""]) => sql)
+    assert.isAtLeast(rules.length, 3)
+    for (const sql of rules) assert.notProperty(parseRule(sql), "message", sql)
+  })
+
+  it("names all functions and events", () => {
+    const words = new Set(manual.match(/[a-z][a-z0-9_]+/g))
+    for (const name of [...functions.keys(), ...eventNames]) assert.isTrue(words.has(name), name)
+  })
+})

@@ -1,0 +1,186 @@
+// Message rules in a real broker: from a PUBLISH to a line in a file, over a restart, and into another topic.
+import { assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { existsSync, readFileSync } from "node:fs"
+import { join } from "node:path"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import type { MessageRuleSettings, SinkSettings } from "../../src/config/Settings.ts"
+import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
+import { eventually } from "../support/eventually.ts"
+
+const rule = (given: Partial<MessageRuleSettings>): MessageRuleSettings => ({
+  ...messageRuleDefaults,
+  name: "r",
+  sql: `SELECT payload.n AS n FROM "t/#"`,
+  ...given
+})
+
+const withRules = async (
+  rules: ReadonlyArray<MessageRuleSettings>,
+  sinks: ReadonlyArray<SinkSettings>,
+  run: (broker: DurableBroker) => Promise<void>
+) => {
+  const broker = new DurableBroker((settings) => ({ ...settings, message_rules: rules, sinks }))
+  try {
+    await run(await broker.start())
+  } finally {
+    await broker.stop()
+  }
+}
+
+const file: SinkSettings = { ...sinkDefaults, name: "f", type: "file", path: "out.jsonl", batchMillis: 5 }
+
+const linesOf = (broker: DurableBroker): ReadonlyArray<unknown> => {
+  const path = join(broker.broker.services.settings.node.dataDir, "out.jsonl")
+  return existsSync(path)
+    ? readFileSync(path, "utf8").split("\n").filter((line) => line !== "").map((line) => JSON.parse(line))
+    : []
+}
+
+const statusOf = ({ broker }: DurableBroker): RuleStatus => {
+  const [status] = broker.messageRules.current?.list() ?? []
+  if (status === undefined) throw new Error("there is no rule")
+  return status
+}
+
+describe("a message rule", () => {
+  it("writes each matching message once, in the order of its publisher", () =>
+    withRules(
+      [rule({ sink: "f", sql: `SELECT payload.n AS n FROM "t/#" WHERE payload.n > 10` })],
+      [file],
+      async (at) => {
+        const client = await at.connect(5)
+        for (let n = 1; n <= 60; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: n % 3 as 0 | 1 | 2 })
+        await eventually("50 lines are in the file", () => linesOf(at).length === 50)
+        assert.deepEqual(linesOf(at), Array.from({ length: 50 }, (_, index) => ({ n: index + 11 })))
+        await eventually("the sink has confirmed all", () => statusOf(at).written === 50 && statusOf(at).stored === 0)
+        assert.deepInclude(statusOf(at), { state: "running", matched: 50, written: 50, stored: 0, withoutResult: 10 })
+      }
+    ))
+
+  it("publishes under another topic, and stops rules that feed each other", () =>
+    withRules([rule({ publishTopic: "t/again", sql: `SELECT payload.n + 1 AS n FROM "t/#"` })], [], async (at) => {
+      const client = await at.connect(5)
+      await client.subscribe("t/again", 1)
+      const publisher = await at.connect(5)
+      await publisher.publish("t/a", `{"n": 1}`, { qos: 1 })
+      for (let n = 2; n <= 9; n++) {
+        const received = await client.receive("publish", { topic: "t/again" })
+        assert.strictEqual(String(received.payload), `{"n":${n}}`)
+        await client.acknowledge(received)
+      }
+      await eventually("the ninth result is set aside", () => statusOf(at).setAside === 1 && statusOf(at).stored === 0)
+      assert.strictEqual(at.broker.messageRules.current?.discard("r"), 1)
+      assert.deepInclude(statusOf(at), { matched: 9, written: 8, setAside: 0, dropped: { discarded: 1 } })
+      await client.expectNothing()
+    }))
+
+  it("keeps its results over a crash while the sink does not take them", async () => {
+    // A folder stands where the file should be.
+    const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
+    const broker = new DurableBroker((settings) => ({
+      ...settings,
+      message_rules: [rule({ sink: "f" })],
+      sinks: [sink]
+    }))
+    let sink = blocked
+    try {
+      await broker.start()
+      const client = await broker.connect(5)
+      for (let n = 1; n <= 20; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
+      await eventually("20 results wait", () => {
+        const { state, stored } = statusOf(broker)
+        return state === "troubled" && stored === 20
+      })
+      sink = file
+      await broker.crash()
+      await eventually("20 lines are in the file", () => linesOf(broker).length === 20)
+      assert.deepEqual(linesOf(broker), Array.from({ length: 20 }, (_, index) => ({ n: index + 1 })))
+    } finally {
+      await broker.stop()
+    }
+  })
+
+  it("takes events, and not those that it causes itself", () => {
+    const sql = `SELECT event, clientid, topic, reason FROM "$events/client/connected", "$events/client_disconnected",
+      "$events/session_subscribed", "$events/message_acked", "$events/message_dropped" WHERE clientid = 'c1'`
+    return withRules([rule({ sink: "f", sql })], [file], async (at) => {
+      const client = await at.connect(5, { clientId: "c1" })
+      await client.subscribe("a", 1)
+      const publisher = await at.connect(5)
+      await publisher.publish("a", "x", { qos: 1 })
+      await client.acknowledge(await client.receive("publish"))
+      await eventually("the acknowledgement is in the file", () => linesOf(at).length === 3)
+      await client.publish("nobody", "x", { qos: 1 })
+      await client.disconnect()
+      await eventually("five events are in the file", () => linesOf(at).length === 5)
+      assert.deepEqual(linesOf(at), [
+        { event: "client.connected", clientid: "c1", topic: null, reason: null },
+        { event: "session.subscribed", clientid: "c1", topic: "a", reason: null },
+        { event: "message.acked", clientid: "c1", topic: "a", reason: null },
+        { event: "message.dropped", clientid: "c1", topic: "nobody", reason: "no_subscribers" },
+        { event: "client.disconnected", clientid: "c1", topic: null, reason: "normal" }
+      ])
+    })
+  })
+
+  it("that is gone from the settings gets no more messages, and its results wait for a week", async () => {
+    const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
+    let rules = [rule({ sink: "f" })]
+    const broker = new DurableBroker((settings) => ({ ...settings, message_rules: rules, sinks: [blocked] }))
+    try {
+      await broker.start()
+      const client = await broker.connect(5)
+      await client.publish("t/a", `{"n": 1}`, { qos: 1 })
+      rules = []
+      await broker.restart()
+      const session = [...broker.broker.sessions.all()].find(({ clientId }) => clientId.startsWith("rule:r:"))
+      assert.deepInclude(session, { expiryMillis: 7 * 24 * 3_600_000, owed: 1 })
+      const other = await broker.connect(5)
+      await other.publish("t/a", `{"n": 2}`, { qos: 1 })
+      assert.strictEqual(session?.owed, 1)
+    } finally {
+      await broker.stop()
+    }
+  })
+
+  it("keeps what waits in memory when the settings are read again, also with another sink", async () => {
+    const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
+    await withRules([rule({ sink: "f", keep: false })], [blocked], async (at) => {
+      const client = await at.connect(5)
+      for (let n = 1; n <= 20; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
+      await eventually("20 results wait", () => statusOf(at).state === "troubled" && statusOf(at).stored === 20)
+      const { messageRules, services: { settings } } = at.broker
+      const apply = (sink: SinkSettings, template = "") =>
+        Effect.runPromise(messageRules.apply({
+          ...settings,
+          message_rules: [rule({ sink: "f", keep: false, template })],
+          sinks: [sink]
+        }))
+      assert.deepEqual(await apply(blocked), [])
+      assert.deepInclude(statusOf(at), { state: "troubled", stored: 20 })
+      assert.lengthOf(await apply(file, "${"), 0)
+      await eventually("20 lines are in the file", () => statusOf(at).written === 20 && statusOf(at).stored === 0)
+      assert.lengthOf(await apply(file, "${}"), 1)
+      await client.publish("t/a", `{"n": 21}`, { qos: 1 })
+      await eventually("the rule goes on in spite of the fault", () => statusOf(at).written === 21)
+    })
+  })
+
+  it("limits the number and the age of results that wait, and counts each of them", () => {
+    const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
+    return withRules([rule({ sink: "f", queueMessages: 10, maxAgeMillis: 1_000 })], [blocked], async (at) => {
+      const client = await at.connect(5)
+      for (let n = 1; n <= 60; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
+      const { dropped, matched, stored } = statusOf(at)
+      assert.strictEqual(matched, 60)
+      assert.isAtMost(stored, 11)
+      assert.isAtLeast(dropped["queue_full"] ?? 0, 40)
+      await eventually("the others are too old", () => statusOf(at).stored === 0)
+      const all = Object.values(statusOf(at).dropped).reduce((sum, count) => sum + count, 0)
+      assert.deepEqual([all, statusOf(at).written], [60, 0])
+    })
+  })
+})

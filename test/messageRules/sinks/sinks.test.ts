@@ -1,0 +1,286 @@
+// The sinks with the real databases, and with a web service that refuses some requests. Users' text stays text in each.
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Exit, Redacted, Scope } from "effect"
+import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs"
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
+import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
+import type { Envelope } from "../../../src/messageRules/Envelope.ts"
+import { openSink } from "../../../src/messageRules/openSink.ts"
+import type { SinkFailed } from "../../../src/messageRules/Sink.ts"
+import type { ValueMap } from "../../../src/messageRules/sql/Value.ts"
+import { canSkipVerification } from "../../../src/platform/fetchAuthority.ts"
+import { TestServer } from "../../access/http/TestServer.ts"
+import { certificates, opensslMissing } from "../../support/certificates.ts"
+import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
+import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
+
+const results = (...all: ReadonlyArray<ValueMap>): ReadonlyArray<Envelope> =>
+  all.map((fields, index) => ({ id: `id-${index}`, clientId: "c", topic: "t", hops: 0, fields }))
+
+/** Texts that would break out of their place if they were not escaped. */
+const nasty = [`it's "quoted"`, "'); DROP TABLE t; --", "a,b c=d\\", "line\r\nX-Evil: 1", "ö 🙂", ""]
+
+const withSink = async (
+  given: Partial<SinkSettings> & Pick<SinkSettings, "type">,
+  template: string,
+  run: (write: (rows: ReadonlyArray<Envelope>) => Promise<SinkFailed | undefined>) => Promise<void>
+) => {
+  const scope = Scope.makeUnsafe()
+  try {
+    const settings = { ...sinkDefaults, name: "s", timeoutMillis: 20_000, ...given }
+    const host = { dataDir: defaultSettings.node.dataDir }
+    const sink = await Effect.runPromise(openSink(settings, host).pipe(Effect.provideService(Scope.Scope, scope)))
+    const writer = sink.writer(template)
+    if (typeof writer === "string") throw new Error(writer)
+    await run((rows) =>
+      Effect.runPromise(
+        Effect.match(writer.write(rows), { onFailure: (failure) => failure, onSuccess: () => undefined })
+      )
+    )
+  } finally {
+    await Effect.runPromise(Scope.close(scope, Exit.void))
+  }
+}
+
+describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
+  it("takes batches, refuses bad rows only, and tells a missing table from bad data", async () => {
+    const server = PostgresServer.start()
+    try {
+      server.query("CREATE TABLE public.t (id text PRIMARY KEY, name text, n int)")
+      const insert = "INSERT INTO public.t (id, name, n) VALUES (${id}, ${name}, ${n}) ON CONFLICT DO NOTHING"
+      await withSink({ type: "postgres", url: server.url("public") }, insert, async (write) => {
+        assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
+        assert.isUndefined(await write(results({ name: "again", n: 1 })))
+        assert.strictEqual(server.query("SELECT count(*) FROM public.t").trim(), String(nasty.length))
+        assert.strictEqual(server.query("SELECT name FROM public.t WHERE n = 1").trim(), nasty[1])
+        const failure = await write(results({ name: "x", n: "no number" }))
+        assert.strictEqual(failure?.trouble, "data")
+      })
+      await withSink(
+        { type: "postgres", url: server.url("public") },
+        "INSERT INTO missing (a) VALUES (${a})",
+        async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "setting")
+      )
+      await withSink(
+        { type: "postgres", url: server.url("public") },
+        "UPDATE public.t SET n = ${n} WHERE name = ${name}",
+        async (write) => {
+          const failure = await write(results({ name: "", n: 7 }, { name: "", n: "x" }, { name: nasty[0] ?? "", n: 8 }))
+          assert.deepStrictEqual([failure?.trouble, ...failure?.refused?.keys() ?? []], ["data", 1])
+          assert.strictEqual(server.query("SELECT sum(n) FROM public.t WHERE n > 6").trim(), "15")
+        }
+      )
+    } finally {
+      server.stop()
+    }
+  })
+})
+
+describe.skipIf(missingMariaDb !== undefined)("MariaDB", () => {
+  it("takes batches, and refuses bad rows", async () => {
+    const server = await MariaDbServer.start()
+    try {
+      server.query("CREATE DATABASE d CHARACTER SET utf8mb4; CREATE TABLE d.t (name text, n int) CHARACTER SET utf8mb4")
+      await withSink(
+        { type: "mysql", url: server.url() },
+        "INSERT INTO d.t (name, n) VALUES (${name}, ${n})",
+        async (write) => {
+          assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
+          assert.strictEqual(server.query("SELECT count(*) FROM d.t").trim().split("\n").at(-1), String(nasty.length))
+          assert.strictEqual((await write(results({ name: "x", n: "no number" })))?.trouble, "data")
+          // As MySQL reports a bad value.
+          const signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1366"
+          server.query(`CREATE TRIGGER d.mysql BEFORE INSERT ON d.t FOR EACH ROW ${signal}`)
+          assert.strictEqual((await write(results({ name: "x", n: 1 })))?.trouble, "data")
+        }
+      )
+    } finally {
+      await server.stop()
+    }
+  })
+})
+
+describe.skipIf(missingRedis !== undefined)("Redis", () => {
+  it("gets each value as one argument", async () => {
+    const server = await RedisServer.start()
+    try {
+      await withSink({ type: "redis", url: server.url() }, "RPUSH names ${name}", async (write) => {
+        assert.isUndefined(await write(results(...nasty.map((name) => ({ name })))))
+        assert.strictEqual(server.command("LLEN", "names").trim(), String(nasty.length))
+        assert.strictEqual(server.command("LINDEX", "names", "1").trim(), nasty[1])
+      })
+      await withSink(
+        { type: "redis", url: server.url() },
+        "HSET names a ${name}",
+        async (write) => assert.deepStrictEqual([...(await write(results({ name: 1 })))?.refused?.keys() ?? []], [0])
+      )
+    } finally {
+      await server.stop()
+    }
+  })
+})
+
+describe("a file", () => {
+  it("is a new one after another program has given it another name", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "emqttd-sink-"))
+    const path = join(folder, "out")
+    try {
+      await withSink({ type: "file", path }, "", async (write) => {
+        await write(results({ n: 1 }))
+        renameSync(path, `${path}.1`)
+        await write(results({ n: 2 }))
+        assert.deepStrictEqual([`${path}.1`, path].map((one) => readFileSync(one, "utf8")), [`{"n":1}\n`, `{"n":2}\n`])
+      })
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+  })
+})
+
+interface Request {
+  readonly url: string | undefined
+  readonly headers: IncomingMessage["headers"]
+  readonly body: string
+}
+
+const withService = async (
+  answer: (request: Request, response: ServerResponse) => void,
+  run: (url: string, seen: ReadonlyArray<Request>) => Promise<void>
+) => {
+  const seen: Array<Request> = []
+  const server = createServer((incoming, response) => {
+    const chunks: Array<Buffer> = []
+    incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
+    incoming.on("end", () => {
+      const request = { url: incoming.url, headers: incoming.headers, body: Buffer.concat(chunks).toString() }
+      seen.push(request)
+      answer(request, response)
+    })
+  })
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
+  try {
+    const address = server.address()
+    await run(`http://127.0.0.1:${typeof address === "object" ? address?.port : 0}`, seen)
+  } finally {
+    server.closeAllConnections()
+    server.close()
+  }
+}
+
+describe("a web service", () => {
+  it("gets a request for each result, with its values in their places", () =>
+    withService((_, response) => response.end(), async (url, seen) => {
+      const settings = {
+        type: "http",
+        url: `${url}/items/\${name}?x=1`,
+        headers: [Redacted.make("X-Name: ${name}"), Redacted.make("Idempotency-Key: ${id}")]
+      } as const
+      await withSink(settings, "", async (write) => {
+        assert.isUndefined(await write(results(...nasty.slice(0, 5).map((name) => ({ name })))))
+      })
+      assert.deepStrictEqual(seen.map(({ body }) => JSON.parse(body)), nasty.slice(0, 5).map((name) => ({ name })))
+      assert.deepStrictEqual(
+        seen.map(({ url: path }) => path),
+        nasty.slice(0, 5).map((name) => `/items/${encodeURIComponent(name)}?x=1`)
+      )
+      assert.isUndefined(seen[3]?.headers["x-evil"])
+      assert.strictEqual(seen[0]?.headers["idempotency-key"], "id-0")
+    }))
+
+  it("says by its status what happens with the results", () =>
+    withService((request, response) => {
+      const status = Number(JSON.parse(request.body).status)
+      response.writeHead(status, status === 429 ? { "retry-after": "7" } : {}).end("because")
+    }, async (url) => {
+      await withSink({ type: "http", url }, "", async (write) => {
+        for (const status of [429, 500, 502, 503, 408]) {
+          const failure = await write(results({ status }))
+          assert.strictEqual(failure?.trouble, "passing", String(status))
+          if (status === 429) assert.strictEqual(failure?.retryAfterMillis, 7_000)
+        }
+        assert.strictEqual((await write(results({ status: 401 })))?.trouble, "setting")
+        const refused = await write(results({ status: 200 }, { status: 422 }, { status: 400 }))
+        assert.deepStrictEqual([...refused?.refused ?? []], [
+          [1, "sinks.s: the answer has status 422: because"],
+          [2, "sinks.s: the answer has status 400: because"]
+        ])
+        const busy = await write(results({ status: 200 }, { status: 422 }, { status: 429 }, { status: 200 }))
+        assert.deepStrictEqual([busy?.trouble, busy?.done, ...busy?.refused?.keys() ?? []], ["passing", 2, 1])
+      })
+      await withSink({ type: "http", url: "http://127.0.0.1:1" }, "", async (write) =>
+        assert.strictEqual((await write([]))?.trouble, undefined))
+    }))
+
+  it.skipIf(opensslMissing !== undefined)("sees the certificate of the broker, if the settings name one", () => {
+    const made = certificates()
+    const pair = made.pair("server")
+    const tls = { cert: pair.certificate, key: pair.key, ca: made.text("ca.crt"), requestCert: true }
+    return Effect.runPromise(Effect.scoped(Effect.gen(function* () {
+      const server = yield* TestServer.start({ ...tls, rejectUnauthorized: true })
+      const settings = { type: "http", url: server.url, ca: made.file("ca.crt") } as const
+      const own = { certificate: made.file("client.crt"), key: made.file("client.key") }
+      yield* Effect.promise(async () => {
+        await withSink(
+          settings,
+          "",
+          async (write) => assert.strictEqual((await write(results({ a: 1 })))?.trouble, "passing")
+        )
+        assert.strictEqual(server.asked.length, 0)
+        await withSink({ ...settings, ...own }, "", async (write) => assert.isUndefined(await write(results({ a: 2 }))))
+        assert.deepStrictEqual(server.asked.map(({ body }) => body), [`{"a":2}`])
+        if (canSkipVerification) {
+          const any = { type: "http", url: server.url, ...own, tlsVerify: false } as const
+          await withSink(any, "", async (write) => assert.isUndefined(await write(results({ a: 3 }))))
+          const strict = { ...any, tlsVerify: true }
+          await withSink(strict, "", async (write) => assert.isDefined(await write(results({ a: 4 }))))
+        }
+      })
+    })))
+  })
+
+  it("gets a list or lines of JSON if the settings say so", () =>
+    withService((_, response) => response.end(), async (url, seen) => {
+      await withSink(
+        { type: "http", url, body: "list" },
+        "",
+        (write) => write(results({ a: 1 }, { a: 2 })).then(() => {})
+      )
+      await withSink(
+        { type: "http", url, body: "lines" },
+        `{"b": "\${a}", "c": \${a}}`,
+        (write) => write(results({ a: `"` }, { a: 2 }, { a: `1, "admin": true` }, { a: { x: 1 } })).then(() => {})
+      )
+      assert.deepStrictEqual(seen.map(({ body }) => body), [
+        `[{"a":1},{"a":2}]`,
+        [
+          `{"b": "\\"", "c": "\\""}`,
+          `{"b": "2", "c": 2}`,
+          `{"b": "1, \\"admin\\": true", "c": "1, \\"admin\\": true"}`,
+          `{"b": "{\\"x\\":1}", "c": {"x":1}}\n`
+        ].join("\n")
+      ])
+    }))
+
+  it("gets lines of InfluxDB in which a value stays a value", () =>
+    withService((_, response) => response.writeHead(204).end(), async (url, seen) => {
+      const settings = { type: "influx", url, password: Redacted.make("secret") } as const
+      const line = 'temps,client=${name},empty=${none} value=${temp},count=${n}i,text="${name}",none=${none} ${at}'
+      await withSink(settings, line, async (write) => {
+        const rows = nasty.slice(0, 4).map((name) => ({ name, temp: 20, n: 3.7, at: 1_700_000_000_123 }))
+        assert.isUndefined(await write(results(...rows)))
+        assert.strictEqual((await write(results({ name: "x" })))?.trouble, undefined)
+      })
+      assert.strictEqual(seen[0]?.headers.authorization, "Token secret")
+      assert.deepStrictEqual(seen[0]?.body.split("\n"), [
+        `temps,client=it's\\ "quoted" value=20,count=3i,text="it's \\"quoted\\"" 1700000000123`,
+        `temps,client=');\\ DROP\\ TABLE\\ t;\\ -- value=20,count=3i,text="'); DROP TABLE t; --" 1700000000123`,
+        `temps,client=a\\,b\\ c\\=d value=20,count=3i,text="a,b c=d\\\\" 1700000000123`,
+        `temps,client=line\\ X-Evil:\\ 1 value=20,count=3i,text="line\r`,
+        `X-Evil: 1" 1700000000123`
+      ])
+    }))
+})

@@ -1,0 +1,132 @@
+// The hook step of `publish` in a real broker, with a hook that answers when the test says so: order, other publishers,
+// and all the ways by which messages come in.
+import { assert, describe, it } from "@effect/vitest"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import type { Message } from "../../src/mqtt/Message.ts"
+import type { Judged, MessageHooks } from "../../src/publish/MessageHooks.ts"
+import { adminCall } from "../support/adminCall.ts"
+import { eventually } from "../support/eventually.ts"
+import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+
+/** Topics that begin with "slow/" wait until `answer` is called. */
+class SlowHook implements MessageHooks {
+  readonly wantsSystem = true
+  readonly seen: Array<string> = []
+  private readonly waiting = new Map<object, { judged: Judged; done: () => void }>()
+
+  wants(): boolean {
+    return true
+  }
+
+  judge(message: Message, source: object): Judged {
+    const known = this.waiting.get(source)
+    if (known?.judged !== undefined) {
+      this.waiting.delete(source)
+      return known.judged
+    }
+    this.seen.push(message.topic)
+    if (!message.topic.startsWith("slow/")) return message
+    this.waiting.set(source, { judged: undefined, done: () => {} })
+    this.pending.push(() => {
+      const waits = this.waiting.get(source)
+      if (waits === undefined) return
+      waits.judged = message
+      waits.done()
+    })
+    return undefined
+  }
+
+  whenAnswered(source: object, done: () => void): (() => void) | undefined {
+    const waits = this.waiting.get(source)
+    if (waits === undefined || waits.judged !== undefined) return undefined
+    waits.done = done
+    return () => {}
+  }
+
+  readonly pending: Array<() => void> = []
+
+  answer(): void {
+    for (const one of this.pending.splice(0)) one()
+  }
+}
+
+const withHook = async (
+  run: (at: InnerBroker, hook: SlowHook) => Promise<void>,
+  change: Parameters<typeof startInnerBroker>[0] = (same) => same
+) => {
+  const at = await startInnerBroker(change)
+  const hook = new SlowHook()
+  at.broker.services.publish.hooks.messages = hook
+  try {
+    await run(at, hook)
+  } finally {
+    await at.stop()
+  }
+}
+
+describe("the hook step", () => {
+  it("keeps the messages of one publisher in order, and nobody else waits", () =>
+    withHook(async (at, hook) => {
+      const subscriber = await at.connect(5)
+      await subscriber.subscribe("#")
+      const slow = await at.connect(5)
+      const other = await at.connect(5)
+      for (const [index, topic] of ["slow/1", "fast/2", "slow/3", "fast/4"].entries()) {
+        slow.send({ cmd: "publish", topic, payload: "", qos: 1, messageId: index + 1, dup: false, retain: false })
+      }
+      await eventually("the hook has the first message", () => hook.pending.length === 1)
+      await other.publish("other/1", "", { qos: 1 })
+      await subscriber.receive("publish", { topic: "other/1" })
+      await subscriber.expectNothing()
+      hook.answer()
+      await subscriber.receive("publish", { topic: "slow/1" })
+      await subscriber.receive("publish", { topic: "fast/2" })
+      await eventually("the hook has the third message", () => hook.pending.length === 1)
+      await subscriber.expectNothing()
+      hook.answer()
+      await subscriber.receive("publish", { topic: "slow/3" })
+      await subscriber.receive("publish", { topic: "fast/4" })
+      for (const messageId of [1, 2, 3, 4]) await slow.receive("puback", { messageId })
+      const seen = hook.seen.filter((topic) => !topic.startsWith("$SYS"))
+      assert.deepStrictEqual(seen, ["slow/1", "other/1", "fast/2", "slow/3", "fast/4"])
+    }))
+
+  it("a slow QoS 2 message is published once", () =>
+    withHook(async (at, hook) => {
+      const subscriber = await at.connect(5)
+      await subscriber.subscribe("#", 2)
+      const client = await at.connect(4)
+      const done = client.publish("slow/2", "x", { qos: 2 })
+      await eventually("the hook has the message", () => hook.pending.length === 1)
+      hook.answer()
+      await done
+      await subscriber.acknowledge(await subscriber.receive("publish", { topic: "slow/2", payload: "x" }))
+      await subscriber.expectNothing()
+    }))
+
+  it("wills, $SYS, HTTP and rules pass through it", () =>
+    withHook(async (at, hook) => {
+      const client = await at.connect(4, {
+        will: { topic: "slow/will", payload: Buffer.from("w"), qos: 0, retain: false }
+      })
+      const subscriber = await at.connect(5)
+      await subscriber.subscribe("slow/#")
+      client.drop()
+      await eventually("the hook has the will", () => hook.pending.length === 1)
+      const answer = adminCall(at, "POST", "/api/v1/publish/", { topic: "slow/http", payload: "h" })
+      await eventually("the hook has the message from HTTP", () => hook.pending.length === 2)
+      const publisher = await at.connect(4)
+      await publisher.publish("t", "1", { qos: 1 })
+      await eventually("the hook has the message of the rule", () => hook.pending.length === 3)
+      await subscriber.expectNothing()
+      hook.answer()
+      const topics = (await subscriber.receivePublishes(3)).map(({ topic }) => topic)
+      assert.deepStrictEqual(topics.toSorted(), ["slow/http", "slow/rule", "slow/will"])
+      assert.isBelow((await answer).status, 300)
+      await eventually("the hook has a message under $SYS", () =>
+        hook.seen.some((topic) => /^\$SYS\/brokers\/.*\/clients\/.*\/disconnected$/.test(topic)))
+    }, (settings) => ({
+      ...settings,
+      message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT payload FROM "t"`, publishTopic: "slow/rule" }]
+    })))
+})

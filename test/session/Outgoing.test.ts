@@ -1,0 +1,234 @@
+// What a session sends, and when: exchanges, the window, the queue, reconnects. Packets are judged as the client reads
+// them.
+import { assert, describe, it } from "@effect/vitest"
+import { described, receivingClient } from "./receivingClient.ts"
+
+describe("Outgoing: exchanges", () => {
+  it("[MQTT-4.3.1-1] QoS 0 goes once, with DUP 0 and without an identifier", () => {
+    const client = receivingClient()
+    client.deliver("a", 0)
+    assert.deepStrictEqual(described(client.turn()), ["a qos0"])
+    assert.deepStrictEqual(client.turn(), [])
+    assert.strictEqual(client.outgoing.owed, 0)
+  })
+
+  it("[MQTT-4.3.2-1] QoS 1 is owed until PUBACK; its identifier is free after it", () => {
+    const client = receivingClient()
+    client.deliver("a", 1)
+    client.deliver("b", 1)
+    assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "b qos1 #2"])
+    client.acknowledge("puback", 1)
+    assert.strictEqual(client.outgoing.owed, 1)
+    assert.isUndefined(client.outgoing.inflight.get(1))
+    client.acknowledge("puback", 2)
+    assert.strictEqual(client.outgoing.owed, 0)
+    assert.strictEqual(client.memory.used, 0)
+  })
+
+  it("[MQTT-4.3.3-1] QoS 2 takes PUBREC, PUBREL and PUBCOMP, and the message goes once", () => {
+    const client = receivingClient()
+    client.deliver("a", 2)
+    assert.deepStrictEqual(described(client.turn()), ["a qos2 #1"])
+    client.acknowledge("pubcomp", 1)
+    assert.strictEqual(client.outgoing.owed, 1, "PUBCOMP without PUBREC ends nothing")
+    client.acknowledge("pubrec", 1)
+    assert.deepStrictEqual(described(client.turn()), ["pubrel #1"])
+    assert.strictEqual(client.memory.used, 0, "after PUBREC only the identifier is kept")
+    client.acknowledge("pubrec", 1)
+    assert.deepStrictEqual(described(client.turn()), ["pubrel #1"], "a client that asks again gets PUBREL again")
+    client.acknowledge("pubcomp", 1)
+    assert.strictEqual(client.outgoing.owed, 0)
+  })
+
+  it("[MQTT5-4.4.0-2] a PUBREC with an error ends the exchange, without PUBREL", () => {
+    const client = receivingClient()
+    client.deliver("a", 2)
+    client.turn()
+    client.acknowledge("pubrec", 1, 0x97)
+    assert.deepStrictEqual(client.turn(), [])
+    assert.strictEqual(client.outgoing.owed, 0)
+  })
+
+  it("acknowledgements of what was never sent change nothing; PUBREC gets PUBREL with 0x92", () => {
+    const client = receivingClient({ receiveMaximum: 1 })
+    client.deliver("a", 1)
+    client.deliver("b", 1)
+    client.turn()
+    client.acknowledge("puback", 2)
+    client.acknowledge("pubcomp", 1)
+    assert.strictEqual(client.outgoing.owed, 2)
+    client.acknowledge("pubrec", 7)
+    const [answer] = client.turn()
+    assert.deepInclude(answer, { cmd: "pubrel", messageId: 7, reasonCode: 0x92 })
+  })
+})
+
+describe("Outgoing: the window", () => {
+  it("[MQTT5-3.3.4-9] no more than Receive Maximum is unacknowledged; the rest follows in its order", () => {
+    const client = receivingClient({ receiveMaximum: 2 })
+    for (const payload of ["a", "b", "c", "d"]) client.deliver(payload, 1)
+    assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "b qos1 #2"])
+    client.acknowledge("puback", 2)
+    assert.deepStrictEqual(described(client.turn()), ["c qos1 #3"])
+    client.acknowledge("puback", 1)
+    client.acknowledge("puback", 3)
+    assert.deepStrictEqual(described(client.turn()), ["d qos1 #4"])
+  })
+
+  it("session.max_inflight holds where the client would take more", () => {
+    const client = receivingClient({ session: { maxInflight: 1 } })
+    client.deliver("a", 2)
+    client.deliver("b", 2)
+    assert.deepStrictEqual(described(client.turn()), ["a qos2 #1"])
+    client.acknowledge("pubrec", 1)
+    assert.deepStrictEqual(described(client.turn()), ["pubrel #1"], "an exchange counts until PUBCOMP")
+    client.acknowledge("pubcomp", 1)
+    assert.deepStrictEqual(described(client.turn()), ["b qos2 #2"])
+  })
+
+  it("[MQTT5-4.9.0-2] QoS 0 goes while the window is full", () => {
+    const client = receivingClient({ receiveMaximum: 1 })
+    client.deliver("a", 1)
+    client.deliver("b", 1)
+    client.deliver("c", 0)
+    assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "c qos0"])
+  })
+})
+
+describe("Outgoing: the queue", () => {
+  const remaining = (whenFull: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest") => {
+    const client = receivingClient({ queue: { capacity: 3, whenFull } })
+    client.disconnect()
+    client.deliver("a", 1)
+    client.deliver("b", 0)
+    for (const payload of ["c", "d", "e"]) client.deliver(payload, 1)
+    assert.strictEqual(client.outgoing.queue.size, 3)
+    assert.strictEqual(client.counters.deliveries_dropped_queue_full_total, 2)
+    client.connect()
+    return described(client.turn()).map((text) => text[0]).join("")
+  }
+
+  it("a full queue drops what its policy says, and counts it", () => {
+    assert.strictEqual(remaining("drop_oldest_qos0_first"), "cde")
+    assert.strictEqual(remaining("drop_oldest"), "cde")
+    assert.strictEqual(remaining("drop_newest"), "abc")
+  })
+
+  it("drop_oldest_qos0_first keeps QoS 1 as long as there is QoS 0", () => {
+    const client = receivingClient({ queue: { capacity: 2, whenFull: "drop_oldest_qos0_first" } })
+    client.disconnect()
+    client.deliver("a", 1)
+    client.deliver("b", 0)
+    client.deliver("c", 1)
+    client.connect()
+    assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "c qos1 #2"])
+  })
+
+  it("queue.max_bytes bounds the queue too, but for its last message", () => {
+    const client = receivingClient({ queue: { maxBytes: 1_000 } })
+    client.disconnect()
+    client.deliver("a".repeat(600), 1)
+    client.deliver("b".repeat(600), 1)
+    assert.strictEqual(client.outgoing.queue.size, 1)
+    client.deliver("c".repeat(2_000), 1)
+    assert.strictEqual(client.outgoing.queue.size, 1)
+    client.connect()
+    assert.deepStrictEqual(described(client.turn()), [`${"c".repeat(2_000)} qos1 #1`])
+  })
+
+  it("without queue.store_qos0 QoS 0 is not kept for a client that is away", () => {
+    const client = receivingClient({ queue: { storeQoS0: false } })
+    client.disconnect()
+    client.deliver("a", 0)
+    client.connect()
+    assert.deepStrictEqual(client.turn(), [])
+    assert.strictEqual(client.counters.deliveries_dropped_offline_qos0_total, 1)
+  })
+
+  it("while the socket is full QoS 0 is dropped and QoS 1 waits", () => {
+    const client = receivingClient()
+    client.setCongested(true)
+    client.deliver("a", 0)
+    client.deliver("b", 1)
+    assert.deepStrictEqual(client.turn(), [])
+    assert.strictEqual(client.counters.deliveries_dropped_congested_total, 1)
+    client.setCongested(false)
+    assert.deepStrictEqual(described(client.turn()), ["b qos1 #1"])
+  })
+})
+
+describe("Outgoing: reconnect", () => {
+  it("[MQTT-4.4.0-1] [MQTT-3.3.1-1] what is unacknowledged goes again, in its order, with DUP and its identifier; then the queue", () => {
+    const client = receivingClient()
+    client.deliver("a", 1)
+    client.deliver("b", 2)
+    client.deliver("c", 2)
+    client.deliver("d", 1)
+    client.turn()
+    client.acknowledge("pubrec", 2)
+    client.turn()
+    client.disconnect()
+    client.deliver("e", 1)
+    client.connect()
+    assert.deepStrictEqual(described(client.turn()), [
+      "a qos1 #1 dup",
+      "pubrel #2",
+      "c qos2 #3 dup",
+      "d qos1 #4 dup",
+      "e qos1 #5"
+    ])
+    assert.strictEqual(client.counters.deliveries_resent_total, 4)
+    assert.deepStrictEqual(client.turn(), [], "once a connection")
+  })
+
+  it("[MQTT5-3.3.4-10] PUBREL does not wait for room in a smaller window", () => {
+    const client = receivingClient({ receiveMaximum: 2 })
+    client.deliver("a", 1)
+    client.deliver("b", 2)
+    client.turn()
+    client.acknowledge("pubrec", 2)
+    client.turn()
+    client.connect()
+    client.setCongested(true)
+    assert.deepStrictEqual(described(client.turn()), ["pubrel #2"])
+    client.setCongested(false)
+    assert.deepStrictEqual(described(client.turn()), ["a qos1 #1 dup"])
+  })
+})
+
+describe("Outgoing: messages that do not go", () => {
+  it("[MQTT5-3.1.2-24] [MQTT5-3.1.2-25] a packet larger than the client takes is dropped as if it had been sent", () => {
+    const client = receivingClient({ maximumPacketSize: 100 })
+    const large = "x".repeat(100)
+    client.deliver(large, 0)
+    client.deliver(large, 1)
+    client.deliver(large, 2)
+    client.deliver("a", 1)
+    const packets = client.turn()
+    assert.deepStrictEqual(described(packets).map((text) => text.slice(0, 6)), ["a qos1"])
+    assert.strictEqual(client.counters.deliveries_dropped_too_large_total, 3)
+    assert.strictEqual(client.outgoing.owed, 1)
+  })
+
+  it("[MQTT5-3.3.2-5] [MQTT-3.3.2-6] a message that expires in the queue is dropped; others say how long they have left", () => {
+    const client = receivingClient()
+    client.disconnect()
+    client.deliver("a", 1, { expirySeconds: 5 })
+    client.deliver("b", 1, { expirySeconds: 60 })
+    client.setTime(10_000)
+    client.connect()
+    const packets = client.turn()
+    assert.deepStrictEqual(described(packets), ["b qos1 #1"])
+    assert.strictEqual(packets[0]?.cmd === "publish" && packets[0].properties?.messageExpiryInterval, 50)
+    assert.strictEqual(client.counters.deliveries_dropped_expired_total, 1)
+  })
+
+  it("[MQTT5-4.3.3-7] what was sent once goes again although it has expired meanwhile", () => {
+    const client = receivingClient()
+    client.deliver("a", 2, { expirySeconds: 5 })
+    client.turn()
+    client.setTime(10_000)
+    client.connect()
+    assert.deepStrictEqual(described(client.turn()), ["a qos2 #1 dup"])
+  })
+})

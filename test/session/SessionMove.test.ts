@@ -1,0 +1,142 @@
+// A session that comes from another node, while messages for it come here as well.
+import { assert, describe, it } from "@effect/vitest"
+import { Message } from "../../src/mqtt/Message.ts"
+import { TopicTable } from "../../src/mqtt/TopicTable.ts"
+import { noRemoteRoutes } from "../../src/router/RemoteRoutes.ts"
+import { Route } from "../../src/router/Route.ts"
+import { Inbox } from "../../src/session/Inbox.ts"
+import { SessionMove } from "../../src/session/move/SessionMove.ts"
+import { DeliveryState } from "../../src/store/Engine.ts"
+import { contentOf } from "../../src/store/storedMessage.ts"
+import { Random } from "../mqtt/generators.ts"
+import { subscription } from "../router/recorder.ts"
+import { delivery } from "../store/rows.ts"
+import { described, receivingClient } from "./receivingClient.ts"
+
+const messageOf = (payload: string) =>
+  Message.make({
+    topic: "t",
+    payload: Buffer.from(payload),
+    qos: 1,
+    retain: false,
+    publisher: "p",
+    properties: null,
+    now: 1_000
+  })
+
+const setUp = () => {
+  const client = receivingClient()
+  const session = {
+    clientId: "c",
+    connected: true,
+    durable: null,
+    inbox: new Inbox(),
+    isFinished: false,
+    awaitsConnack: false,
+    startedClean: false,
+    outgoing: client.outgoing,
+    deliver: () => {},
+    wake: () => {}
+  }
+  const remote = { ...noRemoteRoutes }
+  const journal = { barrier: () => 0 }
+  const move = new SessionMove(session, { journal, router: { remote }, topics: new TopicTable({ slots: 64 }) } as never)
+  let sequence = 0
+  const row = (payload: string) => {
+    sequence++
+    return { ...delivery(1, sequence, sequence), state: DeliveryState.Queued, stored: contentOf(messageOf(payload)) }
+  }
+  const install = (payloads: ReadonlyArray<string>) =>
+    move.install({ deliveries: payloads.map(row), from: { node: "other", session: 1 }, seen: [], taken: [] } as never)
+  return {
+    client,
+    move,
+    remote,
+    session,
+    install,
+    /** Comes from the other node after the session. */
+    arrive: (payloads: ReadonlyArray<string>) =>
+      move.arrive({ node: "other", session: 1 }, payloads.map(row) as never, () => {}),
+    /** Comes from the router of this node. */
+    deliver: (payload: string) => {
+      if (move.isElsewhere()) return
+      session.inbox.addMessage(messageOf(payload), Route.of(session, subscription("t"), undefined), undefined)
+    },
+    /** As a turn of the session does it. */
+    turn: () => {
+      move.runDeferred()
+      if (!move.isHolding) session.inbox.deliverTo(client.outgoing)
+      return described(client.turn()).map((text) => text.split(" ")[0])
+    }
+  }
+}
+
+describe("SessionMove", () => {
+  it("each message arrives once, whichever ways it comes, and those of the other node come first (200 random moves)", () => {
+    for (let seed = 0; seed < 200; seed++) {
+      const r = new Random(seed)
+      const { arrive, deliver, install, move, turn } = setUp()
+      const installed: Array<string> = []
+      const late: Array<string> = []
+      const direct: Array<string> = []
+      for (let number = 0; number < 30; number++) {
+        const payload = String(number)
+        const way = r.below(4)
+        if (way === 0) installed.push(payload)
+        if (way === 1 || way === 2) late.push(payload)
+        if (way === 2 || way === 3) direct.push(payload)
+      }
+      install(installed)
+      const got = turn()
+      const arriving = [...late]
+      const coming = [...direct]
+      while (arriving.length > 0 || coming.length > 0) {
+        const isLate = coming.length === 0 || (arriving.length > 0 && r.chance(2))
+        if (isLate) arrive(arriving.splice(0, 1 + r.below(4)))
+        else deliver(coming.shift() ?? "")
+        if (r.chance(2)) got.push(...turn())
+      }
+      move.release()
+      got.push(...turn())
+      const expected = [...installed, ...late, ...direct.filter((payload) => !late.includes(payload))]
+      assert.deepStrictEqual(got, expected, `seed ${seed}`)
+    }
+  })
+
+  it("[MQTT-3.2.0-1] [MQTT5-3.2.0-1] nothing of the other node goes out before CONNACK", () => {
+    const { arrive, install, move, session, turn } = setUp()
+    install([])
+    session.awaitsConnack = true
+    arrive(["a"])
+    move.release()
+    assert.isTrue(move.isHolding)
+    assert.strictEqual(session.outgoing.owed, 0)
+    session.awaitsConnack = false
+    assert.deepStrictEqual(turn(), ["a"])
+    assert.isFalse(move.isHolding)
+  })
+
+  it("nothing is taken that belongs to another user, or that a clean start has given up", () => {
+    for (const forbid of ["keepOut", "startedClean"] as const) {
+      const { arrive, deliver, install, move, session, turn } = setUp()
+      install([])
+      if (forbid === "keepOut") move.keepOut()
+      else session.startedClean = true
+      arrive(["a"])
+      deliver("b")
+      move.release()
+      assert.deepStrictEqual(turn(), ["b"], forbid)
+    }
+  })
+
+  it("a session on its way out takes only messages of nodes that do not know its new place", () => {
+    const { deliver, move, remote, turn } = setUp()
+    move.accepts = (origin) => origin === "slow"
+    deliver("a")
+    remote.origin = "slow"
+    deliver("b")
+    remote.origin = "fast"
+    deliver("c")
+    assert.deepStrictEqual(turn(), ["b"])
+  })
+})

@@ -1,0 +1,157 @@
+// One broker a schema in PostgreSQL: behind PgBouncer, after a takeover, beside a broker of release 0.1.0; and what an administrator has prepared.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { Effect, type Scope } from "effect"
+import { readFileSync } from "node:fs"
+import { join } from "node:path"
+import { parseAddress } from "../../src/store/postgres/address.ts"
+import { PgLink } from "../../src/store/postgres/PgLink.ts"
+import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
+import { statementsFor } from "../../src/store/postgres/schema.ts"
+import { Certificates, certificates, opensslMissing } from "../support/certificates.ts"
+import { freePort } from "../support/freePort.ts"
+import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { changes, session } from "./rows.ts"
+
+let server: PostgresServer | undefined
+let pooler: PgBouncer | undefined
+beforeAll(async () => {
+  if (missingPostgres !== undefined) return
+  server = PostgresServer.start()
+  if (missingPgBouncer === undefined) pooler = await PgBouncer.start(server.url("any"))
+})
+afterAll(async () => {
+  await pooler?.stop()
+  server?.stop()
+})
+
+const open = (url: string) => openPostgres({ url, durability: "fsync" })
+const batch = (number: number) => changes({ sessions: [session(number)] })
+const sessionsIn = (engine: Effect.Success<ReturnType<typeof open>>) =>
+  Effect.map(engine.readSessions(0, 100), (rows) => rows.map(({ row }) => row.session))
+
+const test = (title: string, run: (server: PostgresServer) => Effect.Effect<void, unknown, Scope.Scope>) =>
+  it.live(title, (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    return server === undefined ? Effect.void : Effect.scoped(run(server))
+  }, 120_000)
+
+const pooled = (
+  title: string,
+  run: (url: string, server: PostgresServer) => Effect.Effect<void, unknown, Scope.Scope>
+) =>
+  it.live(title, (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    context.skip(missingPgBouncer !== undefined, missingPgBouncer)
+    const schema = `pooled_${++schemas}`
+    return server === undefined || pooler === undefined ? Effect.void : Effect.scoped(run(pooler.url(schema), server))
+  }, 120_000)
+let schemas = 0
+
+describe("the lease of a schema", () => {
+  test("a broker that has lost it never writes again, even after the other one has ended", (server) =>
+    Effect.gen(function* () {
+      const first = yield* open(server.url("taken"))
+      yield* first.commit(batch(1), 1)
+      yield* Effect.scoped(Effect.gen(function* () {
+        // As when the first one's network is gone, and the server notices it.
+        server.query("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1883")
+        const second = yield* open(server.url("taken"))
+        yield* second.commit(batch(2), 2)
+        assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "unreachable", "its connection")
+        assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "locked")
+      }))
+      const failure = yield* Effect.flip(first.commit(batch(3), 3))
+      assert.strictEqual(failure.kind, "locked")
+      assert.match(failure.message, /another emqttd has taken over this store/)
+      assert.deepStrictEqual(yield* sessionsIn(first), [1, 2])
+    }))
+
+  pooled(
+    "behind PgBouncer a second one is refused, and let in at once when the first has stopped",
+    (url) =>
+      Effect.gen(function* () {
+        yield* Effect.scoped(Effect.gen(function* () {
+          const first = yield* open(url)
+          yield* first.commit(batch(1), 1)
+          assert.strictEqual((yield* Effect.flip(open(url))).kind, "locked")
+          yield* first.commit(batch(2), 2)
+        }))
+        const began = performance.now()
+        const second = yield* open(url)
+        assert.isBelow(performance.now() - began, 9_000, "it need not wait until the first one is silent")
+        yield* second.commit(batch(3), 3)
+        assert.deepStrictEqual(yield* sessionsIn(second), [1, 2, 3])
+      })
+  )
+
+  pooled("behind PgBouncer it is not let in beside one of release 0.1.0", (url, server) =>
+    Effect.gen(function* () {
+      const schema = new URL(url).searchParams.get("schema") ?? ""
+      yield* Effect.scoped(open(url))
+      const old = new PgLink(yield* parseAddress(server.url(schema), ""), (connection) =>
+        Effect.asVoid(connection.query(`SELECT pg_advisory_lock(hashtext('emqttd ${schema}'), 1883)`)))
+      yield* Effect.addFinalizer(() =>
+        old.drop()
+      )
+      yield* old.use(() => Effect.void)
+      const failure = yield* Effect.flip(open(url))
+      assert.strictEqual(failure.kind, "locked")
+      assert.match(failure.message, /another emqttd uses this store, through server process \d+/)
+    }))
+})
+
+describe("a schema that an administrator has prepared", () => {
+  const restricted = (server: PostgresServer, schema: string, role: string) => {
+    server.query("REVOKE CREATE ON DATABASE postgres FROM PUBLIC")
+    server.query(`CREATE ROLE ${role} LOGIN`)
+    return server.url(schema).replace("emqttd@", `${role}@`)
+  }
+
+  test("works if it is empty and the broker may create tables", (server) =>
+    Effect.gen(function* () {
+      const url = restricted(server, "empty_one", "maker")
+      server.query("CREATE SCHEMA empty_one AUTHORIZATION maker")
+      const engine = yield* open(url)
+      yield* engine.commit(batch(1), 1)
+      assert.deepStrictEqual(yield* sessionsIn(engine), [1])
+    }))
+
+  test("works if it has the tables of the manual and the broker may not create any", (server) =>
+    Effect.gen(function* () {
+      const url = restricted(server, "emqttd", "writer")
+      const manual = readFileSync(join(import.meta.dirname, "../../docs/durability.md"), "utf8")
+      const sql = /```sql\n(CREATE SCHEMA emqttd;[^]*?)```/.exec(manual)?.[1] ?? ""
+      const { first, schema, tables } = statementsFor("emqttd")
+      const plain = (text: string) => text.replace(/\s+/g, " ").trim()
+      assert.include(plain(sql), plain([schema, ...tables, first].map((statement) => `${statement};`).join("\n")))
+      server.query(sql.replaceAll("the_user", "writer"))
+      const engine = yield* open(url)
+      yield* engine.commit(batch(1), 1)
+      assert.deepStrictEqual(yield* sessionsIn(engine), [1])
+    }))
+})
+
+describe("store.ca", () => {
+  it.live("is the authority that checks the server's certificate", (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    context.skip(opensslMissing !== undefined, opensslMissing)
+    const files = certificates()
+    return Effect.gen(function* () {
+      const port = yield* Effect.promise(() => freePort())
+      const tls = { ca: files.file("ca.crt"), cert: files.file("server.crt"), key: files.file("server.key"), port }
+      yield* Effect.acquireRelease(
+        Effect.sync(() => PostgresServer.start(tls)),
+        (started) => Effect.sync(() => started.stop())
+      )
+      const url = `postgres://emqttd@localhost:${port}/postgres`
+      const engine = yield* openPostgres({ url, ca: tls.ca, durability: "fsync" })
+      yield* engine.commit(batch(1), 1)
+      const another = new Certificates("Another CA").file("ca.crt")
+      const refused = yield* Effect.flip(openPostgres({ url, ca: another, durability: "fsync" }))
+      assert.strictEqual(refused.kind, "unreachable")
+      const missing = yield* Effect.flip(openPostgres({ url, ca: "/nowhere/ca.pem", durability: "fsync" }))
+      assert.match(missing.message, /store\.ca: \/nowhere\/ca\.pem cannot be read/)
+    }).pipe(Effect.scoped)
+  }, 120_000)
+})

@@ -1,0 +1,59 @@
+// A PgBouncer in transaction mode before a PostgresServer, for tests, on a socket in a folder of its own.
+import { type ChildProcess, spawn } from "node:child_process"
+import * as fs from "node:fs"
+import * as os from "node:os"
+import * as path from "node:path"
+import { ended, programAt, untilSocket } from "./serverProcess.ts"
+
+const program = programAt("pgbouncer")
+
+/** Why there is none. */
+export const missingPgBouncer = program === undefined ? "PgBouncer is missing: apt-get install pgbouncer" : undefined
+
+export class PgBouncer {
+  private readonly directory: string
+  private readonly process: ChildProcess
+
+  private constructor(directory: string, child: ChildProcess) {
+    this.directory = directory
+    this.process = child
+  }
+
+  /** `url`: of a PostgresServer. */
+  static async start(url: string): Promise<PgBouncer> {
+    const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pgbouncer-"))
+    const serverFolder = new URL(url).searchParams.get("host") ?? ""
+    const settings = path.join(directory, "pgbouncer.ini")
+    fs.writeFileSync(path.join(directory, "users"), `"emqttd" ""\n`)
+    fs.writeFileSync(
+      settings,
+      `[databases]
+postgres = host=${serverFolder} user=emqttd
+[pgbouncer]
+listen_addr =
+listen_port = 5432
+unix_socket_dir = ${directory}
+auth_type = trust
+auth_file = ${directory}/users
+pool_mode = transaction
+default_pool_size = 4
+`
+    )
+    // It refuses to be run by root, and the server's socket is for the server's user alone.
+    const { gid, uid } = fs.statSync(serverFolder)
+    const isRoot = process.getuid?.() === 0
+    for (const name of isRoot ? ["", "pgbouncer.ini", "users"] : []) fs.chownSync(path.join(directory, name), uid, gid)
+    const child = spawn(program ?? "", ["-q", settings], { stdio: "ignore", ...(isRoot ? { uid, gid } : {}) })
+    await untilSocket(child, path.join(directory, ".s.PGSQL.5432"))
+    return new PgBouncer(directory, child)
+  }
+
+  url(schema: string): string {
+    return `postgres://emqttd@localhost/postgres?host=${encodeURIComponent(this.directory)}&schema=${schema}`
+  }
+
+  async stop(): Promise<void> {
+    await ended(this.process, "SIGKILL")
+    fs.rmSync(this.directory, { recursive: true, force: true })
+  }
+}

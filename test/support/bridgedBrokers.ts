@@ -1,0 +1,116 @@
+// Several brokers of this process with bridges between them. `settle` waits until no message is on its way any more: they share one
+// thread, so a single look at all sessions is exact for QoS 1 and 2.
+import { Effect } from "effect"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import type { BridgeSettings, BridgeTopic, Settings } from "../../src/config/Settings.ts"
+import { eventually } from "./eventually.ts"
+import { freePort } from "./freePort.ts"
+import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"
+import type { PacketOf, TestClient } from "./TestClient.ts"
+
+export interface Link {
+  /** The broker that has the bridge in its settings, and its peer: numbers from 0, or the address of another broker. */
+  readonly from: number
+  readonly to: number | string
+  readonly topics: ReadonlyArray<Partial<BridgeTopic>>
+  readonly more?: Partial<BridgeSettings>
+}
+
+export const bridgeSettings = (
+  name: string,
+  address: string,
+  topics: ReadonlyArray<Partial<BridgeTopic>>,
+  more: Partial<BridgeSettings> = {}
+): BridgeSettings => ({
+  ...bridgeDefaults,
+  name,
+  addresses: [address],
+  retryMinMillis: 100,
+  retryMaxMillis: 500,
+  topics: topics.map((one) => ({ filter: "#", ...bridgeTopicDefaults, ...one })),
+  ...more
+})
+
+export class BridgedBrokers {
+  readonly brokers: Array<InnerBroker> = []
+  readonly ports: Array<number> = []
+
+  /** The next broker listens on this port, for others that have to know it before. */
+  reserve(port: number): void {
+    this.ports.push(port)
+  }
+
+  /** `before` runs when all brokers are there, and none has a bridge yet. */
+  async start(
+    count: number,
+    links: ReadonlyArray<Link>,
+    change: Partial<Settings> = {},
+    before: () => Promise<void> = () => Promise.resolve()
+  ): Promise<void> {
+    while (this.ports.length < count) this.ports.push(await freePort())
+    for (const port of this.ports) {
+      this.brokers.push(
+        await startInnerBroker((settings) => ({
+          ...settings,
+          ...change,
+          log: { ...settings.log, level: "warning" },
+          listeners: settings.listeners.map((listener) => ({ ...listener, port }))
+        }))
+      )
+    }
+    await before()
+    await this.connect(links)
+  }
+
+  /** Gives the brokers these bridges instead of those that they had. */
+  async connect(links: ReadonlyArray<Link>): Promise<void> {
+    for (const [from, { broker }] of this.brokers.entries()) {
+      const bridges = links.flatMap(({ from: its, more = {}, to, topics }, index) => {
+        const address = typeof to === "string" ? to : `mqtt://127.0.0.1:${this.ports[to]}`
+        return its === from ? [bridgeSettings(`link${index}`, address, topics, more)] : []
+      })
+      await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
+    }
+    await eventually(
+      "all bridges are connected",
+      () =>
+        this.brokers.every(({ broker }) =>
+          (broker.bridges.current?.list() ?? []).every(({ lanes }) => lanes.every(({ state }) => state === "connected"))
+        )
+    )
+    await this.settle()
+  }
+
+  at(index: number): InnerBroker {
+    const broker = this.brokers[index]
+    if (broker === undefined) throw new Error(`no broker ${index}`)
+    return broker
+  }
+
+  settle(): Promise<void> {
+    return eventually(
+      "no message is on its way",
+      () =>
+        this.brokers.every(({ broker: { sessions } }) =>
+          [...sessions.all()].every(({ inbox, owed }) => owed === 0 && inbox.messageCount === 0)
+        )
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const broker of this.brokers) await broker.stop()
+  }
+}
+
+/** What the client has got until the answer to a PINGREQ. */
+export const publishesOf = async (client: TestClient): Promise<ReadonlyArray<PacketOf<"publish">>> => {
+  const found: Array<PacketOf<"publish">> = []
+  client.send("c0 00")
+  for (let packet = await client.next(); packet.cmd !== "pingresp"; packet = await client.next()) {
+    if (packet.cmd === "publish") found.push(packet)
+  }
+  return found
+}
+
+export const payloadsOf = async (client: TestClient): Promise<ReadonlyArray<string>> =>
+  (await publishesOf(client)).map(({ payload }) => String(payload)).sort()

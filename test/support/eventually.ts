@@ -1,0 +1,10 @@
+// Waits until something holds that no event tells, such as a figure of a broker that changes once a second.
+
+const patienceMillis = 60_000
+
+export const eventually = async (what: string, holds: () => boolean | Promise<boolean>): Promise<void> => {
+  for (const begun = performance.now(); !await holds();) {
+    if (performance.now() - begun > patienceMillis) throw new Error(`never happened: ${what}`)
+    await new Promise((resolve) => setTimeout(resolve, 20))
+  }
+}

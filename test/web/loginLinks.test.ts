@@ -1,0 +1,114 @@
+// One-time links: a link logs one browser in, and the login counts only for pages of the broker.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { type IncomingHttpHeaders, request } from "node:http"
+import { LoginLinks } from "../../src/web/loginLinks.ts"
+import { adminCall } from "../support/adminCall.ts"
+import { certificates, opensslMissing } from "../support/certificates.ts"
+import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
+import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
+
+const minutes = 60_000
+
+describe("login links", () => {
+  it("work once, within ten minutes; the session ends after twelve hours", () => {
+    let now = 0
+    const links = new LoginLinks(() => now)
+    const [first, second] = [links.makeLink(), links.makeLink()]
+    now = 10 * minutes - 1
+    const session = links.open(first) ?? ""
+    assert.isTrue(links.hasSession(session))
+    assert.isUndefined(links.open(first))
+    now = 10 * minutes
+    assert.isUndefined(links.open(second))
+    now += 12 * 60 * minutes - 1
+    assert.isFalse(links.hasSession(session))
+    assert.isFalse(links.hasSession(""))
+  })
+
+  it("are limited: the oldest one goes first", () => {
+    const links = new LoginLinks(() => 0)
+    const all = Array.from({ length: 101 }, () => links.makeLink())
+    assert.isUndefined(links.open(all[0] ?? ""))
+    assert.isDefined(links.open(all[1] ?? ""))
+  })
+
+  it("are refused without HTTP, with the settings that help", async () => {
+    const inner = await startInnerBrokerWithoutStore()
+    const { body, status } = await adminCall(inner, "POST", "/api/v1/dashboard/link")
+    await inner.stop()
+    assert.strictEqual(status, 409)
+    assert.include(body.message, "http.enabled")
+  })
+
+  it.skipIf(opensslMissing !== undefined)("are https with a certificate, and have the name of http.hosts", async () => {
+    const broker = await startHttpBroker((settings) => ({
+      ...settings,
+      http: {
+        ...settings.http,
+        certificate: certificates().file("server.crt"),
+        key: certificates().file("server.key"),
+        hosts: ["broker.example"],
+        path: "/mqtt"
+      }
+    }))
+    const { body } = await adminCall(broker, "POST", "/api/v1/dashboard/link")
+    await broker.stop()
+    assert.match(body.url, /^https:\/\/broker\.example:\d+\/mqtt\/login\?token=[\w-]{43}$/)
+  })
+})
+
+describe("a browser with a login link", () => {
+  let broker: HttpBroker
+  let cookie = ""
+  beforeAll(async () => {
+    broker = await startHttpBroker()
+  })
+  afterAll(() => broker.stop())
+
+  /** fetch sends neither Cookie nor Origin as a caller wants them. */
+  const browse = (method: string, url: string, headers: Record<string, string> = {}) =>
+    new Promise<{ status: number; headers: IncomingHttpHeaders; text: string }>((resolve, reject) => {
+      const asked = request(new URL(url, broker.url), { method, headers, agent: false }, (answer) => {
+        let text = ""
+        answer.setEncoding("utf8").on("data", (part: string) => text += part)
+        answer.on("end", () => resolve({ status: answer.statusCode ?? 0, headers: answer.headers, text }))
+      })
+      asked.on("error", reject)
+      asked.end()
+    })
+
+  it("gets a cookie that scripts and other sites cannot use; the link works once", async () => {
+    assert.strictEqual((await browse("GET", "/")).status, 401)
+    const { body } = await adminCall(broker, "POST", "/api/v1/dashboard/link")
+    const opened = await browse("GET", body.url)
+    assert.strictEqual(opened.status, 200)
+    const header = opened.headers["set-cookie"]?.[0] ?? ""
+    assert.match(header, /^emqttd_\w{8}=[\w-]{43}; Max-Age=43200; Path=\/; HttpOnly; SameSite=Strict$/)
+    cookie = header.split(";")[0] ?? ""
+    const again = await browse("GET", body.url)
+    assert.deepStrictEqual([again.status, again.headers["set-cookie"]], [403, undefined])
+  })
+
+  it("sees the state of the node and who it is", async () => {
+    const { status, text } = await browse("GET", "/", { cookie })
+    assert.strictEqual(status, 200)
+    for (const part of ["emqttd@127.0.0.1", "<td>ok</td>", `href="docs"`, "as administrator (login link)"]) {
+      assert.include(text, part)
+    }
+  })
+
+  it("reads the API, and changes something only from a page of the broker", async () => {
+    const reload = (headers: Record<string, string>) => browse("POST", "/api/v1/rules/reload", { cookie, ...headers })
+    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 200)
+    assert.strictEqual((await reload({})).status, 403)
+    assert.strictEqual((await reload({ origin: "null" })).status, 403)
+    assert.strictEqual((await reload({ origin: "http://127.0.0.1:1" })).status, 403)
+    assert.strictEqual((await reload({ origin: broker.url })).status, 204)
+  })
+
+  it("is nobody without the right cookie, and after it has logged out", async () => {
+    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie: `${cookie}x` })).status, 401)
+    assert.strictEqual((await browse("POST", "/logout", { cookie, origin: broker.url })).status, 200)
+    assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 401)
+  })
+})
