@@ -42,6 +42,12 @@ export interface HttpSettings extends HttpListenerSettings {
   readonly legacyPublish: boolean
   /** Who may read /metrics without a key: "loopback", "all" or "none". */
   readonly openMetrics: "loopback" | "all" | "none"
+  /** True if the role viewer may read the payloads of messages. */
+  readonly viewerPayloads: boolean
+  /** Origins of pages that may show the dashboard in a frame; "self" = the origin of the dashboard. */
+  readonly frameAncestors: ReadonlyArray<string>
+  /** Memory for the topic tree and the rates of clients, 64 KiB to 4 GiB. Above it new topics are left out. */
+  readonly topicTreeMemory: number
   /** 1 to 100,000. Above it the connection that has waited longest for its client is closed. */
   readonly maxConnections: number
   /** Requests that are answered at the same time, 1 to 100,000. Others get 503. */
@@ -89,6 +95,9 @@ export const httpDefaults: HttpSettings = {
   usersOf: "tcp",
   legacyPublish: true,
   openMetrics: "loopback",
+  viewerPayloads: false,
+  frameAncestors: [],
+  topicTreeMemory: 64 * 1024 * 1024,
   maxConnections: 1_000,
   maxRequests: 200,
   maxHeader: 16 * 1024,
@@ -146,6 +155,15 @@ export const http: Fields<HttpSettings> = {
   usersOf: ["users_of", anyText],
   legacyPublish: ["legacy_publish", truth],
   openMetrics: ["open_metrics", choice(["loopback", "all", "none"])],
+  viewerPayloads: ["viewer_payloads", truth],
+  frameAncestors: [
+    "frame_ancestors",
+    textList(
+      `origins such as "https://example.com", or "self"`,
+      (value) => value === "self" || /^https?:\/\/[\w.-]+(?::\d+)?$/.test(value)
+    )
+  ],
+  topicTreeMemory: ["topic_tree_memory", size(64 * 1024, 4 * 1024 ** 3)],
   maxConnections: ["max_connections", integer(1, 100_000)],
   maxRequests: ["max_requests", integer(1, 100_000)],
   maxHeader: ["max_header", size(1024, 1024 ** 2)],
