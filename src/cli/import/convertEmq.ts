@@ -5,7 +5,7 @@ import type { FlatSetting } from "./flatSettings.ts"
 
 type Convert = (value: string) => unknown
 
-const isEndless = (value: string): boolean => value === "infinity" || value === "0"
+const isEndless = (value: string): boolean => /^(?:infinity|0[a-z]*)$/.test(value)
 const truth: Convert = (value) => ["true", "on", "yes", "1"].includes(value)
 const count = (endless: number): Convert => (value) => isEndless(value) ? endless : Number(value)
 /** In these brokers, KB means 1,024 bytes. */
@@ -51,7 +51,7 @@ const settings: ReadonlyArray<readonly [names: RegExp, path: string, convert: Co
 const ofListener: ReadonlyMap<string, readonly [key: string, convert: Convert]> = new Map([
   ["max_clients", ["max_connections", count(10_000_000)]],
   ["max_connections", ["max_connections", count(10_000_000)]],
-  ["mountpoint", ["mountpoint", String]],
+  ["mountpoint", ["mountpoint", (value) => value.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")]],
   ["backlog", ["backlog", Number]],
   ["enable", ["enabled", truth]],
   ["enabled", ["enabled", truth]],
@@ -82,6 +82,11 @@ const types: ReadonlyMap<string, string> = new Map([
 const needless =
   /\b(?:acceptors|acceptor_pool|recbuf|sndbuf|buffer|tune_buffer|nodelay|reuseaddr|cookie|send_timeout\w*|enable_stats|force_gc\w*|smp|kernel_poll|async_threads|process_limit|max_ports|dist_\w+|max_ets_tables|fullsweep_after|crash_dump|pool_size|by_clientid|async)$/
 
+/** These parts use the same names as the broker, but their values apply to them alone. */
+const ofOtherPart = /^(?:mqtt\.)?(?:bridges?|connectors|actions|sources|gateway|cluster|dashboard|rpc|listeners?)\./
+/** Ordinary clients are in the zone "external" or "default". EMQX 4 comes with a zone "internal" that admits everybody. */
+const ofOtherZone = /^zones?\.(?!(?:external|default)\.)/
+
 const listenerKey = /^(?:emqttd\.)?listeners?\.(tcp|ssl|wss?|mqtts?|https?)(?:\.(.+))?$/
 /** EMQ 2.0 has one listener of each type, without a name. */
 const namelessKey = /^mqtt\.listener\.(tcp|ssl|https?)(?:\.(.+))?$/
@@ -89,6 +94,7 @@ const namelessKey = /^mqtt\.listener\.(tcp|ssl|https?)(?:\.(.+))?$/
 export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to = new Conversion()): Conversion => {
   const links: Array<string> = []
   const listeners = new Map<string, Listener>()
+  let admitsAnonymous = true
   for (const line of lines) {
     const { key, value } = line
     const nameless = namelessKey.exec(key)
@@ -105,9 +111,12 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to = new Conversio
       continue
     }
     const known = settings.find(([pattern]) => pattern.test(key))
-    if (known !== undefined) to.set(known[1], known[2](value), line)
+    if (ofOtherPart.test(key)) to.note(line, "no equivalent")
+    else if (ofOtherZone.test(key)) to.note(line, "applies to one zone only; see zones and listeners.*.authentication")
+    else if (known !== undefined) to.set(known[1], known[2](value), line)
     else if (/\ballow_anonymous$/.test(key)) {
-      to.set("access.anonymous", truth(value) === true ? "anywhere" : "nowhere", line)
+      admitsAnonymous &&= truth(value) === true
+      to.set("access.anonymous", admitsAnonymous ? "anywhere" : "nowhere", line)
     } else if (/\bauth\.anonymous$/.test(key)) {
       if (links.length > 0) to.note(line, "emqttd refuses clients with a user name that no other authenticator knows")
       links.push("anonymous")
@@ -130,8 +139,18 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to = new Conversio
     if (deny.length > 0) to.set(`listeners.${name}.deny`, deny)
     if (isVerified) to.set(`listeners.${name}.client_certificate`, isRequired ? "required" : "optional")
   }
+  denyWithoutRules(to, lines)
   if (listeners.size > 0) to.closeDefaultListener()
   return to
+}
+
+/** The import converts only rule files. Without the rules of a database or service, clients would get more rights. */
+const denyWithoutRules = (to: Conversion, lines: ReadonlyArray<FlatSetting>): void => {
+  const lost = lines.find(({ key, value }) => /^authorization\.sources\.\d+\.type$/.test(key) && value !== "file")
+  if (lost === undefined) return
+  to.set("authorization.sources", [])
+  to.set("authorization.no_match", "deny")
+  to.note(lost, "emqttd denies every topic until you write authorization.sources")
 }
 
 /** The options of a listener that several lines define together. */

@@ -36,8 +36,6 @@ const settings: ReadonlyMap<string, readonly [path: string, convert: Convert]> =
   ["max_topic_alias", ["connection.topic_alias_maximum", whole]],
   ["max_topic_alias_broker", ["connection.outgoing_topic_alias_maximum", whole]],
   ["retain_available", ["connection.retain_available", truth]],
-  // Mosquitto counts in minutes. The longest value of retain.expiry is ten years.
-  ["retain_expiry_interval", ["retain.expiry", (value) => `${Math.min(Number(value), 3650 * 24 * 60)}m`]],
   ["persistent_client_expiration", ["session.persistent_expiry", expiry]],
   ["sys_interval", ["sys.interval", (value) => `${value}s`]]
 ])
@@ -69,6 +67,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
   ["persistence_file", "emqttd keeps its state in node.data_dir"],
   ["autosave_interval", "emqttd writes changes to disk before it acknowledges them"],
   ["autosave_on_changes", "emqttd writes changes to disk before it acknowledges them"],
+  ["retain_expiry_interval", "emqttd removes expired messages by itself"],
   ["set_tcp_nodelay", "emqttd always does this"],
   ["memory_limit", "see node.memory_high_watermark"],
   ["clientid_prefixes", "write access rules for client ids instead"],
@@ -84,6 +83,10 @@ const isFilePlugin = ({ option, value }: MosquittoLine): boolean =>
   /mosquitto_(?:password|acl)_file\.(?:so|dll|dylib)$/.test(value)
 
 const isPlugin = (option: string): boolean => /^(?:global_)?plugin|^auth_(?:plugin|opt_)/.test(option)
+
+/** Any plugin may check passwords or access. Only those that store sessions are known not to. */
+const mayCheckClients = ({ option, value }: MosquittoLine): boolean =>
+  /^(?:auth_plugin|global_plugin|plugin|plugin_load)$/.test(option) && !value.includes("mosquitto_persist_")
 
 interface Listener {
   readonly source: ForeignLine | undefined
@@ -132,7 +135,7 @@ class Converter {
   }
 
   convert(lines: ReadonlyArray<MosquittoLine>): Conversion {
-    this.#isPerListener = lines.some(({ option, value }) => option === "per_listener_settings" && value === "true")
+    this.#isPerListener = lines.some(({ option, value }) => option === "per_listener_settings" && truth(value))
     for (const line of lines) this.#line(line)
     const isLocal = this.#isImplied && this.#listeners.length === 0
     if (this.#implied.source !== undefined || isLocal) this.#listeners.unshift(this.#implied)
@@ -159,6 +162,7 @@ class Converter {
     const known = settings.get(option)
     if (known !== undefined) return this.#to.set(known[0], known[1](value), line)
     if (this.#listenerLine(line) || this.#securityLine(line) || isFilePlugin(line)) return
+    this.#rememberProtection(line)
     switch (option) {
       case "per_listener_settings":
         return
@@ -182,6 +186,26 @@ class Converter {
             : reasons.get(option) ?? "no equivalent"
         )
     }
+  }
+
+  /** Remembers a line that protects listeners in a way that emqttd cannot take over. */
+  #rememberProtection(line: MosquittoLine): void {
+    const { option, value } = line
+    const { security: own } = this.#listeners.at(-1) ?? this.#implied
+    if (option === "psk_hint" || (option === "use_username_as_clientid" && truth(value))) own.set(option, line)
+    if (option === "clientid_prefixes") this.#security.set(option, line)
+    if (!mayCheckClients(line)) return
+    const security = this.#isPerListener && (option === "plugin" || option === "auth_plugin") ? own : this.#security
+    security.set("plugin", line)
+  }
+
+  /** Returns a line without which this listener would give clients more rights than before. */
+  #lostProtection(listener: Listener, links: ReadonlyArray<string>): MosquittoLine | undefined {
+    const find = (option: string) => listener.security.get(option) ?? this.#security.get(option)
+    return find("plugin") ?? find("psk_hint") ??
+      (links.includes("anonymous") ? find("clientid_prefixes") : undefined) ??
+      // Rules with %c rely on this option, because without it a client chooses its id.
+      (find("acl_file") === undefined ? undefined : find("use_username_as_clientid"))
   }
 
   /** If there are several log types, the most detailed one sets the log level. */
@@ -230,13 +254,13 @@ class Converter {
         listener.origins.push(value)
         return true
       case "require_certificate":
-        listener.isCertificateRequired = value === "true"
+        listener.isCertificateRequired = truth(value) === true
         return true
       case "use_identity_as_username":
+        if (truth(value)) listener.identity = "user_name_cn"
+        return true
       case "use_subject_as_username":
-        if (value === "true") {
-          listener.identity = option === "use_identity_as_username" ? "user_name_cn" : "user_name_dn"
-        }
+        if (truth(value)) listener.identity ??= "user_name_dn"
         return true
       default:
         return false
@@ -264,9 +288,17 @@ class Converter {
       const name = this.#writeListener(listener, isLocal)
       const links = this.#linksOf(listener, isLocal)
       written.push({ name, links })
-      if (links.length > 0) continue
+      const lost = this.#lostProtection(listener, links)
+      if (links.length > 0 && lost === undefined) continue
       this.#to.set(`listeners.${name}.enabled`, false)
-      if (source !== undefined) this.#to.note(source, "this listener is disabled, because no client may connect to it")
+      if (lost !== undefined) {
+        this.#to.note(
+          source ?? lost,
+          `listeners.${name} is disabled, because it would lack the protection of ${lost.place}`
+        )
+      } else if (source !== undefined) {
+        this.#to.note(source, "this listener is disabled, because no client may connect to it")
+      }
     }
     this.#to.closeDefaultListener()
     this.#writeSecurity(written, isLocal)

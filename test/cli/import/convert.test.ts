@@ -101,8 +101,35 @@ describe("Mosquitto's settings", () => {
       "#   m.conf:2: topic a  (there is no connection before this line)",
       "#   m.conf:4: plugin /x.so  (emqttd cannot load plugins of Mosquitto. See authentication.links.)",
       "#   m.conf:5: pid_file /p  (emqttd needs no file: the service manager knows the process)",
-      "#   m.conf:6: what_is_this 1  (no equivalent)"
+      "#   m.conf:6: what_is_this 1  (no equivalent)",
+      "#   m.conf:1: listener 1883  (listeners.tcp is disabled, because it would lack the protection of m.conf:4)"
     ])
+  })
+
+  it("retain_expiry_interval says when Mosquitto tidies up, and gives retained messages no expiry", () => {
+    assert.isUndefined(mosquitto("retain_expiry_interval 90").tree.retain)
+  })
+
+  it("1 means true", () => {
+    const { tree } = mosquitto(
+      ...["per_listener_settings 1", "listener 8883", "certfile /c", "keyfile /k", "cafile /a"],
+      ...["require_certificate 1", "use_identity_as_username 1", "allow_anonymous 1", "listener 1883"]
+    )
+    assert.deepInclude(tree.listeners.tls, { client_certificate: "required", certificate_as: "user_name_cn" })
+    assert.isFalse(tree.listeners.tcp.enabled)
+  })
+
+  it.each([
+    [["psk_hint plant"], ["tcp-2"]],
+    [["plugin /mosquitto_dynamic_security.so"], ["tcp", "tcp-2"]],
+    [["per_listener_settings true", "auth_plugin /go-auth.so"], ["tcp-2"]],
+    [["clientid_prefixes secret-"], ["tcp", "tcp-2"]],
+    [["use_username_as_clientid true", "acl_file /a"], ["tcp-2"]],
+    [["use_username_as_clientid true", "plugin /mosquitto_persist_sqlite.so"], []]
+  ])("closes the listeners that would lose the protection of %j", (lines, closed) => {
+    const open = "allow_anonymous true"
+    const { listeners } = mosquitto("listener 1883", open, "listener 1884", open, ...lines).tree
+    assert.deepStrictEqual(Object.keys(listeners).filter((name) => listeners[name].enabled === false), closed)
   })
 
   it("port 0 is a Unix socket, which has an absolute path here", () => {
@@ -118,13 +145,13 @@ describe("Mosquitto's settings", () => {
 
   it("the options and the plugins of Mosquitto 2.1", () => {
     const { notes, tree } = mosquitto(
-      ...["listener 1883", "enable_proxy_protocol 2", "maximum_qos 1", "retain_expiry_interval 90"],
+      ...["listener 1883", "enable_proxy_protocol 2", "maximum_qos 1"],
       ...["global_plugin /usr/lib/mosquitto_password_file.so", "plugin_opt_password_file /p"],
       ...["plugin /usr/lib/mosquitto_acl_file.so", "plugin_opt_acl_file /a"]
     )
     assert.deepStrictEqual(notes, [])
     assert.deepStrictEqual(tree.listeners, { tcp: { port: 1883, proxy_protocol: true } })
-    assert.deepStrictEqual([tree.connection, tree.retain], [{ maximum_qos: 1 }, { expiry: "90m" }])
+    assert.deepStrictEqual(tree.connection, { maximum_qos: 1 })
     assert.deepStrictEqual(tree.authentication.links, ["password_file"])
     assert.deepStrictEqual(tree.auth_password_file, { path: "/p" })
     assert.deepStrictEqual(tree.authorization.sources, [{ type: "mosquitto", path: "/a" }])
@@ -376,6 +403,26 @@ describe("settings of the original and its successors", () => {
         "tls": { port: 8883, certificate: "c.pem", key: "k.pem" }
       }
     })
+  })
+
+  it("the values of an inner zone or a bridge do not become those of all clients", () => {
+    const text = [
+      ...["allow_anonymous = false", "zone.external.max_inflight = 32", "zone.internal.allow_anonymous = true"],
+      ...["zone.internal.max_inflight = 128", "bridge.mqtt.aws.retry_interval = 20s"]
+    ].join("\n")
+    const { notes, tree } = read(convertEmq(flattenLines("emqx.conf", text)).toToml("emqx.conf"))
+    assert.deepStrictEqual(tree, { access: { anonymous: "nowhere" }, session: { max_inflight: 32 } })
+    assert.lengthOf(notes, 3)
+  })
+
+  it("users of EMQX 5 keep their own mount points, and gain no rights when their rules stay behind", () => {
+    const text = [
+      'listeners.tcp.default { bind = 1883, mountpoint = "users/${username}/" }',
+      "authorization { no_match = allow, sources = [{ type = built_in_database }] }"
+    ].join("\n")
+    const { tree } = read(convertEmq(flattenHocon("emqx.conf", text)).toToml("emqx.conf"))
+    assert.strictEqual(tree.listeners.tcp.mountpoint, "users/%u/")
+    assert.deepStrictEqual(tree.authorization, { no_match: "deny", sources: [] })
   })
 
   it("emq.conf of EMQ 2.0, whose listeners have no names", () => {
