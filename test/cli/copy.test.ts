@@ -36,7 +36,8 @@ beforeAll(async () => {
   }
   assert.strictEqual(spawnSync(mosquittoPasswd ?? "", ["-c", "-b", at("users"), "ann", "sesame"]).status, 0)
   fs.chmodSync(at("users"), 0o644)
-  fs.writeFileSync(at("password"), "sesame\n")
+  // PowerShell writes files like this.
+  fs.writeFileSync(at("password"), "\uFEFFsesame\r\n", "utf16le")
   fs.writeFileSync(
     at("mosquitto.conf"),
     [

@@ -14,7 +14,7 @@ beforeAll(() => {
 })
 afterAll(() => fs.rmSync(directory, { recursive: true, force: true }))
 
-const passwd = (args: ReadonlyArray<string>, input?: string) =>
+const passwd = (args: ReadonlyArray<string>, input?: string | Buffer) =>
   run(["passwd", ...args], { cwd: directory, ...input === undefined ? {} : { input } })
 const isRoot = process.getuid?.() === 0
 const at = (name: string): string => path.join(directory, name)
@@ -53,6 +53,20 @@ describe("emqttd passwd", () => {
     const removed = await passwd(["-D", "two", "ann"])
     assert.deepStrictEqual([removed.code, removed.stdout], [0, "deleted ann from two\n"])
     assert.deepStrictEqual([...usersOf("two").keys()], ["bob"])
+  })
+
+  it("loses no user when several commands change the file at the same time", async () => {
+    const names = ["ann", "bob", "cyd"]
+    const ended = await Promise.all(names.map((name) => passwd(["--iterations", "600000", "-b", "busy", name, "1"])))
+    const added = names.filter((_, index) => ended[index]?.code === 0)
+    assert.deepStrictEqual([...usersOf("busy").keys()].toSorted(), added)
+  })
+
+  it("refuses a password in another encoding", async () => {
+    for (const input of [Buffer.from("tür\n", "latin1"), Buffer.from("\uFEFFdoor\n", "utf16le")]) {
+      const { code, stderr } = await passwd(["encoded", "ann"], input)
+      assert.deepStrictEqual([code, stderr], [2, "emqttd: the password is not in UTF-8. Nothing was changed.\n"])
+    }
   })
 
   it("keeps the file's owner, group and mode, so that the service can read it", async () => {

@@ -1,14 +1,14 @@
 // `emqttd copy retained`: copies the retained messages of another broker to this node.
 // Invariant: without --replace, a retained message that this node already has stays, because it is newer.
 import { Console, Effect } from "effect"
-import { readFileSync } from "node:fs"
+import { decodePem, decodeText } from "../../config/decodeText.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import type { BrokerPlace } from "../client/BrokerPlace.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
 import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
 
@@ -38,13 +38,10 @@ const addressOf = (text: string, defaultPort: number): { readonly host: string; 
 
 const usage = (line: string) => exitWith(ExitCode.Usage, [`emqttd: ${line}`])
 
-const textOf = (file: string) =>
+const textOf = (file: string, decode = decodeText) =>
   Effect.catch(
-    Effect.try({
-      try: () => readFileSync(file, "utf8"),
-      catch: fileErrorReason
-    }),
-    (reason) => exitWith(ExitCode.InputOutput, [`emqttd: cannot read ${file}: ${reason}`])
+    readTextFile(file, decode),
+    ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: cannot read ${message}`])
   )
 
 const placeOf = Effect.fnUntraced(function* (
@@ -56,7 +53,7 @@ const placeOf = Effect.fnUntraced(function* (
 ) {
   const address = addressOf(text, tls === undefined ? 1883 : 8883)
   if (address === undefined) return yield* usage(`${flag} ${text}: expected HOST or HOST:PORT`)
-  const password = passwordFile === undefined ? undefined : (yield* textOf(passwordFile)).split(/\r?\n/)[0]
+  const password = passwordFile === undefined ? undefined : (yield* textOf(passwordFile)).split("\n")[0]
   const place: BrokerPlace = { ...address, tls, username, password }
   return place
 })
@@ -67,7 +64,7 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
   const { ca, json, replace, to, tls, topic } = asked
   if (!validateTopicFilter(topic)) return yield* usage(`--topic: expected a topic filter, got ${topic}`)
   if (ca !== undefined && !tls) return yield* usage("--ca only works with --tls. Add --tls.")
-  const secured = tls ? { ca: ca === undefined ? undefined : yield* textOf(ca) } : undefined
+  const secured = tls ? { ca: ca === undefined ? undefined : yield* textOf(ca, decodePem) } : undefined
   const from = yield* placeOf("--from", asked.from, secured, asked.user, asked.passwordFile)
   const own = to === undefined ? yield* ownListener(settings) : undefined
   const named = to ?? (own === undefined ? undefined : hostPort(own.host, own.port))

@@ -35,6 +35,8 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
     const onData = (chunk: Uint8Array) => {
       for (const character of decoder.decode(chunk, { stream: true })) {
         if (character === "\n" || character === "\r") return leave(Effect.succeed(line))
+        // The decoder puts U+FFFD in place of bytes that are not UTF-8. No client could log in with such a password.
+        if (character === "\uFFFD") return notGiven("the password is not in UTF-8. Nothing was changed.")
         if (isTerminal && character === "\u0003") return notGiven("interrupted")
         if (isTerminal && character === "\u0004") return onEnd()
         if (isTerminal && (character === "\u007f" || character === "\b")) line = Array.from(line).slice(0, -1).join("")

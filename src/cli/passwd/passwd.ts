@@ -55,9 +55,14 @@ const linesOf = (text: string): Array<string> => {
   return lines
 }
 
+/** Returns undefined if there is no such file. */
 const readLines = Effect.fnUntraced(function* (file: string) {
   const read = yield* Effect.result(readTextFile(file))
-  if (Result.isSuccess(read)) return linesOf(read.success)
+  if (Result.isSuccess(read)) {
+    const lines = linesOf(read.success)
+    const fault = faultIn(file, lines)
+    return fault === undefined ? lines : yield* exitWith(ExitCode.Configuration, [said(fault)])
+  }
   const { message, why } = read.failure
   if (why === "missing") return undefined
   return yield* exitWith(why === "encoding" ? ExitCode.Configuration : ExitCode.InputOutput, [said(message)])
@@ -79,20 +84,28 @@ const faultIn = (file: string, lines: ReadonlyArray<string>): string | undefined
   return undefined
 }
 
-export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
-  const { algorithm, file, iterations, remove, superuser, user } = asked
-  const bad = usageFault(asked)
-  if (bad !== undefined) return yield* exitWith(ExitCode.Usage, [said(bad)])
-  const before = yield* readLines(file)
-  const fault = faultIn(file, before ?? [])
-  if (fault !== undefined) return yield* exitWith(ExitCode.Configuration, [said(fault)])
-  const lines = before ?? []
-  const at = lines.findIndex((line) => userOnLine(line) === user)
-  if (remove) {
-    if (at === -1) return yield* exitWith(ExitCode.Refused, [said(`${file} has no user ${JSON.stringify(user)}`)])
-    yield* write(file, lines.filter((line) => userOnLine(line) !== user))
-    return yield* Console.log(`deleted ${user} from ${file}`)
+const textOf = (lines: ReadonlyArray<string>): string => lines.map((line) => `${line}\n`).join("")
+
+const withoutUser = Effect.fnUntraced(function* ({ file, user }: PasswdAsked) {
+  const lines = (yield* readLines(file)) ?? []
+  const others = lines.filter((line) => userOnLine(line) !== user)
+  if (others.length === lines.length) {
+    return yield* exitWith(ExitCode.Refused, [said(`${file} has no user ${JSON.stringify(user)}`)])
   }
+  return { text: textOf(others), report: `deleted ${user} from ${file}` }
+})
+
+const withLine = Effect.fnUntraced(function* ({ file, user }: PasswdAsked, line: string) {
+  const lines = yield* readLines(file)
+  if (lines === undefined) return { text: textOf([line]), report: `added ${user} to the new file ${file}` }
+  const at = lines.findIndex((other) => userOnLine(other) === user)
+  return at === -1
+    ? { text: textOf([...lines, line]), report: `added ${user} to ${file}` }
+    : { text: textOf(lines.with(at, line)), report: `changed the password of ${user} in ${file}` }
+})
+
+const makeLine = Effect.fnUntraced(function* (asked: PasswdAsked) {
+  const { algorithm, iterations, superuser, user } = asked
   const password = asked.password ?? (yield* askPassword(user).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Usage, [said(message)]))
   ))
@@ -100,16 +113,17 @@ export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
   const hash = yield* hashPassword(algorithm, new TextEncoder().encode(password), iterations).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Crash, [said(message)]))
   )
-  const line = `${user}:${formatPasswordHash(hash)}${superuser ? ":superuser" : ""}`
-  yield* write(file, at === -1 ? [...lines, line] : lines.map((other, index) => index === at ? line : other))
-  yield* Console.log(
-    at === -1
-      ? `added ${user} to ${before === undefined ? "the new file " : ""}${file}`
-      : `changed the password of ${user} in ${file}`
-  )
+  return `${user}:${formatPasswordHash(hash)}${superuser ? ":superuser" : ""}`
 })
 
-const write = (file: string, lines: ReadonlyArray<string>) =>
-  replaceFile(file, lines.map((line) => `${line}\n`).join("")).pipe(
-    Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [said(message)]))
+export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
+  const bad = usageFault(asked)
+  if (bad !== undefined) return yield* exitWith(ExitCode.Usage, [said(bad)])
+  // Reports a faulty file before the user types a password. The file may change meanwhile, so `change` reads it again.
+  yield* readLines(asked.file)
+  const change = asked.remove ? withoutUser(asked) : withLine(asked, yield* makeLine(asked))
+  const { report } = yield* replaceFile(asked.file, change).pipe(
+    Effect.catchTag("FileNotReplaced", ({ message }) => exitWith(ExitCode.InputOutput, [said(message)]))
   )
+  yield* Console.log(report)
+})

@@ -41,18 +41,28 @@ const takeOwnerAndMode = async (file: string, handle: FileHandle): Promise<void>
   await handle.chmod(former.mode & 0o777)
 }
 
-export const replaceFile = Effect.fnUntraced(function* (named: string, text: string) {
+/**
+ * Writes the `text` that `change` returns. `change` must read the file itself: while it runs, the file FILE.new keeps
+ * other processes out.
+ */
+export const replaceFile = Effect.fnUntraced(function* <A extends { readonly text: string }, E, R>(
+  named: string,
+  change: Effect.Effect<A, E, R>
+) {
   // If the name is a symbolic link, replace the file that it points to and keep the link.
   const file = yield* Effect.orElseSucceed(attempt(named, () => realpath(named)), () => named)
   const fresh = `${file}.new`
   const handle = yield* attempt(file, () => open(fresh, "wx", 0o600))
-  yield* attempt(file, async () => {
-    await handle.writeFile(text)
-    await takeOwnerAndMode(file, handle)
-    await handle.sync()
-  }).pipe(
+  return yield* change.pipe(
+    Effect.tap(({ text }) =>
+      attempt(file, async () => {
+        await handle.writeFile(text)
+        await takeOwnerAndMode(file, handle)
+        await handle.sync()
+      })
+    ),
     Effect.ensuring(Effect.promise(() => handle.close())),
-    Effect.andThen(attempt(file, () => rename(fresh, file))),
+    Effect.tap(attempt(file, () => rename(fresh, file))),
     Effect.onError(() => Effect.promise(() => rm(fresh, { force: true })))
   )
 })
