@@ -89,7 +89,7 @@ download() { # name, file
   esac
 }
 
-sha256() {
+checksum_of() { # file
   if command -v sha256sum >/dev/null; then
     sha256sum "$1" | cut -d' ' -f1
   elif command -v shasum >/dev/null; then
@@ -165,7 +165,7 @@ line=$(grep -E "^[0-9a-f]{64}  emqttd-${version:-[0-9][0-9A-Za-z.-]*}-$platform\
 [ -n "$line" ] || fail "$from has no emqttd ${version:+$version }for $platform"
 archive=${line#*  }
 download "$archive" "$folder/$archive"
-got=$(sha256 "$folder/$archive")
+got=$(checksum_of "$folder/$archive")
 [ "$got" = "${line%%  *}" ] || fail "$archive: the checksum is wrong (expected ${line%%  *}, got $got). Nothing was installed. Try again"
 verify_provenance "$folder/$archive"
 

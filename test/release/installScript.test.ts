@@ -147,6 +147,24 @@ describe("scripts/install.sh", () => {
     )
   })
 
+  it("uses the command sha256 of FreeBSD where there is no sha256sum", () => {
+    const bin = path.join(folder, "bin")
+    const placeOf = (tool: string) => spawnSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).stdout.trim()
+    fs.mkdirSync(bin)
+    for (const tool of "chmod cp cut grep gzip head mkdir mktemp mv rm tar uname".split(" ")) {
+      fs.symlinkSync(placeOf(tool), path.join(bin, tool))
+    }
+    fs.writeFileSync(path.join(bin, "sha256"), `#!/bin/sh\n${placeOf("sha256sum")} "$2" | cut -c1-64\n`, {
+      mode: 0o755
+    })
+    const { status, stderr } = spawnSync("/bin/sh", [script, "--prefix", prefix, "--from", from], {
+      encoding: "utf8",
+      env: { PATH: bin }
+    })
+    assert.deepStrictEqual([status, stderr], [0, ""])
+    assert.strictEqual(installed(), "emqttd 1.0.0\n")
+  })
+
   it("does not take an old release under a new name", () => {
     publish("5.0.0", "echo emqttd 4.0.0")
     const { status, stderr } = install("--from", from)
