@@ -24,7 +24,7 @@ import { VerifiedCache } from "./VerifiedCache.ts"
 
 export type { Verdict } from "./Authenticator.ts"
 
-/** The answer takes time. It comes through `done`, once, unless it is cancelled. */
+/** The answer takes time. The chain calls `done` once with it, unless the caller cancels. */
 export interface Awaited {
   readonly _tag: "Awaited"
   readonly cancel: () => void
@@ -49,7 +49,7 @@ export interface AuthenticationOptions extends
   readonly guard: FailureGuard
   /** Shared by all chains of a node, so `maxWaiting` limits them together. Without it the chain counts alone. */
   readonly load?: { waiting: number }
-  /** Milliseconds since 1970. */
+  /** The broker's clock, in milliseconds. */
   readonly now: () => number
   /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void

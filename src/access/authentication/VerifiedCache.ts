@@ -36,7 +36,8 @@ export class VerifiedCache {
     return undefined
   }
 
-  put(key: string, verdict: Verdict, now: number): void {
+  /** `now` is a time of the broker's clock, but the expiry of a verdict is a time of the system clock. */
+  put(key: string, verdict: Verdict, now: number, systemTime = Date.now()): void {
     if (this.capacity === 0 || verdict._tag !== "Allow") return
     this.entries.delete(key)
     if (this.entries.size >= this.capacity) {
@@ -45,7 +46,8 @@ export class VerifiedCache {
         break
       }
     }
-    this.entries.set(key, { verdict, until: Math.min(now + this.ttlMillis, verdict.expiresAt ?? Infinity) })
+    const validMillis = (verdict.expiresAt ?? Infinity) - systemTime
+    this.entries.set(key, { verdict, until: now + Math.min(this.ttlMillis, validMillis) })
   }
 
   clear(): void {

@@ -1,9 +1,10 @@
 // One HTTP service that is asked about clients, with limits for the number of requests, the time and size of an answer,
 // and a breaker. Invariants: redirects are not followed. The text of an answer is never logged. A failed request counts
 // as no answer.
-import { Clock, Effect, Exit, Semaphore, Stream } from "effect"
+import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { Counters } from "../../metrics/Counters.ts"
+import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { fetchTrusting, type Trusting } from "../../platform/fetchAuthority.ts"
 import { isNearby } from "../addresses.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
@@ -95,7 +96,7 @@ export class HttpBackend {
   }
 
   private guarded(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, AuthenticatorFailure> {
-    return Effect.flatMap(Clock.currentTimeMillis, (now) => {
+    return Effect.flatMap(monotonicMillis, (now) => {
       const { breaker, options: { counters, name, timeoutMillis } } = this
       if (!breaker.admits(now)) {
         counters.http_backend_refused_total++
@@ -107,7 +108,7 @@ export class HttpBackend {
         orElse: () => Effect.fail(`no answer in ${timeoutMillis} ms`)
       })
       return Effect.onExit(answered, (exit) =>
-        Effect.map(Clock.currentTimeMillis, (then) => {
+        Effect.map(monotonicMillis, (then) => {
           if (Exit.isSuccess(exit)) return breaker.succeeded()
           const [reason] = exit.cause.reasons.filter((one) => one._tag === "Fail")
           if (reason === undefined) return breaker.abandoned()

@@ -24,12 +24,12 @@ const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
   expiresAt: undefined
 })
 
-/**
- * Returns a text that says what is wrong, if the answer has a fault. Statuses that mean a failure are handled before.
- */
-export const verdictOf = ({ body, isJson, status }: HttpAnswer): HttpVerdict | string => {
+/** Returns the verdict, or a text that says what is wrong. HttpBackend has handled the statuses that mean a failure. */
+export const verdictOf = ({ body: given, isJson, status }: HttpAnswer): HttpVerdict | string => {
   if (status >= 400) return plain("deny")
-  if (isJson && body.trim() !== "") {
+  // This also removes a byte-order mark.
+  const body = given.trim()
+  if (isJson || looksModern(body)) {
     if (!isShallowJson(body)) return `the JSON answer is nested deeper than ${deepestJson} levels`
     const answer = parseBoundedJson(body)
     // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
@@ -48,6 +48,10 @@ export const verdictOf = ({ body, isJson, status }: HttpAnswer): HttpVerdict | s
  * counts.
  */
 const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
+
+/** Services often send JSON with another content type, such as PHP's text/html. Their "deny" must still count. */
+const looksModern = (body: string): boolean =>
+  body.startsWith("{") && /"result"\s*:\s*"(?:allow|deny|ignore)"/.test(body)
 
 const wordOf = (body: string): HttpVerdict["result"] => {
   const text = body.trim().toLowerCase()

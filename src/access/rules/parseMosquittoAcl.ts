@@ -73,6 +73,10 @@ const readwrite: Grant["access"] = { effect: "allow", action: "pubsub" }
 const grantOf = (rest: string): Grant | string => {
   const [, first = "", second = ""] = /^([^ ]*) *(.*)$/s.exec(rest) ?? []
   if (first === "") return "no topic filter"
+  // Otherwise "deny", a tab and a filter would be read as one filter, and the denial would disappear.
+  if (/^(?:(?:read|write|readwrite|deny) *)?[^\S ]/.test(rest)) {
+    return "a tab or a special space stands before the filter. Use an ordinary space."
+  }
   if (second === "") return judged(readwrite, first)
   const access = words.get(first)
   return access === undefined

@@ -58,7 +58,9 @@ describe("VerifiedCache", () => {
   it("remembers for its time, so many, the oldest goes first; never longer than the answer holds", () => {
     const cache = new VerifiedCache(2, 100)
     cache.put("a", allowed, 0)
-    cache.put("b", { ...allowed, expiresAt: 50 }, 10)
+    // The system clock is 7 s ahead of the clock of the broker.
+    cache.put("b", { ...allowed, expiresAt: 7_050 }, 10, 7_010)
+    assert.isDefined(cache.get("b", 49))
     assert.strictEqual(cache.get("a", 99), allowed)
     assert.isUndefined(cache.get("a", 100))
     assert.isUndefined(cache.get("b", 50))

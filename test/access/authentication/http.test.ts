@@ -57,6 +57,10 @@ describe("the authenticator http", () => {
           [204, "", "Allow bob"],
           [200, "ignore", "Ignore"],
           [200, "deny", "Deny 134 http: the service denies it"],
+          [200, `{"result": "deny"}`, "Deny 134 http: the service denies it"],
+          [200, `\uFEFF{"result":"ignore"}`, "Ignore"],
+          [200, `{"result":"allow","user_name":"Bob"}`, "Allow Bob"],
+          [200, `{"result":"ok"}`, "Allow bob"],
           [400, "", "Deny 134 http: the service denies it"],
           [401, "", "Deny 134 http: the service denies it"],
           [403, "ignore", "Deny 134 http: the service denies it"],
@@ -210,6 +214,30 @@ describe("the authenticator http", () => {
         yield* asking(given)
         assert.strictEqual(server.asked.at(-1)?.body, `clientid=c1&username=${expected}`)
       }
+    }))
+
+  it.effect("super_req gets the name that the service has answered, not the one that the client claims", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      const { asking } = yield* httpLink({ authReq: `${server.url}/auth`, superReq: `${server.url}/super` })
+      server.reply = ({ body, url }) =>
+        url === "/auth"
+          ? { type: "application/json", body: `{"result":"allow","user_name":"ann"}` }
+          : { status: body.endsWith("username=root") ? 200 : 403 }
+      assert.deepInclude(yield* asking({ userName: "root" }), { userName: "ann", superuser: false })
+    }))
+
+  it.effect("the pause after failures ends in time although the system clock was set back", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      server.reply = () => ({ status: 500 })
+      const { ask } = yield* httpLink({ authReq: server.url, breakerFailures: 1, breakerRestMillis: 10_000 })
+      yield* TestClock.setTime(3_600_000)
+      assert.strictEqual(yield* ask(), "auth_http: status 500")
+      server.reply = () => ({})
+      yield* TestClock.setTime(0)
+      yield* TestClock.adjust("10 seconds")
+      assert.strictEqual(yield* ask(), "Allow bob")
     }))
 
   it.effect("who gives neither name nor password, and values that cannot be asked about", () =>

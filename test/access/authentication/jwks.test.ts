@@ -81,6 +81,20 @@ describe("keys of a URL", () => {
       assert.strictEqual(yield* ask(first), "Deny 134 jwt: no key for this token (kid, alg)")
     }))
 
+  it.effect("a new key is found although the system clock was set back", () =>
+    Effect.gen(function* () {
+      const server = yield* TestServer.start()
+      const [one, two] = [yield* newKey("one"), yield* newKey("two")]
+      server.reply = () => published(one)
+      const { ask } = yield* remote(server)
+      yield* TestClock.setTime(3_600_000)
+      assert.strictEqual(yield* ask(yield* tokenOf(one)), "Allow bob")
+      server.reply = () => published(two)
+      yield* TestClock.setTime(0)
+      yield* TestClock.adjust("31 seconds")
+      assert.strictEqual(yield* ask(yield* tokenOf(two)), "Allow bob")
+    }))
+
   it.effect("a flood of unknown kids asks once in 30 s, and those with a good token notice nothing", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()

@@ -100,6 +100,12 @@ describe("acl.config", () => {
 })
 
 describe("Mosquitto's acl_file", () => {
+  it.each(["\t", " \t", "\u00a0"])("does not take %j after deny for a part of the filter", (space) => {
+    assert.deepStrictEqual(faultsOf("mosquitto", `topic deny${space}secret/#\ntopic read living room/#`), [
+      "1: topic: a tab or a special space stands before the filter. Use an ordinary space."
+    ])
+  })
+
   it("tells all faults at once, each with its line", () => {
     assert.deepStrictEqual(
       faultsOf(

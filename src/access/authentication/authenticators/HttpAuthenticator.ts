@@ -52,20 +52,13 @@ export class HttpAuthenticator implements Authenticator {
       if (result === "deny") return Effect.succeed(denied("the service denies it"))
       const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
       if (typeof rules === "string") return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules}`))
+      // The name in the answer comes first. The client's own name counts only if auth_req has asked about it.
+      const checked = userName ?? (this.asksName ? credentials.userName : undefined)
       return Effect.map(
         superuser
           ? Effect.succeed(true)
-          // If auth_req did not contain the user name, the name is only a claim of the client.
-          : this.isSuperuser(
-            this.asksName ? values : { ...values, userName: checkedUserName(credentials, { userName }) ?? "" }
-          ),
-        (isSuperuser): Answer => ({
-          _tag: "Allow",
-          superuser: isSuperuser,
-          userName: userName ?? (this.asksName ? credentials.userName : undefined),
-          rules,
-          expiresAt
-        })
+          : this.isSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) ?? "" }),
+        (isSuperuser): Answer => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
       )
     })
   }

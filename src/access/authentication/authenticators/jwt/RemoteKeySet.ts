@@ -2,8 +2,9 @@
 // while the set is fetched again. An unknown key causes a new fetch, at most once in `cooldownMillis`, however often
 // clients ask.
 // Invariants: there is one request at a time, and keys older than `maxAgeMillis` verify nothing.
-import { Clock, Deferred, Effect } from "effect"
+import { Deferred, Effect } from "effect"
 import type { JWSHeaderParameters } from "jose"
+import { monotonicMillis } from "../../../../otp/monotonicMillis.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../../Authenticator.ts"
 import { FixedKeySet, type KeySet, NoKey, parseKeySet, type VerifyingKey } from "./KeySet.ts"
 
@@ -32,7 +33,7 @@ export class RemoteKeySet implements KeySet {
   keyFor(header: JWSHeaderParameters): Effect.Effect<VerifyingKey, NoKey | AuthenticatorFailure> {
     return Effect.gen({ self: this }, function* () {
       const { cooldownMillis, maxAgeMillis, refreshMillis } = this.options
-      const now = yield* Clock.currentTimeMillis
+      const now = yield* monotonicMillis
       if (now - this.fetchedAt > maxAgeMillis) this.keys = undefined
       const mayTry = this.underWay !== undefined || now - this.triedAt >= cooldownMillis
       const { keys } = this
