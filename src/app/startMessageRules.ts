@@ -2,9 +2,9 @@
 // have; after that they attach to their sessions, before clients can publish. The code of the rules is loaded only if
 // the settings have one.
 import { Effect, type Scope } from "effect"
-import { isRuleZone } from "../config/ruleNames.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { MessageRules } from "../messageRules/MessageRules.ts"
+import { RuleSessions } from "../messageRules/RuleSessions.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
@@ -34,6 +34,7 @@ export const prepareMessageRules = Effect.fn("prepareMessageRules")(function* (
     onCrash
   })
   const fork = Effect.runForkWith(yield* Effect.context<never>())
+  const ruleSessions = new RuleSessions(sessions)
   let current: MessageRules | undefined
   yield* Effect.addFinalizer(() => current?.stop ?? Effect.void)
   const load = Effect.gen(function* () {
@@ -42,6 +43,7 @@ export const prepareMessageRules = Effect.fn("prepareMessageRules")(function* (
     const made = new MessageRules({
       services,
       sessions,
+      ruleSessions,
       supervisor,
       // The callers go on in a turn of their own, so a sink that answers at once cannot fill the stack.
       run: (effect, done) =>
@@ -59,10 +61,7 @@ export const prepareMessageRules = Effect.fn("prepareMessageRules")(function* (
     return made
   })
   /** The store may have sessions of rules that are not in the settings any more. */
-  const hasFormerRules = (): boolean => {
-    for (const { services: { zone } } of sessions.all()) if (isRuleZone(zone)) return true
-    return false
-  }
+  const hasFormerRules = (): boolean => ruleSessions.all().length > 0
   if (settings.message_rules.length > 0) current = yield* load
   return {
     get current() {

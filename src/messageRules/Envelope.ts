@@ -3,13 +3,10 @@
 import { Buffer } from "node:buffer"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
-import { isMap, jsonOf, newMap, parseJson, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { isMap, jsonOf, newMap, parseOwnJson, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Envelope {
-  /**
-   * Stays the same if the result is written again, so the target can remove duplicates. It is `${id}` in templates for SQL
-   * databases and HTTP. Other sinks have it only if SELECT names it.
-   */
+  /** Stays the same if the result is written again, so the target can remove duplicates. */
   readonly id: string
   /** The client id of the publisher. The results of one client stay in order. */
   readonly clientId: string
@@ -18,6 +15,10 @@ export interface Envelope {
   readonly hops: number
   readonly fields: ValueMap
 }
+
+/** What templates read: `${id}` is there even if SELECT does not name it, but `${.}` has only what SELECT names. */
+export const templateFields = ({ fields, id }: Envelope): ValueMap =>
+  Object.hasOwn(fields, "id") ? fields : Object.defineProperty({ ...fields }, "id", { value: id })
 
 /** No client can subscribe to it, because the message is never routed. */
 const resultTopic = new TopicName("rule/result", 2)
@@ -34,7 +35,7 @@ export const sealed = ({ clientId, fields, hops, id, topic }: Envelope, now: num
   })
 
 /** Bytes that are not a result become an empty one, so that they do not stop the others. */
-export const opened = (payload: Buffer): Envelope => envelopeOf(parseJson(payload.toString("utf8")) ?? null)
+export const opened = (payload: Buffer): Envelope => envelopeOf(parseOwnJson(payload.toString("utf8")) ?? null)
 
 export const envelopeOf = (value: Value): Envelope => {
   const { clientId, fields = null, hops, id, topic } = isMap(value) ? value : newMap()

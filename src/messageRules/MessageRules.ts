@@ -3,36 +3,39 @@
 // nothing for the others.
 import { Effect, Exit, type Fiber, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { isRuleZone, ruleClientId, ruleZone } from "../config/ruleNames.ts"
+import { ruleZone } from "../config/ruleNames.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
-import { Answer, brokerSource } from "../publish/Source.ts"
+import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import { readRule } from "./checkRules.ts"
-import type { Envelope } from "./Envelope.ts"
+import { sealed } from "./Envelope.ts"
 import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
 import { messageColumns } from "./messageColumns.ts"
 import { openSink } from "./openSink.ts"
 import { republishing } from "./republish.ts"
-import { ResultReader } from "./ResultReader.ts"
 import { ResultWriter } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
-import { RuleSession } from "./RuleSession.ts"
+import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
+import type { RuleSession } from "./RuleSession.ts"
+import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import { type RefusedResult, SetAside } from "./SetAside.ts"
 import type { SinkFailed, Writer } from "./Sink.ts"
 import { type Columns, JsonMemo } from "./sql/Scope.ts"
+import { topicFiltersOf } from "./topicSources.ts"
 
 export interface MessageRulesParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
+  readonly ruleSessions: RuleSessions
   readonly supervisor: Supervisor
   readonly run: <A, E>(effect: Effect.Effect<A, E>, done: (result: A | E) => void) => Fiber.Fiber<unknown, unknown>
 }
@@ -40,15 +43,13 @@ export interface MessageRulesParts {
 /** One rule with its way to the sink. */
 interface Active {
   readonly rule: RunningRule
-  readonly clientId: string
   readonly sink: SinkSettings | undefined
-  reader: ResultReader | undefined
+  readers: RuleReaders | undefined
   writer: ResultWriter | undefined
   scope: Scope.Closeable | undefined
   /** Undefined: the sink takes results. */
   trouble: string | undefined
   fault: string | undefined
-  readonly waiting: WaitingMessages
 }
 
 /** So many batches for each connection of the sink are out of the session at a time, but at most `mostOut` results. */
@@ -57,7 +58,6 @@ const mostOut = 20_000
 /** Results that are out do not count for `queue_messages`. So they may be at most this part of it. */
 const partOut = 0.1
 const storePatienceMillis = 1_000
-const keptMillis = 7 * 24 * 3_600_000
 /** Messages that wait for an answer of the access rules or a plugin, for all rules that publish again. */
 const publishCapacity = 100_000
 
@@ -85,32 +85,39 @@ export class MessageRules {
   private lastMessage: Message | undefined
   private lastColumns: Columns | undefined
   private readonly json = new JsonMemo()
-  private serial = 0
+  private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
+  /** The hops of the message that is being routed. A plugin may have put another object in its place. */
+  private currentHops = 0
 
-  /** Call this before sessions are restored, because it says which kind of session rules have. */
   constructor(parts: MessageRulesParts) {
     this.parts = parts
-    const { services, sessions } = parts
+    const { ruleSessions, services } = parts
     this.setAside = new SetAside(services.journal)
-    this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, publishCapacity)
-    sessions.makers.set("rule", (clientId, zoned, owner) => {
-      const name = zoned.zone.slice(ruleZone("").length)
-      return new RuleSession(
-        clientId,
-        zoned,
-        owner,
-        () => this.active.get(name)?.rule,
-        (rule, message) => this.resultsOf(rule, message)
-      )
-    })
+    const publish = (message: Message, source: Source) => {
+      this.currentHops = this.hops.get(message) ?? 0
+      try {
+        return services.publish(message, source)
+      } finally {
+        this.currentHops = 0
+      }
+    }
+    this.queue = new PublishQueue(
+      { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) },
+      { ...brokerSource, answer: Answer.ReasonCode },
+      publishCapacity
+    )
+    ruleSessions.resultsOf = (session, message) => this.resultsOf(session, message)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
   /** All rules that match a message run in one call of the router, so they share its fields. */
-  private resultsOf(rule: RunningRule, message: Message): ReadonlyArray<Envelope> {
-    const { scheduler } = this.parts.services
-    return rule.resultsOf(this.columnsOf(message), this.hops.get(message) ?? 0, scheduler.now, this.json)
+  private resultsOf({ clientId, ruleName }: RuleSession, message: Message): ReadonlyArray<Message> {
+    const active = this.active.get(ruleName)
+    if (active?.readers?.clientId !== clientId) return []
+    const { rule } = active
+    if (!rule.settings.enabled || !rule.isAbout(message)) return []
+    return rule.resultsOf(this.columnsOf(message), this.currentHops, this.parts.services.scheduler.now, this.json)
   }
 
   private columnsOf(message: Message): Columns {
@@ -143,17 +150,23 @@ export class MessageRules {
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
       columnsOf: (message) => this.columnsOf(message),
+      isRuleSession: (clientId) => this.parts.ruleSessions.get(clientId) !== undefined,
+      factsOf: (clientId) => {
+        const { client = null, userName = null } = sessions.get(clientId) ?? {}
+        return {
+          username: client?.subject.userName ?? userName,
+          peerhost: client?.subject.address ?? null,
+          connected_at: client === null ? null : Math.round(scheduler.clock.toSystemTime(client.connectedAt))
+        }
+      },
       tell: (event, columns) => {
         const id = newMessageId()
         const withId = {
           names: ["id", ...columns.names],
           get: (name: string) => name === "id" ? id : columns.get(name)
         }
-        for (const { clientId } of byEvent.get(event) ?? []) {
-          const session = sessions.get(clientId)
-          if (session instanceof RuleSession) {
-            session.deliverEvent((rule) => rule.resultsOf(withId, 0, scheduler.now, this.json))
-          }
+        for (const active of byEvent.get(event) ?? []) {
+          this.sessionOf(active)?.keep(active.rule.resultsOf(withId, 0, scheduler.now, this.json))
         }
       }
     })
@@ -186,7 +199,9 @@ export class MessageRules {
       if (typeof parsed === "string") return parsed
       const present = this.active.get(one.name)
       const sink = settings.sinks.find(({ name }) => name === one.sink)
-      if (present !== undefined && isSame(present, one, sink)) {
+      const topicFilters = topicFiltersOf(parsed.sources, settings.bridges)
+      const hasSameTopics = isDeepStrictEqual(present?.readers?.parts.topicFilters, topicFilters)
+      if (present !== undefined && hasSameTopics && isSame(present, one, sink)) {
         // The operator may have mended the target.
         present.writer?.tryNow()
         return undefined
@@ -194,14 +209,12 @@ export class MessageRules {
       const rule = present?.rule ?? new RunningRule(one, parsed)
       const active: Active = {
         rule,
-        clientId: this.clientIdOf(one),
         sink,
-        reader: undefined,
+        readers: undefined,
         writer: undefined,
         scope: undefined,
         trouble: undefined,
-        fault: undefined,
-        waiting: new WaitingMessages()
+        fault: undefined
       }
       const writer = yield* this.writerOf(active, one, sink)
       if (typeof writer === "string") {
@@ -213,31 +226,40 @@ export class MessageRules {
       }
       rule.change(one, parsed)
       if (present !== undefined) yield* this.endWriter(present)
-      this.active.set(one.name, active)
       active.writer = new ResultWriter(sink ?? sinkOfRepublish, writer, this.parts.run, {
         written: (taken) => {
           rule.tally.written += taken.length
-          active.reader?.done(taken)
+          for (const { done } of taken) done()
         },
         refused: (taken, reason) => {
           const { log } = this.parts.services
-          rule.tally.setAside++
           rule.tally.discarded += this.setAside.add(one.name, { result: taken.result, reason, at: Date.now() })
           log.warning("message rule: the sink refuses a result, which is set aside", { rule: one.name, reason })
-          active.reader?.done([taken])
+          taken.done()
         },
         expired: (taken) => {
           const drops = this.parts.services.zoneDrops.of(ruleZone(one.name))
-          for (const _ of taken) countDrop(drops, "expired")
-          active.reader?.done(taken)
+          for (const { done } of taken) {
+            countDrop(drops, "expired")
+            done()
+          }
         },
         troubled: (reason, retryMillis) => this.troubled(active, reason, retryMillis)
       })
+      const { batchSize, poolSize } = active.writer.settings
+      active.readers = new RuleReaders({
+        ...this.parts,
+        services: zonedConnectionServices(this.parts.services, settings, ruleZone(one.name)),
+        rule: one,
+        topicFilters,
+        window: Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut)),
+        take: (taken) => active.writer?.push(taken)
+      }, present?.readers)
+      this.active.set(one.name, active)
       // The new reader takes the session over. If the old one left it before, results in memory would be lost.
-      const session = this.parts.sessions.get(active.clientId)
-      if (session instanceof RuleSession) session.outliveReader()
-      yield* this.read(active, settings, parsed.sources)
-      present?.reader?.stop()
+      present?.readers?.retire()
+      yield* active.readers.start
+      present?.readers?.stop()
       return undefined
     })
   }
@@ -280,47 +302,9 @@ export class MessageRules {
 
   // --- sessions ----------------------------------------------------------------------------------------------------
 
-  /** Each node has a session of its own, because it runs the rules on the messages of its own publishers. */
-  private clientIdOf({ keep, name }: MessageRuleSettings): string {
-    return ruleClientId(name, keep, this.parts.services.settings.node.name)
-  }
-
-  /** Attaches to the session, and again when the connection to it has ended. Finishes when it is there. */
-  private read(active: Active, settings: Settings, sources: ReadonlyArray<string>): Effect.Effect<void> {
-    const { services, sessions, supervisor } = this.parts
-    const { keep, name, queueMessages } = active.rule.settings
-    const { batchSize, poolSize } = active.writer?.settings ?? sinkOfRepublish
-    return Effect.callback<void>((resume) => {
-      const again = (reason: string): void => {
-        resume(Effect.void)
-        if (this.active.get(name) !== active || active.reader === undefined) return
-        services.log.warning("message rule: its session is not available", { rule: name, reason })
-        active.reader = undefined
-        setTimeout(() => {
-          if (this.active.get(name) === active) this.parts.run(this.read(active, settings, sources), () => {})
-        }, 1_000)
-      }
-      const reader = active.reader = new ResultReader({
-        services: zonedConnectionServices(services, settings, ruleZone(name)),
-        sessions,
-        clientId: active.clientId,
-        userName: "",
-        subscriptions: sources.filter((source) => !isEventSource(source)).map((source) => ({
-          topicFilter: `$local/${source}`,
-          qos: 2,
-          noLocal: false,
-          retainAsPublished: true,
-          retainHandling: 2
-        })),
-        ...(keep ? {} : { expiryMillis: 0 }),
-        window: Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(queueMessages * partOut)),
-        take: (taken) => active.writer?.push(taken),
-        opened: () => resume(Effect.void),
-        ended: again
-      })
-      const id = `${active.clientId} ${++this.serial}`
-      supervisor.startChild({ id, kind: "worker", restart: "temporary", start: reader })
-    })
+  /** The session that gets the new results. A rule that could not start has none. */
+  private sessionOf({ readers }: Active): RuleSession | undefined {
+    return readers === undefined ? undefined : this.parts.ruleSessions.get(readers.clientId)
   }
 
   /**
@@ -329,9 +313,8 @@ export class MessageRules {
    */
   private retireSessions(settings: Settings): Effect.Effect<void> {
     const { services, sessions, supervisor } = this.parts
-    const known = new Set(settings.message_rules.map((one) => this.clientIdOf(one)))
-    const left = [...sessions.all()].filter(({ clientId, expiryMillis, services: { zone } }) =>
-      isRuleZone(zone) && !known.has(clientId) && expiryMillis === Infinity
+    const left = this.parts.ruleSessions.all().filter(({ expiryMillis, ruleName }) =>
+      expiryMillis === Infinity && !settings.message_rules.some(({ name }) => name === ruleName)
     )
     return Effect.forEach(left, ({ clientId, services: { zone } }) =>
       Effect.callback<void>((resume) => {
@@ -342,7 +325,7 @@ export class MessageRules {
           clientId,
           userName: "",
           subscriptions: [],
-          expiryMillis: keptMillis
+          expiryMillis: retiredMillis
         }
         openSession(parts, supervisor, () => resume(Effect.void))
       }), { discard: true })
@@ -350,9 +333,7 @@ export class MessageRules {
 
   private end(active: Active): Effect.Effect<void> {
     return Effect.suspend(() => {
-      const { reader } = active
-      active.reader = undefined
-      reader?.stop()
+      active.readers?.stop()
       return this.endWriter(active)
     })
   }
@@ -377,12 +358,11 @@ export class MessageRules {
   retry(name: string): number | undefined {
     const active = this.active.get(name)
     if (active === undefined) return undefined
-    const session = this.parts.sessions.get(active.clientId)
-    // A rule that could not start has no session. Its refused results stay.
-    if (!(session instanceof RuleSession)) return 0
+    const session = this.sessionOf(active)
+    if (session === undefined) return 0
     const refused = this.setAside.of(name)
     for (const { result } of refused) {
-      session.again(active.rule, result)
+      session.keep([sealed(result, this.parts.services.scheduler.now, active.rule.settings.maxAgeMillis)])
       this.setAside.remove(name, result.id)
     }
     return refused.length
@@ -401,9 +381,7 @@ export class MessageRules {
 
   /** Completes when `list` knows the ages of all results that wait, or after a second without an answer of the store. */
   get readWaiting(): Effect.Effect<void> {
-    const reads = [...this.active.values()].map(({ clientId, waiting }) =>
-      waiting.read(this.parts.sessions.get(clientId))
-    )
+    const reads = this.parts.ruleSessions.all().map((session) => this.waitingIn(session).read(session))
     return Effect.all(reads, { concurrency: "unbounded", discard: true }).pipe(
       Effect.timeoutOption(storePatienceMillis),
       Effect.asVoid
@@ -414,7 +392,13 @@ export class MessageRules {
     return [...this.active.values()].map((active) => this.statusOf(active))
   }
 
-  private statusOf({ clientId, fault, rule: { settings, tally }, trouble, waiting }: Active): RuleStatus {
+  private waitingIn(session: RuleSession): WaitingMessages {
+    const waiting = this.waiting.get(session) ?? new WaitingMessages()
+    this.waiting.set(session, waiting)
+    return waiting
+  }
+
+  private statusOf({ fault, rule: { settings, tally }, trouble }: Active): RuleStatus {
     const state = fault !== undefined
       ? "faulty"
       : !settings.enabled
@@ -422,8 +406,10 @@ export class MessageRules {
       : trouble === undefined
       ? "running"
       : "troubled"
-    const { oldestMillis, queuedBytes, queuedMessages } = waiting.look(this.parts.sessions.get(clientId))
-    const { discarded, ...counts } = tally
+    const waiting = this.parts.ruleSessions.all().filter(({ ruleName }) => ruleName === settings.name)
+      .map((session) => this.waitingIn(session).look(session))
+    const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
+    const { discarded, tooLarge, ...counts } = tally
     return {
       name: settings.name,
       state,
@@ -433,11 +419,12 @@ export class MessageRules {
       setAside: this.setAside.count(settings.name),
       dropped: {
         ...this.parts.services.zoneDrops.of(ruleZone(settings.name)),
-        ...(discarded === 0 ? {} : { discarded })
+        ...(discarded === 0 ? {} : { discarded }),
+        ...(tooLarge === 0 ? {} : { too_large: tooLarge })
       },
-      stored: queuedMessages,
-      storedBytes: queuedBytes,
-      oldestMillis
+      stored: waiting.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0),
+      storedBytes: waiting.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0),
+      oldestMillis: ages.length === 0 ? undefined : Math.max(...ages)
     }
   }
 }

@@ -1,5 +1,5 @@
-// Takes the results of a rule out of its session and hands them on. A result stays in the session until `done` is called
-// with it, also over a restart of the broker. Invariant: at most `window` results are out at a time.
+// Takes the results of a rule out of its session and hands them on. A result stays in the session until its `done` is
+// called, also over a restart of the broker. Invariant: at most `window` results are out at a time.
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { Delivery } from "../mqtt/Delivery.ts"
@@ -10,9 +10,12 @@ import { reasonName } from "../mqtt/ReasonCode.ts"
 import type { OutletSocket } from "../session/outgoing/Outlet.ts"
 import { type Envelope, opened } from "./Envelope.ts"
 
-/** A result with its packet identifier in the session. */
+/** A result that has left its session for the sink. */
 export interface Taken {
-  readonly packetIdentifier: number
+  /** The result is written or set aside, and its session forgets it. Does nothing once the reader has ended. */
+  readonly done: () => void
+  /** Its size in the session. */
+  readonly bytes: number
   readonly result: Envelope
   /** By `performance.now()`. The session does not see to the age of results that have left it. */
   readonly expiresAt: number
@@ -30,6 +33,7 @@ export interface ReaderParts extends ConsumerParts {
 class PacketSocket implements OutletSocket {
   readonly bufferedBytes = 0
   private readonly reader = new FrameReader(noMaximumPacketSize)
+  acknowledge: (packetIdentifier: number) => void = () => {}
   private readonly take: ReaderParts["take"]
 
   constructor(take: ReaderParts["take"]) {
@@ -44,7 +48,8 @@ class PacketSocket implements OutletSocket {
       const { packetIdentifier, payload, properties } = new Delivery(this.reader, 5)
       const leftSeconds = publishPropertiesOf(properties)?.messageExpiryInterval ?? Infinity
       const expiresAt = performance.now() + leftSeconds * 1000
-      taken.push({ packetIdentifier, result: opened(payload), expiresAt })
+      const done = () => this.acknowledge(packetIdentifier)
+      taken.push({ done, bytes: payload.length, result: opened(payload), expiresAt })
     }
     if (taken.length > 0) this.take(taken)
     return true
@@ -56,15 +61,12 @@ export class ResultReader extends SessionClient {
   private readonly reader: ReaderParts
 
   constructor(parts: ReaderParts) {
-    super("rule reader", outletFor(new PacketSocket(parts.take), parts.services), parts)
+    const socket = new PacketSocket(parts.take)
+    super("rule reader", outletFor(socket, parts.services), parts)
+    socket.acknowledge = (packetIdentifier) => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
     this.reader = parts
     this.receiveMaximum = parts.window
     this.openSession()
-  }
-
-  /** The results are written or set aside, and leave the session. */
-  done(taken: ReadonlyArray<Taken>): void {
-    for (const { packetIdentifier } of taken) this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
   }
 
   protected receive(): void {

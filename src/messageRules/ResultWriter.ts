@@ -27,6 +27,9 @@ type WriterSettings = Pick<
   "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"
 >
 
+/** A batch ends at this size, because servers limit their requests. A larger result goes alone. */
+const batchBytes = 1024 * 1024
+
 /** One batch at a time, in order. */
 class WriterLane {
   private readonly parent: ResultWriter
@@ -56,11 +59,11 @@ class WriterLane {
     clearTimeout(this.timer)
     this.timer = undefined
     if (this.fiber !== undefined || !this.parent.mayWrite(this)) return
-    const next = this.cut.shift() ?? this.waiting.splice(0, this.parent.settings.batchSize)
+    const next = this.cut.shift() ?? this.nextBatch()
     const now = performance.now()
     const batch = next.filter(({ expiresAt }) => expiresAt > now)
     if (batch.length < next.length) this.parent.owner.expired(next.filter(({ expiresAt }) => expiresAt <= now))
-    if (batch.length === 0) return next.length === 0 ? undefined : this.go()
+    if (batch.length === 0) return next.length === 0 ? this.parent.emptied(this) : this.go()
     const { run, writer } = this.parent
     let isDone = false
     const fiber = run(writer.write(batch.map(({ result }) => result)), (result) => {
@@ -69,6 +72,18 @@ class WriterLane {
       this.finished(batch, result)
     })
     if (!isDone) this.fiber = fiber
+  }
+
+  private nextBatch(): ReadonlyArray<Taken> {
+    const { settings: { batchSize }, writer } = this.parent
+    let count = 0
+    let bytes = 0
+    for (const taken of this.waiting) {
+      bytes += taken.bytes
+      if (count === batchSize || (count > 0 && bytes > batchBytes)) break
+      count++
+    }
+    return count === 0 ? [] : this.waiting.splice(0, writer.fitting?.(count) ?? count)
   }
 
   private finished(batch: ReadonlyArray<Taken>, result: void | SinkFailed): void {
@@ -120,7 +135,15 @@ export class ResultWriter {
   }
 
   mayWrite(lane: WriterLane): boolean {
-    return this.probing === undefined || (this.probing === lane && this.retry === undefined)
+    if (this.probing === undefined) return true
+    if (this.retry !== undefined) return false
+    if (this.probing.isIdle) this.probing = lane
+    return this.probing === lane
+  }
+
+  /** The results of the lane that tries may all have expired. Then another lane has to try. */
+  emptied(lane: WriterLane): void {
+    if (this.probing === lane) this.lanes.find(({ isIdle }) => !isIdle)?.go()
   }
 
   /** Tells what became of these results. `refused` has reasons by their places. */
@@ -136,6 +159,8 @@ export class ResultWriter {
   /** The target has judged the batch. So it answers again, even if it has refused all. */
   succeeded(batch: ReadonlyArray<Taken>, refused?: ReadonlyMap<number, string>): void {
     if (this.probing !== undefined) {
+      clearTimeout(this.retry)
+      this.retry = undefined
       this.probing = undefined
       this.pauseMillis = 0
       this.owner.troubled(undefined, 0)

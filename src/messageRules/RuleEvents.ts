@@ -11,10 +11,13 @@ export interface RuleEventsParts {
   readonly node: string
   /** The fields of a message, as rules on topics get them. */
   readonly columnsOf: (message: Message) => Columns
+  readonly isRuleSession: (clientId: string) => boolean
+  /** `username`, `peerhost` and `connected_at`, as far as the session of this client knows them. */
+  readonly factsOf: (clientId: string) => ValueMap
   readonly tell: (event: EventName, columns: Columns) => void
 }
 
-const isOwn = (clientId: string): boolean => clientId.startsWith("rule:")
+const isRepublished = ({ publisher }: Message): boolean => publisher.startsWith("rule:")
 
 const hostOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
 
@@ -26,21 +29,28 @@ export class RuleEvents implements EventFollower {
   }
 
   private tell(event: EventName, clientId: string, fields: () => ValueMap): void {
-    const { node, tell, wanted } = this.parts
-    if (!wanted.has(event) || isOwn(clientId)) return
+    const { isRuleSession, node, tell, wanted } = this.parts
+    if (!wanted.has(event) || isRuleSession(clientId)) return
     tell(
       event,
-      columnsOf({ event: event.replace("_", "."), clientid: clientId, timestamp: Date.now(), node, ...fields() })
+      columnsOf({
+        event: event.replace("_", "."),
+        clientid: clientId,
+        timestamp: Date.now(),
+        node,
+        ...this.parts.factsOf(clientId),
+        ...fields()
+      })
     )
   }
 
   private about(event: EventName, clientId: string, message: Message, reason?: string): void {
-    if (!this.parts.wanted.has(event) || isOwn(clientId) || isOwn(message.publisher)) return
+    if (!this.parts.wanted.has(event) || this.parts.isRuleSession(clientId) || isRepublished(message)) return
     const columns = this.parts.columnsOf(message)
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: clientId,
-      username: null,
+      ...this.parts.factsOf(clientId),
       from_clientid: message.publisher,
       from_username: columns.get("username") ?? null,
       timestamp: Date.now(),

@@ -1,15 +1,23 @@
 // The session of a message rule. It keeps the results of the rule instead of the messages. So what a rule does not want
 // is never stored, and its results do not change when they are tried again.
+import { ruleZone } from "../config/ruleNames.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import { Session, type SessionOwner } from "../session/Session.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
-import { type Envelope, sealed } from "./Envelope.ts"
-import type { RunningRule } from "./RunningRule.ts"
 
-/** The results of a rule for one message. All rules get the same fields. */
-export type ResultsOf = (rule: RunningRule, message: Message) => ReadonlyArray<Envelope>
+/** The results of a session's rule for one message. */
+export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
+
+/** With FOREACH, the messages of one turn can have many times more results than `session.mailbox_capacity` expects. */
+const mailboxCapacity = 262_144
+
+const withLargeMailbox = (services: SessionServices): SessionServices => {
+  const { settings } = services
+  const session = { ...settings.session, mailboxCapacity: Math.max(mailboxCapacity, settings.session.mailboxCapacity) }
+  return { ...services, settings: { ...settings, session } }
+}
 
 const events: Subscription = {
   topicFilter: "$events",
@@ -24,46 +32,28 @@ const events: Subscription = {
 }
 
 export class RuleSession extends Session {
-  /** Undefined: the settings have no such rule any more. */
-  private readonly rule: () => RunningRule | undefined
+  readonly ruleName: string
   private readonly resultsOf: ResultsOf
 
-  constructor(
-    clientId: string,
-    services: SessionServices,
-    owner: SessionOwner,
-    rule: () => RunningRule | undefined,
-    resultsOf: ResultsOf
-  ) {
-    super(clientId, services, owner)
-    this.rule = rule
+  constructor(clientId: string, services: SessionServices, owner: SessionOwner, resultsOf: ResultsOf) {
+    super(clientId, withLargeMailbox(services), owner)
+    this.ruleName = services.zone.slice(ruleZone("").length)
     this.resultsOf = resultsOf
   }
 
   override deliver(message: Message, route: Route): void {
-    const rule = this.rule()
-    if (rule === undefined || !rule.settings.enabled) return
-    for (const result of this.resultsOf(rule, message)) this.keep(rule, result, route)
+    // A message of another node comes here if a client of this node wants it. That node has run the rule already.
+    if (this.services.router.remote.origin !== null) return
+    for (const result of this.resultsOf(this, message)) super.deliver(result, route)
   }
 
-  /** Events do not go through the router, so no client can subscribe to them. */
-  deliverEvent(results: (rule: RunningRule) => ReadonlyArray<Envelope>): void {
-    const rule = this.rule()
-    if (rule === undefined || !rule.settings.enabled) return
-    for (const result of results(rule)) this.keep(rule, result, Route.of(this, events, undefined))
-  }
-
-  /** Tries a result again that was set aside. */
-  again(rule: RunningRule, result: Envelope): void {
-    this.keep(rule, result, Route.of(this, events, undefined))
+  /** Takes results that do not come through the router: those of events, and those that are tried again. */
+  keep(results: ReadonlyArray<Message>): void {
+    for (const result of results) super.deliver(result, Route.of(this, events, undefined))
   }
 
   /** Without this, a session in memory would end when another reader takes it over. That reader sets its expiry again. */
   outliveReader(): void {
     this.expiryMillis = Math.max(1, this.expiryMillis)
-  }
-
-  private keep({ settings: { maxAgeMillis } }: RunningRule, result: Envelope, route: Route): void {
-    super.deliver(sealed(result, this.services.scheduler.now, maxAgeMillis), route)
   }
 }

@@ -1,18 +1,21 @@
 // One rule of the settings on this node: it decides for each message whether there is a result, and counts. Invariant:
 // matched = written + set aside + dropped + stored, once nothing is on its way.
-import { randomBytes } from "node:crypto"
+import { createHash, randomBytes } from "node:crypto"
 import type { MessageRuleSettings } from "../config/Settings.ts"
-import type { Envelope } from "./Envelope.ts"
+import type { Message } from "../mqtt/Message.ts"
+import { sealed } from "./Envelope.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import type { Columns, JsonMemo } from "./sql/Scope.ts"
-import { jsonOf, textOf } from "./sql/Value.ts"
+import { jsonOf, textOf, type ValueMap } from "./sql/Value.ts"
+import { sourceTest } from "./topicSources.ts"
 
 export interface RuleTally {
   /** Results. */
   matched: number
   written: number
   retried: number
-  setAside: number
+  /** Messages that are dropped because their results are too many or too large. Each counts as one result. */
+  tooLarge: number
   /** Refused results that the operator has deleted, or that had to go because there were too many. */
   discarded: number
   /** Messages of the rule's topics for which there was no result. */
@@ -23,6 +26,12 @@ export interface RuleTally {
 
 /** Topics whose last result is remembered for `on_change` and `every`. */
 const rememberedTopics = 100_000
+
+/** Limit for all results of one message. FOREACH can copy a large payload into each of them. */
+const mostResultBytes = 64 * 1024 * 1024
+
+/** Stands for a text of any length in little memory. */
+const digestOf = (text: string): string => text.length < 64 ? text : createHash("sha256").update(text).digest("hex")
 
 let process = ""
 let number = 0
@@ -36,11 +45,12 @@ export const newMessageId = (): string => {
 export class RunningRule {
   settings: MessageRuleSettings
   rule: ParsedRule
+  isAbout: (message: Message) => boolean
   readonly tally: RuleTally = {
     matched: 0,
     written: 0,
     retried: 0,
-    setAside: 0,
+    tooLarge: 0,
     discarded: 0,
     withoutResult: 0,
     leftOut: 0
@@ -51,40 +61,58 @@ export class RunningRule {
   constructor(settings: MessageRuleSettings, rule: ParsedRule) {
     this.settings = settings
     this.rule = rule
+    this.isAbout = sourceTest(rule.sources)
   }
 
   change(settings: MessageRuleSettings, rule: ParsedRule): void {
     this.settings = settings
     this.rule = rule
+    this.isAbout = sourceTest(rule.sources)
     this.last = new Map()
   }
 
-  /** `now` is a time in ms. */
-  resultsOf(columns: Columns, hops: number, now: number, json?: JsonMemo): ReadonlyArray<Envelope> {
-    const { tally } = this
-    const results = this.rule.run(columns, json)
-    if (results.length === 0) {
-      tally.withoutResult++
-      return results as ReadonlyArray<never>
+  /** Returns the results as the rule's session keeps them. `now` is a time in ms. */
+  resultsOf(columns: Columns, hops: number, now: number, json?: JsonMemo): ReadonlyArray<Message> {
+    try {
+      const results = this.rule.run(columns, json)
+      if (results.length > 0) return this.seal(results, columns, hops, now)
+      this.tally.withoutResult++
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      this.tally.matched++
+      this.tally.tooLarge++
     }
-    const [topic, clientId, id] = ["topic", "clientid", "id"].map((name) => textOf(columns.get(name) ?? null))
-    const wanted = results.filter((fields) => this.isWanted(topic ?? "", () => jsonOf(fields), now))
-    tally.leftOut += results.length - wanted.length
-    tally.matched += wanted.length
-    return wanted.map((fields, index) => ({
-      id: results.length === 1 ? id ?? "" : `${id}-${index + 1}`,
-      clientId: clientId ?? "",
-      topic: topic ?? "",
-      hops,
-      fields
-    }))
+    return []
   }
 
-  private isWanted(topic: string, resultJson: () => string, now: number): boolean {
+  /** Throws RangeError if the results are too large. */
+  private seal(results: ReadonlyArray<ValueMap>, columns: Columns, hops: number, now: number): ReadonlyArray<Message> {
+    const [topic = "", clientId = "", id = ""] = ["topic", "clientid", "id"].map((name) =>
+      textOf(columns.get(name) ?? null)
+    )
+    let bytes = 0
+    const messages = results.map((selected, index) => {
+      const own = results.length === 1 ? id : `${id}-${index + 1}`
+      // With the id of their message, a sink would take the results of FOREACH for duplicates.
+      const fields = own !== id && selected["id"] === id ? { ...selected, id: own } : selected
+      const message = sealed({ id: own, clientId, topic, hops, fields }, now, this.settings.maxAgeMillis)
+      bytes += message.payloadLength
+      if (bytes > mostResultBytes) throw new RangeError("the results are too large")
+      return message
+    })
+    // Events about connections have no topic.
+    const isWanted = this.isWanted(topic === "" ? clientId : topic, results, now)
+    this.tally[isWanted ? "matched" : "leftOut"] += results.length
+    return isWanted ? messages : []
+  }
+
+  /** The results of one message are judged together. */
+  private isWanted(subject: string, results: ReadonlyArray<ValueMap>, now: number): boolean {
     const { everyMillis, onChange } = this.settings
     if (everyMillis === 0 && !onChange) return true
+    const topic = digestOf(subject)
     const last = this.last.get(topic)
-    const json = onChange ? resultJson() : ""
+    const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false
     this.last.delete(topic)
     this.last.set(topic, { at: now, json })

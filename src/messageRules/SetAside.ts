@@ -4,7 +4,7 @@
 import { Buffer } from "node:buffer"
 import type { Journal } from "../store/Journal.ts"
 import { type Envelope, envelopeOf } from "./Envelope.ts"
-import { isMap, jsonOf, parseJson, textOf } from "./sql/Value.ts"
+import { isMap, jsonOf, parseOwnJson, textOf } from "./sql/Value.ts"
 
 export const setAsideKind = "set aside"
 
@@ -17,10 +17,13 @@ export interface RefusedResult {
 
 /** For each rule. */
 const most = 10_000
+const mostBytes = 64 * 1024 * 1024
 
 export class SetAside {
   private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
-  private readonly byRule = new Map<string, Map<string, RefusedResult>>()
+  private readonly byRule = new Map<string, Map<string, RefusedResult & { readonly bytes: number }>>()
+  private readonly bytesByRule = new Map<string, number>()
+
   constructor(journal: Pick<Journal, "putRecord" | "deleteRecord">) {
     this.journal = journal
   }
@@ -38,32 +41,43 @@ export class SetAside {
     const { at, reason, result } = refused
     const value = Buffer.from(jsonOf({ at, reason, result: { ...result } }))
     this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
-    return this.keep(rule, refused)
+    return this.keep(rule, refused, value.length)
   }
 
-  private keep(rule: string, refused: RefusedResult): number {
+  private keep(rule: string, refused: RefusedResult, bytes: number): number {
     let results = this.byRule.get(rule)
     if (results === undefined) this.byRule.set(rule, results = new Map())
-    results.set(refused.result.id, refused)
-    const [oldest] = results.keys()
-    if (results.size <= most || oldest === undefined) return 0
-    this.remove(rule, oldest)
-    return 1
+    this.grow(rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
+    results.set(refused.result.id, { ...refused, bytes })
+    const before = results.size
+    for (const oldest of results.keys()) {
+      if (results.size <= most && (this.bytesByRule.get(rule) ?? 0) <= mostBytes) break
+      this.remove(rule, oldest)
+    }
+    return before - results.size
+  }
+
+  private grow(rule: string, bytes: number): void {
+    this.bytesByRule.set(rule, (this.bytesByRule.get(rule) ?? 0) + bytes)
   }
 
   remove(rule: string, id: string): void {
-    if (this.byRule.get(rule)?.delete(id) === true) this.journal.deleteRecord(setAsideKind, `${rule}/${id}`)
+    const found = this.byRule.get(rule)?.get(id)
+    if (found === undefined) return
+    this.byRule.get(rule)?.delete(id)
+    this.grow(rule, -found.bytes)
+    this.journal.deleteRecord(setAsideKind, `${rule}/${id}`)
   }
 
   /** At the start of the broker, for each record of `setAsideKind`. */
   restore(key: string, value: Uint8Array): void {
-    const found = parseJson(Buffer.from(value).toString("utf8")) ?? null
+    const found = parseOwnJson(Buffer.from(value).toString("utf8")) ?? null
     if (!isMap(found)) return
     const { at, reason, result = null } = found
     this.keep(key.slice(0, key.indexOf("/")), {
       at: typeof at === "number" ? at : 0,
       reason: textOf(reason ?? null),
       result: { ...envelopeOf(result), hops: 0 }
-    })
+    }, value.length)
   }
 }

@@ -29,6 +29,8 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
 /** The template of one rule, ready for one type of sink. */
 export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
+  /** How many of so many results the next batch should have, at least one. Undefined: all. */
+  readonly fitting?: (results: number) => number
 }
 
 export interface Sink {

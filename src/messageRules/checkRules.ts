@@ -7,12 +7,13 @@ import { openSink } from "./openSink.ts"
 import { templateFault } from "./republishTemplate.ts"
 import type { SinkHost } from "./Sink.ts"
 import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
+import { bridgeFault } from "./topicSources.ts"
 
 /** Returns a text with the fault, which begins with the key of the setting. */
-export const readRule = ({ sink, sql }: MessageRuleSettings, { sinks }: Settings): ParsedRule | string => {
+export const readRule = ({ sink, sql }: MessageRuleSettings, { bridges, sinks }: Settings): ParsedRule | string => {
   const parsed = parseRule(sql)
   if ("message" in parsed) return `sql:${parsed.line}:${parsed.column}: ${parsed.message}`
-  const unknown = eventFault(parsed.sources)
+  const unknown = eventFault(parsed.sources) ?? bridgeFault(parsed.sources, bridges)
   if (unknown !== undefined) return `sql: ${unknown}`
   return sink === "" || sinks.some(({ name }) => name === sink) ? parsed : `sink: there is no table [sinks.${sink}]`
 }

@@ -25,6 +25,6 @@ export const eventFault = (sources: ReadonlyArray<string>): string | undefined =
 
 /** Undefined: there is no such event. */
 export const eventOf = (source: string): EventName | undefined => {
-  const name = source.slice(prefix.length).replace("/", "_")
+  const name = source.slice(prefix.length).replace("message/delivery", "delivery").replace("/", "_")
   return eventNames.find((one) => one === name)
 }

@@ -3,10 +3,11 @@
 import { Effect } from "effect"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
+import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import type { PublishQueue } from "../publish/PublishQueue.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
-import type { Envelope } from "./Envelope.ts"
+import { type Envelope, templateFields } from "./Envelope.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
 import { jsonOf, textOf, type Value } from "./sql/Value.ts"
 import { republishTemplates } from "./republishTemplate.ts"
@@ -34,7 +35,9 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
   if (typeof templates === "string") return templates
   const { payload, topic } = templates
   /** Returns a text if the result cannot be published. */
-  const messageOf = ({ fields, hops }: Envelope): Message | string => {
+  const messageOf = (result: Envelope): Message | string => {
+    const { hops } = result
+    const fields = templateFields(result)
     if (hops >= mostHops) return `${mostHops} rules have published it already`
     try {
       const made = Message.make({
@@ -46,6 +49,8 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
         properties: null,
         now: parts.now()
       })
+      // No access rule applies here, so a client must not be able to choose a topic of the broker.
+      if (made.topic.startsWith("$") && topic.texts[0] === "") return "a value must not begin the topic with $"
       parts.hops.set(made, hops + 1)
       return made
     } catch (error) {
@@ -57,11 +62,11 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
   const write: Writer["write"] = (results) =>
     Effect.callback<void, SinkFailed>((resume) => {
       const refused = new Map<number, string>()
-      let isBusy = false
+      let busyFrom = Infinity
       let left = results.length
       const answered = () => {
         if (--left > 0) return
-        if (isBusy) resume(failed("passing", "this broker takes no messages at the moment"))
+        if (busyFrom < Infinity) resume(failed("passing", "this broker takes no messages now", refused, busyFrom))
         else if (refused.size === 0) resume(Effect.void)
         else resume(failed("data", "some results cannot be published", refused))
       }
@@ -72,7 +77,8 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
           return answered()
         }
         publishAcknowledged(parts, parts.queue, message, ({ reasonCode }) => {
-          if (reasonCode >= 0x80) isBusy = true
+          if (reasonCode === ReasonCode.QuotaExceeded) busyFrom = Math.min(busyFrom, index)
+          else if (reasonCode >= 0x80) refused.set(index, `the broker refuses it: ${reasonName(reasonCode)}`)
           answered()
         })
       }
@@ -82,5 +88,5 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
   return { write }
 }
 
-const failed = (trouble: SinkFailed["trouble"], message: string, refused?: ReadonlyMap<number, string>) =>
-  Effect.fail(new SinkFailed({ trouble, message, ...(refused === undefined ? {} : { refused }) }))
+const failed = (trouble: SinkFailed["trouble"], message: string, refused: ReadonlyMap<number, string>, done = 0) =>
+  Effect.fail(new SinkFailed({ trouble, message, refused, done }))

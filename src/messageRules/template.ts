@@ -1,5 +1,6 @@
 // Templates of message rules, such as "INSERT INTO t VALUES (${temp})": text with placeholders for parts of a result. The
 // sinks decide how a value is written, because a statement, a line and a URL need different forms. Pure.
+import { JsonMemo } from "./sql/Scope.ts"
 import { jsonOf, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Template {
@@ -38,9 +39,11 @@ export const parseTemplate = (text: string): Template | string => {
   return { texts, paths }
 }
 
-/** Null if the result has no such part. */
+const json = new JsonMemo()
+
+/** Null if the result has no such part. A text on the way, such as the payload, is read as JSON. */
 export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value =>
-  path.reduce<Value>((value, step) => partOf(value, step), result)
+  path.reduce<Value>((value, step) => partOf(typeof value === "string" ? json.read(value) : value, step), result)
 
 /** Each value is written by `write`, which has to escape it for its place. `index` counts the placeholders from 0. */
 export const filled = (

@@ -1,15 +1,17 @@
 // The writer of a rule: what becomes of each result when its target refuses some or takes only a few at a time.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { vi } from "vitest"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { Taken } from "../../src/messageRules/ResultReader.ts"
-import { ResultWriter } from "../../src/messageRules/ResultWriter.ts"
+import { ResultWriter, type RunWrite } from "../../src/messageRules/ResultWriter.ts"
 import { SinkFailed, type Writer } from "../../src/messageRules/Sink.ts"
 import { eventually } from "../support/eventually.ts"
 
 const taken = (count: number, clientId = "c"): ReadonlyArray<Taken> =>
   Array.from({ length: count }, (_, index) => ({
-    packetIdentifier: index + 1,
+    done: () => {},
+    bytes: 100,
     result: { id: `${clientId}${index}`, clientId, topic: "t", hops: 0, fields: {} },
     expiresAt: Infinity
   }))
@@ -49,6 +51,63 @@ describe("the writer of a rule", () => {
     await eventually("the results of the others are written", () => seen.written.length === 3)
     assert.deepEqual([seen.refused, seen.trouble.at(-1)], [["c0"], undefined])
     writer.stop()
+  })
+
+  it("goes on with other clients after the results that it has tried have expired", async () => {
+    const old = taken(1).map((one) => ({ ...one }))
+    const { seen, writer } = start(([first]) => {
+      if (first?.clientId !== "c") return Effect.void
+      for (const one of old) one.expiresAt = 0
+      return Effect.fail(new SinkFailed({ trouble: "passing", message: "away" }))
+    })
+    writer.push(old)
+    await eventually("the target is in trouble", () => seen.trouble.length > 0)
+    writer.push(taken(1, "d"))
+    await eventually("the result of the other client is written", () => seen.written.length === 1)
+    writer.stop()
+  })
+
+  it("makes smaller batches of large results", async () => {
+    const sizes: Array<number> = []
+    const { seen, writer } = start((results) => Effect.sync(() => void sizes.push(results.length)))
+    writer.push(taken(9).map((one) => ({ ...one, bytes: 400_000 })))
+    await eventually("all are written", () => seen.written.length === 9)
+    assert.strictEqual(Math.max(...sizes), 2)
+    writer.stop()
+  })
+
+  it("tries one batch a minute during an outage of three days, and then writes all in order", () => {
+    const minutes = 3 * 24 * 60
+    const written: Array<string> = []
+    let attempts = 0
+    let isAway = true
+    const write = () => {
+      attempts++
+      return isAway ? Effect.fail(new SinkFailed({ trouble: "passing", message: "away" })) : Effect.void
+    }
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+    try {
+      const run: RunWrite = (effect, done) => Effect.runFork(Effect.match(effect, { onFailure: done, onSuccess: done }))
+      const writer = new ResultWriter(sinkDefaults, { write }, run, {
+        written: (all) => written.push(...all.map(({ result }) => result.id)),
+        refused: () => {},
+        expired: () => {},
+        troubled: () => {}
+      })
+      for (const clientId of "cdef") writer.push(taken(20, clientId))
+      vi.advanceTimersByTime(minutes * 60_000)
+      assert.closeTo(attempts, minutes, 10)
+      isAway = false
+      vi.advanceTimersByTime(60_000)
+    } finally {
+      vi.useRealTimers()
+    }
+    for (const clientId of "cdef") {
+      assert.deepEqual(
+        written.filter((id) => id.startsWith(clientId)),
+        taken(20, clientId).map(({ result }) => result.id)
+      )
+    }
   })
 
   it("does not repeat what a target has taken before it asked for a pause", async () => {

@@ -9,6 +9,7 @@ import { eventually } from "../support/eventually.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 
 const messages = 600
+const outageMillis = 3 * 24 * 3_600_000
 
 describe.skipIf(missingPostgres !== undefined)("a rule that writes to PostgreSQL", () => {
   it("loses no acknowledged message when the database and the broker are killed", async () => {
@@ -45,6 +46,11 @@ describe.skipIf(missingPostgres !== undefined)("a rule that writes to PostgreSQL
       await publish(0, messages / 3)
       server.pause()
       await publish(messages / 3, messages * 2 / 3)
+      // The outage lasts for three days.
+      const { clock } = broker.broker.services.scheduler
+      clock.start(clock.now() + outageMillis)
+      const oldest = () => broker.broker.messageRules.current?.list()[0]?.oldestMillis ?? 0
+      await eventually("the results are three days old", () => oldest() >= outageMillis)
       await broker.crash()
       server.resume()
       await publish(messages * 2 / 3, messages)

@@ -7,8 +7,11 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { MessageRuleSettings, SinkSettings } from "../../src/config/Settings.ts"
 import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
+import { withPlugins } from "../plugin/support.ts"
+import { BridgedBrokers, bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
+import { withService } from "./withService.ts"
 
 const rule = (given: Partial<MessageRuleSettings>): MessageRuleSettings => ({
   ...messageRuleDefaults,
@@ -39,7 +42,7 @@ const linesOf = (broker: DurableBroker): ReadonlyArray<unknown> => {
     : []
 }
 
-const statusOf = ({ broker }: DurableBroker): RuleStatus => {
+const statusOf = ({ broker }: Pick<DurableBroker, "broker">): RuleStatus => {
   const [status] = broker.messageRules.current?.list() ?? []
   if (status === undefined) throw new Error("there is no rule")
   return status
@@ -141,6 +144,11 @@ describe("a message rule", () => {
       const other = await broker.connect(5)
       await other.publish("t/a", `{"n": 2}`, { qos: 1 })
       assert.strictEqual(session?.owed, 1)
+      const { messageRules, services: { settings } } = broker.broker
+      await Effect.runPromise(messageRules.apply({ ...settings, message_rules: [rule({ sink: "f" })], sinks: [file] }))
+      await other.publish("t/a", `{"n": 3}`, { qos: 1 })
+      await eventually("the rule is back", () => statusOf(broker).written === 2)
+      assert.sameDeepMembers([...linesOf(broker)], [{ n: 1 }, { n: 3 }])
     } finally {
       await broker.stop()
     }
@@ -166,6 +174,113 @@ describe("a message rule", () => {
       assert.lengthOf(await apply(file, "${}"), 1)
       await client.publish("t/a", `{"n": 21}`, { qos: 1 })
       await eventually("the rule goes on in spite of the fault", () => statusOf(at).written === 21)
+    })
+  })
+
+  it("leaves out what has not changed, and what comes too soon", async () => {
+    for (const [limit, expected] of [[{ onChange: true }, [1, 1, 2]], [{ everyMillis: 3_600_000 }, [1, 1]]] as const) {
+      await withRules([rule({ sink: "f", ...limit })], [file], async (at) => {
+        const client = await at.connect(5)
+        for (const [topic, n] of [["t/a", 1], ["t/b", 1], ["t/a", 1], ["t/a", 2]] as const) {
+          await client.publish(topic, JSON.stringify({ n }), { qos: 1 })
+        }
+        assert.strictEqual(statusOf(at).leftOut, 4 - expected.length)
+        await eventually("all are written", () => statusOf(at).written === expected.length)
+        assert.deepEqual(linesOf(at), expected.map((n) => ({ n })))
+      })
+    }
+  })
+
+  it("keeps each element of a long list under an id of its own, and drops a list that is too long", () =>
+    withRules([rule({ sink: "f", sql: `FOREACH payload.l DO id FROM "t/#"` })], [file], async (at) => {
+      const client = await at.connect(5)
+      for (const length of [9_000, 10_001]) {
+        await client.publish("t/a", JSON.stringify({ l: Array.from({ length }, () => 0) }), { qos: 1 })
+      }
+      await eventually("nothing waits", () => statusOf(at).written > 0 && statusOf(at).stored === 0)
+      assert.deepInclude(statusOf(at), { matched: 9_001, written: 9_000, dropped: { too_large: 1 } })
+      assert.strictEqual(new Set(linesOf(at).map((line) => JSON.stringify(line))).size, 9_000)
+    }))
+
+  it("sets aside what a plugin refuses, what goes round through a plugin, and topics of the broker", () =>
+    withPlugins({
+      files: {
+        "p.js": `export default { api: 1, topics: ["t/again", "no"], hooks: {
+          onMessage: (m) => m.topic === "no" ? { refuse: "no" } : { payload: m.text() + " " } } }`
+      },
+      change: (settings) => ({
+        ...settings,
+        message_rules: [rule({ publishTopic: "${to}", sql: `SELECT payload.to AS to FROM "t/#"` })]
+      })
+    }, async (at) => {
+      const client = await at.connect(5)
+      for (const to of ["no", "$SYS/x", "t/again"]) await client.publish("t/a", JSON.stringify({ to }), { qos: 1 })
+      await eventually("three are set aside", () => statusOf(at).setAside === 3 && statusOf(at).stored === 0)
+      assert.deepInclude(statusOf(at), { matched: 11, written: 8, retried: 0 })
+    }))
+
+  it("takes the messages that a bridge brings in, and not those of local clients", async () => {
+    const brokers = new BridgedBrokers()
+    try {
+      const topics = [{ filter: "t/#", direction: "in" }] as const
+      await brokers.start(2, [{ from: 0, to: 1, topics }])
+      const { messageRules, services: { settings } } = brokers.at(0).broker
+      const faults = await Effect.runPromise(messageRules.apply({
+        ...settings,
+        bridges: [bridgeSettings("link0", `mqtt://127.0.0.1:${brokers.ports[1]}`, topics)],
+        message_rules: ["link0", "none"].map((name) =>
+          rule({ name, publishTopic: "out", sql: `SELECT payload FROM "$bridges/mqtt:${name}"` })
+        )
+      }))
+      assert.deepEqual(faults, ["message_rules.none.sql: there is no table [bridges.none] with incoming topics"])
+      const [near, far] = [await brokers.at(0).connect(5), await brokers.at(1).connect(5)]
+      await near.subscribe("out", 0)
+      await near.publish("t/a", "near", { qos: 1 })
+      await far.publish("t/a", "far", { qos: 1 })
+      assert.strictEqual(String((await near.receive("publish")).payload), `{"payload":"far"}`)
+    } finally {
+      await brokers.stop()
+    }
+  })
+
+  it("waits for a web service that is silent, hangs up, or answers 429 and 500, and keeps the id of the result", () => {
+    const troubles = ["silent", "hangs up", 429, 500]
+    return withService((_, response) => {
+      const trouble = troubles.shift() ?? 200
+      if (typeof trouble === "number") response.writeHead(trouble).end()
+      else if (trouble === "hangs up") response.destroy()
+    }, (url, seen) => {
+      const sink = { ...file, type: "http", url, timeoutMillis: 1_000, retryMinMillis: 10, retryMaxMillis: 10 } as const
+      return withRules([rule({ sink: "f", template: "${id}" })], [sink], async (at) => {
+        await (await at.connect(5)).publish("t/a", "", { qos: 1 })
+        await eventually("it is written", () => statusOf(at).written === 1)
+        assert.isAtLeast(seen.length, 5)
+        assert.match([...new Set(seen.map(({ body }) => body))].join(), /^[\da-f]{32}$/)
+      })
+    })
+  })
+
+  it("sets aside the one line of many that a receiver rejects, keeps it over a restart, and tries it again", () => {
+    const taken: Array<string> = []
+    let bad = "m n=37"
+    return withService(({ body }, response) => {
+      const lines = body.split("\n")
+      if (!lines.includes(bad)) taken.push(...lines)
+      response.writeHead(lines.includes(bad) ? 400 : 204).end()
+    }, (url) => {
+      const sink = { ...file, type: "influx", url, batchMillis: 200, timeoutMillis: 60_000 } as const
+      const sql = `FOREACH payload.l AS n FROM "t/#"`
+      return withRules([rule({ sink: "f", sql, template: "m n=${n}" })], [sink], async (at) => {
+        const l = Array.from({ length: 100 }, (_, n) => n)
+        await (await at.connect(5)).publish("t/a", JSON.stringify({ l }), { qos: 1 })
+        await eventually("nothing waits", () => statusOf(at).written > 0 && statusOf(at).stored === 0)
+        assert.deepInclude(statusOf(at), { matched: 100, written: 99, setAside: 1, dropped: {} })
+        assert.deepEqual(taken, l.map((n) => `m n=${n}`).filter((line) => line !== bad))
+        await at.restart()
+        bad = ""
+        assert.strictEqual(at.broker.messageRules.current?.retry("r"), 1)
+        await eventually("it is written", () => taken.includes("m n=37"))
+      })
     })
   })
 

@@ -7,6 +7,7 @@ import { parseRule } from "../../messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../messageRules/sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../../messageRules/sql/Value.ts"
 import { filledText, parseTemplate } from "../../messageRules/template.ts"
+import { bridgeOf } from "../../messageRules/topicSources.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
@@ -70,13 +71,17 @@ export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
   const topic = given.topic ?? exampleOf(first)
   const fields = fieldsOf(given, topic)
   if (fields === undefined) return yield* usageError(`--fields: expected an object in JSON, as in {"reason": "normal"}`)
-  if (!rule.sources.some((source) => isEventSource(source) || matches(source, topic))) {
+  if (
+    !rule.sources.some((source) => isEventSource(source) || bridgeOf(source) !== undefined || matches(source, topic))
+  ) {
     return yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
   }
-  const results = rule.run(columnsOf(fields))
+  const results = yield* Effect.try({ try: () => rule.run(columnsOf(fields)), catch: String }).pipe(
+    Effect.catch((reason) => usageError(`The broker would drop this message: ${reason}`))
+  )
   if (results.length === 0) yield* Console.error("No result: WHERE, INCASE or an empty list left nothing.")
   for (const result of results) {
     yield* Console.log(jsonOf(result))
-    if (template !== undefined) yield* Console.log(filledText(template, result))
+    if (template !== undefined) yield* Console.log(filledText(template, { id: fields["id"] ?? null, ...result }))
   }
 })

@@ -4,11 +4,24 @@ import { Effect } from "effect"
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
 import type { SinkSettings } from "../../config/Settings.ts"
+import { templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
 import { filledText, parseTemplate } from "../template.ts"
 
 const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10)
+
+/** Other files whose names begin in the same way are never deleted. */
+const stampAtEnd = /\.\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/
+
+/** After a crash or with a full disk, the file may end within a line. Returns the number of bytes that it has added. */
+const endLine = async (file: FileHandle, size: number): Promise<number> => {
+  if (size === 0) return 0
+  const { buffer: [last] } = await file.read(Buffer.alloc(1), 0, 1, size - 1)
+  if (last === 0x0a) return 0
+  await file.appendFile("\n")
+  return 1
+}
 
 class RotatingFile {
   private readonly path: string
@@ -50,10 +63,10 @@ class RotatingFile {
     if (this.file !== undefined && !isFull && this.day === dayOf(Date.now())) return this.file
     await mkdir(dirname(this.path), { recursive: true })
     if (this.file !== undefined) await this.rotate()
-    const file = await open(this.path, "a", 0o640)
+    const file = await open(this.path, "a+", 0o640)
     const { mtimeMs, size } = await file.stat()
     this.file = file
-    this.bytes = size
+    this.bytes = size + await endLine(file, size)
     this.day = dayOf(size === 0 ? Date.now() : mtimeMs)
     if (this.day === dayOf(Date.now()) && size <= this.settings.maxFileBytes) return file
     await this.rotate()
@@ -66,7 +79,9 @@ class RotatingFile {
     const stamp = new Date().toISOString().slice(0, -1).replaceAll(":", "-")
     await rename(this.path, `${this.path}.${stamp}`)
     const folder = dirname(this.path)
-    const former = (await readdir(folder)).filter((name) => name.startsWith(`${basename(this.path)}.`)).toSorted()
+    const former = (await readdir(folder)).filter((name) =>
+      stampAtEnd.test(name) && name.replace(stampAtEnd, "") === basename(this.path)
+    ).toSorted()
     for (const name of former.slice(0, Math.max(0, former.length - this.settings.maxFiles + 1))) {
       await rm(join(folder, name), { force: true })
     }
@@ -105,8 +120,10 @@ export const openSink: OpenSink = (settings, { dataDir }) =>
         if (typeof parsed === "string") return parsed
         return {
           write: (results) => {
-            const lines = results.map(({ fields }) =>
-              template === "" ? jsonOf(fields) : filledText(parsed, fields).replace(/[\r\n]+/g, " ")
+            const lines = results.map((result) =>
+              template === ""
+                ? jsonOf(result.fields)
+                : filledText(parsed, templateFields(result)).replace(/[\r\n]+/g, " ")
             )
             return Effect.tryPromise({
               try: () => append(lines.map((line) => `${line}\n`).join("")),

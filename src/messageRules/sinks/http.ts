@@ -1,7 +1,7 @@
 // Sends results to a web service: a request for each, or one request with a list of them. Placeholders may stand in the
 // address, in headers and in the body. Invariant: a value cannot leave its place, whatever it contains.
 import { Effect } from "effect"
-import type { Envelope } from "../Envelope.ts"
+import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { jsonOf, textOf, type Value } from "../sql/Value.ts"
 import { filled, filledText, isJsonTemplate, parseTemplate, type Template } from "../template.ts"
@@ -15,6 +15,9 @@ const inHeader = (value: Value): string =>
 
 const inUrl = (value: Value): string => encodeURIComponent(textOf(value).toWellFormed())
 
+/** Clients and servers resolve "." and ".." in a path, even if they are escaped. */
+const leavesPath = (url: string): boolean => /^[^?#]*\/\.\.?(?:[/?#]|$)/.test(url)
+
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> => {
   const parsed = parseTemplate(text)
   return typeof parsed === "string"
@@ -27,16 +30,15 @@ export const openSink: OpenSink = (settings) =>
     yield* needsUrl(settings)
     const table = `sinks.${settings.name}`
     const url = yield* partsOf(settings.url, `${table}.url`)
+    if (url.paths.length > 0 && !/^\w+:\/\/[^/?]+[/?]/.test(url.texts[0] ?? "")) {
+      return yield* new SinkFailed({ trouble: "setting", message: `${table}.url: the host cannot have placeholders` })
+    }
     const headers = yield* Effect.forEach(headersOf(settings), ([name, value]) =>
       Effect.map(partsOf(value, `${table}.headers`), (parsed) => [name, parsed] as const))
-    if (
-      settings.body !== "single" && [
-        url,
-        ...headers.map(([, value]) =>
-          value
-        )
-      ].some(({ paths }) => paths.length > 0)
-    ) {
+    const hasPlaceholders = url.paths.length > 0 || headers.some(([, { paths }]) =>
+      paths.length > 0
+    )
+    if (settings.body !== "single" && hasPlaceholders) {
       const message = `${table}: url and headers can have placeholders only with body = "single"`
       return yield* new SinkFailed({ trouble: "setting", message })
     }
@@ -46,17 +48,25 @@ export const openSink: OpenSink = (settings) =>
       writer: (template) => {
         const body = parseTemplate(template)
         if (typeof body === "string") return body
-        const isJson = template === "" || isJsonTemplate(body)
-        const bodyOf = ({ fields, id }: Envelope): string =>
-          template === "" ? jsonOf(fields) : filledText(body, { id, ...fields })
+        const isWhole = template === "" || template.trim() === "${.}"
+        const isJson = isWhole || isJsonTemplate(body)
+        const bodyOf = (result: Envelope): string =>
+          isWhole ? jsonOf(result.fields) : filledText(body, templateFields(result))
         const request = (result: Envelope, text: string) => {
-          const fields = { id: result.id, ...result.fields }
+          const fields = templateFields(result)
+          const address = filled(url, fields, inUrl)
+          if (url.paths.length > 0 && leavesPath(address)) {
+            return Effect.fail(new SinkFailed({ trouble: "data", message: `${table}: a value in url is "." or ".."` }))
+          }
           return send({
-            url: filled(url, fields, inUrl),
+            url: address,
             headers: [
-              ...(hasType
-                ? []
-                : [["content-type", isJson ? "application/json" : "text/plain; charset=utf-8"] as const]),
+              ...(hasType ? [] : [
+                [
+                  "content-type",
+                  isJson || settings.body === "list" ? "application/json" : "text/plain; charset=utf-8"
+                ] as const
+              ]),
               ...headers.map(([name, value]) => [name, filled(value, fields, inHeader)] as const)
             ],
             body: text
@@ -71,7 +81,9 @@ export const openSink: OpenSink = (settings) =>
             const bodies = results.map(bodyOf)
             return request(
               first,
-              settings.body === "list" ? `[${bodies.join(",")}]` : bodies.map((one) => `${one}\n`).join("")
+              settings.body === "list"
+                ? `[${bodies.map((one) => isJson ? one : jsonOf(one)).join(",")}]`
+                : bodies.map((one) => `${one.replace(/[\r\n]+/g, " ")}\n`).join("")
             )
           }
         }

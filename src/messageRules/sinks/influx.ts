@@ -1,6 +1,7 @@
 // Writes results as lines of InfluxDB's protocol, which other databases for time series read too. A line that is written
 // twice replaces itself there.
 import { Effect } from "effect"
+import { templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { lineFor, parseLine } from "./linePoint.ts"
 import { needsUrl, reach } from "./reach.ts"
@@ -18,8 +19,8 @@ export const openSink: OpenSink = (settings) =>
         if (typeof line === "string") return line
         return {
           write: (results) => {
-            const lines = results.map(({ fields }) => lineFor(line, fields))
-            const message = "no field of the line has a value"
+            const lines = results.map((result) => lineFor(line, templateFields(result)))
+            const message = "the line has no measurement, or no field with a value"
             const refused = new Map(lines.flatMap((one, index) => one === undefined ? [[index, message] as const] : []))
             const body = lines.filter((one) => one !== undefined).join("\n")
             const rest = refused.size === 0

@@ -73,10 +73,13 @@ export const parseLine = (template: string): LineTemplate | string => {
   return { measurement, tags, fields, time: when } as LineTemplate // no part is a text
 }
 
+/** Receivers disagree about backslashes before a separator, so these are left out. */
 const escaped = (value: Value): string =>
-  textOf(value).replace(/[\r\n]+/g, " ").replace(/\\+$/, "").replace(/[,= ]/g, "\\$&")
+  textOf(value).replace(/[\r\n]+/g, " ").replace(/(?<!\\)\\+(?=[,= ]|$)/g, "").replace(/[,= ]/g, "\\$&")
 
-const quoted = (text: string): string => `"${text.replace(/[\\"]/g, "\\$&")}"`
+/** Some receivers end a line at each line break, even within quotes. */
+const quoted = (text: string): string =>
+  `"${text.replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`
 
 const isMissing = ({ paths }: Template, result: ValueMap): boolean =>
   paths.some((path) => {
@@ -101,17 +104,19 @@ const fieldValue = ({ form, value }: Pair, result: ValueMap): string | undefined
   return quoted(textOf(found))
 }
 
-/** Undefined: no field has a value, so there is nothing to write. */
+/** Undefined: the measurement or all fields are missing, so there is nothing to write. */
 export const lineFor = ({ fields, measurement, tags, time }: LineTemplate, result: ValueMap): string | undefined => {
   const written = fields.flatMap((pair) => {
     const value = fieldValue(pair, result)
     return value === undefined ? [] : [`${filled(pair.key, result, escaped)}=${value}`]
   })
-  if (written.length === 0) return undefined
+  const name = filled(measurement, result, escaped)
+  // A line that begins with # is a comment.
+  if (written.length === 0 || /^\s*(?:#|$)/.test(name)) return undefined
   const named = tags.filter(({ value }) => !isMissing(value, result))
     .map(({ key, value }) => `,${filled(key, result, escaped)}=${filled(value, result, escaped)}`)
   const at = time === undefined || isMissing(time, result)
     ? ""
     : ` ${filled(time, result, (value) => String(Math.round(numberOf(value) ?? 0)))}`
-  return `${filled(measurement, result, escaped)}${named.join("")} ${written.join(",")}${at}`
+  return `${name}${named.join("")} ${written.join(",")}${at}`
 }

@@ -2,5 +2,12 @@
 import { openMysql } from "../../access/backends/openMysql.ts"
 import type { OpenSink } from "../Sink.ts"
 import { openSqlSink } from "./sqlSink.ts"
+import { parameterOf } from "./sqlStatement.ts"
 
-export const openSink: OpenSink = (settings) => openSqlSink(settings, { open: openMysql, sign: () => "?" })
+export const openSink: OpenSink = (settings) =>
+  openSqlSink(settings, {
+    open: openMysql,
+    sign: () => "?",
+    // BOOLEAN is a number there, and refuses the text "true".
+    parameter: (value) => parameterOf(typeof value === "boolean" ? Number(value) : value)
+  })

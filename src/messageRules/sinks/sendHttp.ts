@@ -17,7 +17,9 @@ export interface HttpSend {
 /** The credentials, the address or the method are wrong, so no result would be taken. */
 const settingStatus: ReadonlySet<number> = new Set([401, 403, 404, 405, 407])
 
-const troubleOf = (status: number): SinkTrouble => {
+const troubleOf = (status: number, { url }: SinkSettings): SinkTrouble => {
+  // One client whose name the service does not know must not hold up all others.
+  if (status === 404 && url.includes("${")) return "data"
   if (status === 408 || status === 425 || status === 429 || status >= 500) return "passing"
   return status < 400 || settingStatus.has(status) ? "setting" : "data"
 }
@@ -30,6 +32,14 @@ const retryAfter = (header: string | null): { readonly retryAfterMillis?: number
 }
 
 const longestReason = 200
+
+/** Reads only the first piece of the body, which may have any length. */
+const beginningOf = async ({ body }: Response): Promise<string> => {
+  const reader = body?.getReader()
+  const first = await reader?.read()
+  await reader?.cancel()
+  return new TextDecoder().decode(first?.value?.subarray(0, longestReason)).replace(/\s+/g, " ")
+}
 
 export const openHttp = (
   settings: SinkSettings
@@ -72,7 +82,7 @@ export const openHttp = (
             redirect: "manual",
             signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
           })
-          const said = answer.ok ? "" : (await answer.text()).replace(/\s+/g, " ").slice(0, longestReason)
+          const said = answer.ok ? "" : await beginningOf(answer)
           if (answer.ok) await answer.body?.cancel()
           return { status: answer.status, isTaken: answer.ok, said, after: answer.headers.get("retry-after") }
         },
@@ -80,7 +90,7 @@ export const openHttp = (
       }).pipe(Effect.flatMap(({ after, isTaken, said, status }) =>
         isTaken ? Effect.void : Effect.fail(
           new SinkFailed({
-            trouble: troubleOf(status),
+            trouble: troubleOf(status, settings),
             message: `${name}: the answer has status ${status}${said === "" ? "" : `: ${said}`}`,
             ...retryAfter(after)
           })

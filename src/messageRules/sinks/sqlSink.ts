@@ -6,10 +6,11 @@ import type { ReachSettings } from "../../access/backends/transport.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
 import type { Envelope } from "../Envelope.ts"
 import { type Sink, SinkFailed } from "../Sink.ts"
+import type { Value } from "../sql/Value.ts"
 import { eachAlone } from "./eachResult.ts"
 import { KeptConnections } from "./KeptConnections.ts"
 import { needsUrl, reach } from "./reach.ts"
-import { parseStatement, queryFor, resultsAtOnce, type SqlStatement } from "./sqlStatement.ts"
+import { parameterOf, parseStatement, queryFor, resultsAtOnce, type SqlStatement } from "./sqlStatement.ts"
 
 export type OpenSql = (
   name: string,
@@ -17,11 +18,16 @@ export type OpenSql = (
 ) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>
 
 /**
- * Class 22 is about values, and 23 about constraints: another value would be accepted. Class 40 is a conflict with another
- * transaction. Everything else that the database refuses lies in the statement, its rights or its tables.
+ * The SQLSTATE of errors that other values would not cause: a value that was cut (01), the same key twice in one batch
+ * (21), bad values (22), constraints (23, 44), a value too large for an index (54), and the refusal of a trigger (45, P0).
  */
+const aboutData = /^(?:01|2[123]|4[45]|54|P0)/
+/** A conflict with another transaction (40), a lock (55), a statement that was cancelled (57, 70). */
+const passing = /^(?:40|55|57|70)/
+
+/** Everything else that the database refuses lies in the statement, its rights or its tables. */
 const failureOf = ({ kind, message, state = "" }: BackendFailure): SinkFailed => {
-  const trouble = kind !== "refused" || state.startsWith("40") ? "passing" : /^2[23]/.test(state) ? "data" : "setting"
+  const trouble = kind !== "refused" || passing.test(state) ? "passing" : aboutData.test(state) ? "data" : "setting"
   return new SinkFailed({ trouble, message })
 }
 
@@ -30,6 +36,8 @@ export interface SqlDialect {
   readonly open: OpenSql
   /** Writes the nth parameter, counted from 1, as a value of this type: `$1::int4` or `?`. */
   readonly sign: (n: number, type: string | undefined) => string
+  /** Undefined: `parameterOf`. */
+  readonly parameter?: (value: Value) => string | null
   /** Returns the types that the parameters of a statement for one result have. Undefined: they need no types. */
   readonly typesOf?: (connection: SqlConnection, sql: string) => Effect.Effect<ReadonlyArray<string>, BackendFailure>
 }
@@ -38,7 +46,7 @@ const noTypes: ReadonlyArray<string> = []
 
 export const openSqlSink = (
   settings: SinkSettings,
-  { open, sign, typesOf }: SqlDialect
+  { open, parameter = parameterOf, sign, typesOf }: SqlDialect
 ): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
@@ -62,9 +70,15 @@ export const openSqlSink = (
         const writeTogether = (results: ReadonlyArray<Envelope>, known: ReadonlyArray<string>) =>
           connections.use((connection) => {
             const { parameters, sql } = queryFor(statement, results, (n) => sign(n, known[(n - 1) % known.length]))
-            return Effect.asVoid(Effect.mapError(connection.query(sql, parameters, 0), failureOf))
+            return Effect.asVoid(Effect.mapError(connection.query(sql, parameters.map(parameter), 0), failureOf))
           })
         return {
+          // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
+          fitting: (results) => {
+            if (atOnce === 1) return results
+            const most = Math.min(atOnce, settings.batchSize)
+            return results >= most ? most : 2 ** Math.floor(Math.log2(results))
+          },
           write: (results) =>
             Effect.gen(function* () {
               const isSeveral = results.length > 1 && results.length <= atOnce

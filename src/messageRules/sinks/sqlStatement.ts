@@ -1,7 +1,7 @@
 // The statement of a rule for a SQL database. The values of a result are parameters, never a part of the text. An INSERT
 // with one row of VALUES takes many results at once. Pure.
 import type { Envelope } from "../Envelope.ts"
-import { jsonOf, textOfBytes, type Value } from "../sql/Value.ts"
+import { textOf, type Value } from "../sql/Value.ts"
 import { parseTemplate, type Template, valueAt } from "../template.ts"
 
 export interface SqlStatement {
@@ -15,13 +15,14 @@ export const parseStatement = (text: string): SqlStatement | string => {
   if (text.trim() === "") return "a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})"
   const template = parseTemplate(text)
   if (typeof template === "string") return template
-  if (/'[^']*\$\{[^']*'/.test(text)) return "a placeholder must not stand in quotes, because its value is a parameter"
+  const isQuoted = text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
+  if (isQuoted) return "a placeholder must not stand in quotes, because its value is a parameter"
   return { template, rows: rowsOf(text) }
 }
 
 /** Finds the only row after VALUES by its brackets. */
 const rowsOf = (text: string): SqlStatement["rows"] => {
-  const values = /^\s*insert\s+into\b[^]*?\bvalues\s*(?=\()/i.exec(text)
+  const values = /^\s*insert\s+(?:ignore\s+)?into\b[^]*?\bvalues\s*(?=\()/i.exec(text)
   if (values === null || values[0].includes("${")) return undefined
   const start = values[0].length
   let depth = 0
@@ -43,24 +44,20 @@ const rowsOf = (text: string): SqlStatement["rows"] => {
 
 export interface Query {
   readonly sql: string
-  readonly parameters: ReadonlyArray<string | null>
+  readonly parameters: ReadonlyArray<Value>
 }
 
 /** The database converts the text to the type of the column. */
-const parameterOf = (value: Value): string | null => {
-  if (value === null) return null
-  if (value instanceof Uint8Array) return textOfBytes(value) ?? `\\x${Buffer.from(value).toString("hex")}`
-  return typeof value === "string" ? value : jsonOf(value)
-}
+export const parameterOf = (value: Value): string | null => value === null ? null : textOf(value)
 
 /** `sign` writes the nth parameter, counted from 1: `$1` or `?`. */
 const numbered = ({ texts }: Template, sign: (n: number) => string, from: number): string =>
   texts.reduce((sql, text, index) => sql + sign(from + index - 1) + text)
 
-const valuesOf = ({ paths }: Template, { fields, id }: Envelope): ReadonlyArray<string | null> =>
+const valuesOf = ({ paths }: Template, { fields, id }: Envelope): ReadonlyArray<Value> =>
   paths.map((path) => {
     const value = valueAt(fields, path)
-    return parameterOf(value === null && path.length === 1 && path[0] === "id" ? id : value)
+    return value === null && path.length === 1 && path[0] === "id" ? id : value
   })
 
 /** The highest number of parameters in a statement of PostgreSQL, and of MySQL. */

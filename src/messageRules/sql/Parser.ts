@@ -13,6 +13,8 @@ export interface Selection {
   /** Undefined: all fields, `*`. */
   readonly evaluate: Evaluate | undefined
   readonly path: ReadonlyArray<string>
+  /** True if AS gives the path. */
+  readonly isNamed: boolean
 }
 
 export interface Statement {
@@ -110,13 +112,10 @@ export class Parser {
 
   private each(list: Selection | undefined): NonNullable<Statement["each"]> {
     if (list?.evaluate === undefined) throw this.unexpected("a list after FOREACH")
-    const isNamed = this.lastWasNamed
     const selections = this.skipWord("do") ? this.selections() : []
     const condition = this.skipWord("incase") ? this.expression().evaluate : undefined
-    return { name: isNamed ? list.path.at(-1) ?? "item" : "item", selections, condition }
+    return { name: list.isNamed ? list.path.at(-1) ?? "item" : "item", selections, condition }
   }
-
-  private lastWasNamed = false
 
   private selections(): ReadonlyArray<Selection> {
     const found = [this.selection()]
@@ -125,18 +124,14 @@ export class Parser {
   }
 
   private selection(): Selection {
-    this.lastWasNamed = false
-    if (this.skipSymbol("*")) return { evaluate: undefined, path: [] }
+    if (this.skipSymbol("*")) return { evaluate: undefined, path: [], isNamed: false }
     const { at } = this.token
     const { evaluate, path } = this.expression()
-    if (this.skipWord("as")) {
-      this.lastWasNamed = true
-      return { evaluate, path: this.alias() }
-    }
+    if (this.skipWord("as")) return { evaluate, path: this.alias(), isNamed: true }
     if (path === undefined) {
       throw new RuleSyntaxError(at, "a calculated value needs a name: write AS and a name after it")
     }
-    return { evaluate, path }
+    return { evaluate, path, isNamed: false }
   }
 
   private alias(): ReadonlyArray<string> {

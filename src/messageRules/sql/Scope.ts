@@ -1,6 +1,6 @@
 // What the expressions of a rule can read while it runs on one message or event: the fields of the message, what SELECT
 // has found so far, and the element of a list for FOREACH.
-import { parseJson, type Value, type ValueMap } from "./Value.ts"
+import { newMap, parseJson, setPart, type Value, type ValueMap } from "./Value.ts"
 
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
 export interface Columns {
@@ -32,14 +32,20 @@ export interface Element {
 export class Scope {
   readonly columns: Columns
   readonly json: JsonMemo
-  readonly selected: { [name: string]: Value }
+  private readonly selected = newMap()
   private readonly element: Element | undefined
 
-  constructor(columns: Columns, json: JsonMemo, selected: { [name: string]: Value }, element?: Element) {
+  constructor(columns: Columns, json: JsonMemo, element?: Element) {
     this.columns = columns
     this.json = json
-    this.selected = selected
     this.element = element
+  }
+
+  /** For AS. A name such as `payload.a` changes one part of a field, and the others stay. */
+  name(path: ReadonlyArray<string>, value: Value): void {
+    const [field] = path
+    if (field !== undefined && path.length > 1) this.selected[field] = this.get(field)
+    setPart(this.selected, path, value)
   }
 
   /** A name of SELECT hides the field of the message. Null if there is none. */

@@ -1,5 +1,6 @@
 // The values that the SQL of message rules works with: those of JSON, and bytes. Pure. Invariant: no function throws, and
 // no name of a user can change a prototype.
+import { parseBoundedJson } from "../../access/parseBoundedJson.ts"
 
 export type Value = null | boolean | number | string | Uint8Array | ReadonlyArray<Value> | ValueMap
 
@@ -16,8 +17,11 @@ export const isMap = (value: Value): value is ValueMap =>
 export const newMap = (from: ValueMap = {}): { [name: string]: Value } =>
   Object.assign(Object.create(null) as { [name: string]: Value }, from)
 
-/** Undefined: the text is not JSON. */
-export const parseJson = (text: string): Value | undefined => {
+/** Undefined: the text is not JSON, or it is nested so deeply that writing it again would hold up the broker. */
+export const parseJson = (text: string): Value | undefined => parseBoundedJson(text) as Value | undefined
+
+/** For JSON that the broker has written itself. It may be deeper than the payload in it. */
+export const parseOwnJson = (text: string): Value | undefined => {
   try {
     return JSON.parse(text) as Value
   } catch {
@@ -51,7 +55,7 @@ export const jsonOf = (value: Value): string =>
 /** Undefined: the value is not a number, and not the text of one. */
 export const numberOf = (value: Value): number | undefined => {
   if (typeof value === "number") return value
-  if (typeof value !== "string" || !/^\s*[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?\s*$/i.test(value)) return undefined
+  if (typeof value !== "string" || !/^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i.test(value)) return undefined
   const number = Number(value)
   return Number.isFinite(number) ? number : undefined
 }

@@ -44,6 +44,12 @@ const ofNumbers = (fewest: number, most: number, call: (...numbers: Array<number
     return Number.isFinite(result) ? result : null
   })
 
+/** Moves the decimal point in the text of a number, because 1.005 * 100 is less than 100.5. */
+const shifted = (value: number, digits: number): number => {
+  const [mantissa, exponent = "0"] = String(value).split("e")
+  return Number(`${mantissa}e${Number(exponent) + digits}`)
+}
+
 const is = (test: (value: Value) => boolean): RuleFunction => ofValues(1, 1, ([value = null]) => test(value))
 
 const bytesOf = (value: Value): Buffer => value instanceof Uint8Array ? Buffer.from(value) : Buffer.from(textOf(value))
@@ -137,7 +143,7 @@ export const functions: ReadonlyMap<string, RuleFunction> = new Map(Object.entri
   abs: ofNumbers(1, 1, Math.abs),
   ceil: ofNumbers(1, 1, Math.ceil),
   floor: ofNumbers(1, 1, Math.floor),
-  round: ofNumbers(1, 2, (value, digits = 0) => Number(`${Math.round(Number(`${value}e${digits}`))}e-${digits}`)),
+  round: ofNumbers(1, 2, (value, digits = 0) => shifted(Math.round(shifted(value, digits)), -digits)),
   sqrt: ofNumbers(1, 1, Math.sqrt),
   power: ofNumbers(2, 2, Math.pow),
   exp: ofNumbers(1, 1, Math.exp),

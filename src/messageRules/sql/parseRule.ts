@@ -10,11 +10,16 @@ export type { RuleFault } from "./tokens.ts"
 export interface ParsedRule {
   /** Topic filters and `$events/…`. */
   readonly sources: ReadonlyArray<string>
-  /** SELECT gives one result or none, FOREACH one for each element. `json` may be shared by the rules of a message. */
+  /**
+   * SELECT gives one result or none, FOREACH one for each element. `json` may be shared by the rules of a message. Throws
+   * RangeError if the message makes a list or a text too long.
+   */
   readonly run: (columns: Columns, json?: JsonMemo) => ReadonlyArray<ValueMap>
 }
 
 const longestRule = 64 * 1024
+/** FOREACH runs in one turn of the publisher, while all other clients wait. */
+const mostElements = 10_000
 
 export const parseRule = (sql: string): ParsedRule | RuleFault => {
   if (sql.length > longestRule) {
@@ -29,27 +34,38 @@ export const parseRule = (sql: string): ParsedRule | RuleFault => {
   }
 }
 
-/** A later selection can use the names of the earlier ones. */
+/**
+ * A later selection can use the names of the earlier ones. A selected part, such as `payload.a`, does not hide the other
+ * parts of its field from them.
+ */
 const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap => {
-  for (const { evaluate, path } of selections) {
+  const result = newMap()
+  for (const { evaluate, isNamed, path } of selections) {
     if (evaluate === undefined) {
-      for (const name of scope.columns.names) scope.selected[name] = scope.columns.get(name) ?? null
-    } else setPart(scope.selected, path, evaluate(scope))
+      for (const name of scope.columns.names) result[name] = scope.get(name)
+      continue
+    }
+    const value = evaluate(scope)
+    setPart(result, path, value)
+    if (isNamed) scope.name(path, value)
   }
-  return scope.selected
+  return result
 }
 
 const run = ({ each, selections, where }: Statement, columns: Columns, json: JsonMemo): ReadonlyArray<ValueMap> => {
-  const scope = new Scope(columns, json, newMap())
+  const scope = new Scope(columns, json)
   const selected = select(selections, scope)
   if (where !== undefined && where(scope) !== true) return []
   if (each === undefined) return [selected]
   // The last selection is the list.
   const list = selections.at(-1)?.path.reduce<Value>(partOf, selected) ?? null
   const elements: ReadonlyArray<Value> = isList(list) ? list : []
+  if (elements.length > mostElements) throw new RangeError(`FOREACH takes at most ${mostElements} elements`)
+  // DO and INCASE can use the names that FOREACH has given.
+  const within: Columns = { names: columns.names, get: (name) => scope.get(name) }
   return elements.flatMap((value) => {
     const element = { name: each.name, value }
-    const inner = new Scope(columns, json, newMap(), element)
+    const inner = new Scope(within, json, element)
     if (each.condition !== undefined && each.condition(inner) !== true) return []
     if (each.selections.length > 0) return [select(each.selections, inner)]
     return [isMap(value) ? value : newMap({ [each.name]: value })]

@@ -1,8 +1,8 @@
 // The sinks with the real databases, and with a web service that refuses some requests. Users' text stays text in each.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Redacted, Scope } from "effect"
-import { mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs"
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http"
+import { randomBytes } from "node:crypto"
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
@@ -17,6 +17,7 @@ import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
+import { withService } from "../withService.ts"
 
 const results = (...all: ReadonlyArray<ValueMap>): ReadonlyArray<Envelope> =>
   all.map((fields, index) => ({ id: `id-${index}`, clientId: "c", topic: "t", hops: 0, fields }))
@@ -74,6 +75,17 @@ describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
           assert.strictEqual(server.query("SELECT sum(n) FROM public.t WHERE n > 6").trim(), "15")
         }
       )
+      const upsert =
+        "INSERT INTO public.t (name, id, n) VALUES ('a', ${payload.key}, '1') ON CONFLICT (id) DO UPDATE SET n = 2"
+      await withSink({ type: "postgres", url: server.url("public") }, upsert, async (write) => {
+        const keyed = (...keys: ReadonlyArray<string>) =>
+          results(...keys.map((key) => ({ payload: `{"key":"${key}"}` })))
+        // With "data" the writer halves the batch. Any other trouble would stop the rule for ever.
+        assert.strictEqual((await write(keyed("k", "k")))?.trouble, "data")
+        assert.strictEqual((await write(keyed(randomBytes(9_000).toString("hex"))))?.trouble, "data")
+        assert.isUndefined(await write(keyed("k", "l")))
+        assert.strictEqual(server.query("SELECT string_agg(id, '' ORDER BY id) FROM public.t WHERE name = 'a'"), "kl")
+      })
     } finally {
       server.stop()
     }
@@ -92,6 +104,8 @@ describe.skipIf(missingMariaDb !== undefined)("MariaDB", () => {
           assert.isUndefined(await write(results(...nasty.map((name, n) => ({ name, n })))))
           assert.strictEqual(server.query("SELECT count(*) FROM d.t").trim().split("\n").at(-1), String(nasty.length))
           assert.strictEqual((await write(results({ name: "x", n: "no number" })))?.trouble, "data")
+          assert.isUndefined(await write(results({ name: "on", n: true })))
+          assert.strictEqual((await write(results({ name: "x", n: "12 apples" })))?.trouble, "data")
           // As MySQL reports a bad value.
           const signal = "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1366"
           server.query(`CREATE TRIGGER d.mysql BEFORE INSERT ON d.t FOR EACH ROW ${signal}`)
@@ -118,6 +132,12 @@ describe.skipIf(missingRedis !== undefined)("Redis", () => {
         "HSET names a ${name}",
         async (write) => assert.deepStrictEqual([...(await write(results({ name: 1 })))?.refused?.keys() ?? []], [0])
       )
+      await withSink({ type: "redis", url: server.url() }, "SET ${id} ${.}", async (write) => {
+        assert.isUndefined(await write(results({ n: 1 })))
+        assert.strictEqual(server.command("GET", "id-0").trim(), `{"n":1}`)
+        server.command("CONFIG", "SET", "maxmemory", "1")
+        assert.strictEqual((await write(results({ n: 2 })))?.trouble, "passing")
+      })
     } finally {
       await server.stop()
     }
@@ -125,6 +145,25 @@ describe.skipIf(missingRedis !== undefined)("Redis", () => {
 })
 
 describe("a file", () => {
+  it("has one line for each result, also after a torn line, and its rotation deletes only its own files", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "emqttd-sink-"))
+    const path = join(folder, "out")
+    try {
+      writeFileSync(path, "torn")
+      for (const name of ["0-notes", "2001-01-01T00-00-00.000"]) writeFileSync(`${path}.${name}`, "")
+      await withSink({ type: "file", path, maxFileBytes: 20, maxFiles: 2 }, "${text}", async (write) => {
+        await write(results({ text: "a\nb" }))
+        await write(results({ text: "c".repeat(15) }))
+      })
+      const names = readdirSync(folder).toSorted()
+      assert.strictEqual(names[1], "out.0-notes")
+      const texts = names.map((name) => readFileSync(join(folder, name), "utf8"))
+      assert.deepStrictEqual(texts, [`${"c".repeat(15)}\n`, "", "torn\na b\n"])
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+  })
+
   it("is a new one after another program has given it another name", async () => {
     const folder = mkdtempSync(join(tmpdir(), "emqttd-sink-"))
     const path = join(folder, "out")
@@ -140,36 +179,6 @@ describe("a file", () => {
     }
   })
 })
-
-interface Request {
-  readonly url: string | undefined
-  readonly headers: IncomingMessage["headers"]
-  readonly body: string
-}
-
-const withService = async (
-  answer: (request: Request, response: ServerResponse) => void,
-  run: (url: string, seen: ReadonlyArray<Request>) => Promise<void>
-) => {
-  const seen: Array<Request> = []
-  const server = createServer((incoming, response) => {
-    const chunks: Array<Buffer> = []
-    incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
-    incoming.on("end", () => {
-      const request = { url: incoming.url, headers: incoming.headers, body: Buffer.concat(chunks).toString() }
-      seen.push(request)
-      answer(request, response)
-    })
-  })
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
-  try {
-    const address = server.address()
-    await run(`http://127.0.0.1:${typeof address === "object" ? address?.port : 0}`, seen)
-  } finally {
-    server.closeAllConnections()
-    server.close()
-  }
-}
 
 describe("a web service", () => {
   it("gets a request for each result, with its values in their places", () =>
@@ -211,8 +220,6 @@ describe("a web service", () => {
         const busy = await write(results({ status: 200 }, { status: 422 }, { status: 429 }, { status: 200 }))
         assert.deepStrictEqual([busy?.trouble, busy?.done, ...busy?.refused?.keys() ?? []], ["passing", 2, 1])
       })
-      await withSink({ type: "http", url: "http://127.0.0.1:1" }, "", async (write) =>
-        assert.strictEqual((await write([]))?.trouble, undefined))
     }))
 
   it.skipIf(opensslMissing !== undefined)("sees the certificate of the broker, if the settings name one", () => {
@@ -241,6 +248,29 @@ describe("a web service", () => {
       })
     })))
   })
+
+  it("gets no request outside of the path in url, and may not know single names", () =>
+    withService(
+      (_, response) => response.writeHead(404).end(),
+      (url, seen) =>
+        withSink({ type: "http", url: `${url}/items/\${name}/state` }, "", async (write) => {
+          const failure = await write(results({ name: ".." }, { name: "a" }))
+          assert.deepStrictEqual([failure?.trouble, failure?.refused?.size], ["data", 2])
+          assert.deepStrictEqual(seen.map((one) => one.url), ["/items/a/state"])
+        })
+    ))
+
+  it("gets a template that is not JSON as one element of a list, or as one line", () =>
+    withService((_, response) => response.end(), async (url, seen) => {
+      for (const body of ["list", "lines"] as const) {
+        await withSink(
+          { type: "http", url, body },
+          "${a}",
+          async (write) => assert.isUndefined(await write(results({ a: "1,\n2" })))
+        )
+      }
+      assert.deepStrictEqual(seen.map(({ body }) => body), [`["1,\\n2"]`, "1, 2\n"])
+    }))
 
   it("gets a list or lines of JSON if the settings say so", () =>
     withService((_, response) => response.end(), async (url, seen) => {
@@ -279,8 +309,7 @@ describe("a web service", () => {
         `temps,client=it's\\ "quoted" value=20,count=3i,text="it's \\"quoted\\"" 1700000000123`,
         `temps,client=');\\ DROP\\ TABLE\\ t;\\ -- value=20,count=3i,text="'); DROP TABLE t; --" 1700000000123`,
         `temps,client=a\\,b\\ c\\=d value=20,count=3i,text="a,b c=d\\\\" 1700000000123`,
-        `temps,client=line\\ X-Evil:\\ 1 value=20,count=3i,text="line\r`,
-        `X-Evil: 1" 1700000000123`
+        `temps,client=line\\ X-Evil:\\ 1 value=20,count=3i,text="line\\r\\nX-Evil: 1" 1700000000123`
       ])
     }))
 })

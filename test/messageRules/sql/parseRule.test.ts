@@ -39,6 +39,9 @@ describe("SELECT", () => {
     [`SELECT clientid, payload.temp AS temp FROM "a/+/b"`, [{ clientid: "c1", temp: 21.5 }]],
     [`select payload.temp as t from 'a', "b" where t > 20`, [{ t: 21.5 }]],
     [`SELECT payload.temp FROM "t"`, [{ payload: { temp: 21.5 } }]],
+    [`SELECT payload.temp, payload.text FROM "t"`, [{ payload: { temp: 21.5, text: "12" } }]],
+    [`SELECT payload.temp FROM "t" WHERE payload.text = 12`, [{ payload: { temp: 21.5 } }]],
+    [`SELECT 1 AS payload.a FROM "t" WHERE payload.temp > payload.a`, [{ payload: { a: 1 } }]],
     [`SELECT payload.temp AS a.b, 1 AS a.c FROM "t"`, [{ a: { b: 21.5, c: 1 } }]],
     [`SELECT payload."my key" AS k FROM "t"`, [{ k: 7 }]],
     [`SELECT clientid FROM "t" WHERE payload.temp > 30 AND clientid = 'c1'`, []],
@@ -67,6 +70,10 @@ describe("FOREACH", () => {
     [`FOREACH payload.list FROM "t"`, [{ id: 1, v: 5 }, { id: 2, v: 50 }]],
     [`FOREACH payload.deep.a.b DO item * 2 AS n FROM "t" WHERE qos = 1`, [{ n: 2 }, { n: 4 }, { n: 6 }]],
     [`FOREACH payload.deep.a.b AS n FROM "t"`, [{ n: 1 }, { n: 2 }, { n: 3 }]],
+    [`FOREACH payload.temp AS t, payload.list DO t, payload.text AS x INCASE item.id = 1 FROM "t"`, [{
+      t: 21.5,
+      x: "12"
+    }]],
     [`FOREACH payload.temp FROM "t"`, []],
     // The list is calculated once, so a new name cannot change it.
     [`FOREACH split(topic, '/') AS topic FROM "t"`, [{ topic: "sensors" }, { topic: "hall" }, { topic: "temp" }]]
@@ -86,6 +93,8 @@ describe("an expression", () => {
     ["1 + 2 * 3 - -4", 11],
     ["(1 + 2) * 3", 9],
     ["7 div 2 + 7 mod 2 + 7 % 4", 7],
+    ["round(0.0000001, 2)", 0],
+    ["round(1.005, 2)", 1.01],
     ["7 / 2", 3.5],
     ["1 / 0", null],
     ["payload.text + 1", "121"],
@@ -217,4 +226,14 @@ describe("a fault", () => {
       else rule.run(columnsOf(message))
     }
   })
+})
+
+describe("a payload that would hold up the broker", () => {
+  it("has no parts if it is nested thousands of levels deep", () => {
+    const payload = `{"a":${"[".repeat(50_000)}${"]".repeat(50_000)}}`
+    assert.deepEqual(run(`SELECT payload.a AS a FROM "t"`, { payload }), [{ a: null }])
+  })
+
+  it("is not a number if a letter follows millions of digits", () =>
+    assert.deepEqual(run(`SELECT qos FROM "t" WHERE payload > 1`, { payload: `${"1".repeat(2_000_000)}x` }), []))
 })

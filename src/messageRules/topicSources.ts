@@ -1,0 +1,41 @@
+// The messages that a rule can name after FROM: those of a topic filter, and with "$bridges/mqtt:NAME" those that a bridge
+// brings in. Pure.
+import { isOfBridge } from "../config/bridgeNames.ts"
+import type { BridgeSettings } from "../config/Settings.ts"
+import type { Message } from "../mqtt/Message.ts"
+import { matches } from "../mqtt/Topic.ts"
+import { isEventSource } from "./eventSources.ts"
+
+/** The name of the bridge. Undefined: the source is a topic filter or an event. */
+export const bridgeOf = (source: string): string | undefined => /^\$bridges\/(?:mqtt:)?(.*)$/s.exec(source)?.[1]
+
+const filtersOf = (source: string, bridges: ReadonlyArray<BridgeSettings>): ReadonlyArray<string> => {
+  const bridge = bridgeOf(source)
+  if (bridge === undefined) return isEventSource(source) ? [] : [source]
+  const topics = bridges.find(({ name }) => name === bridge)?.topics ?? []
+  return topics.filter(({ direction }) => direction !== "out").map(({ filter, localPrefix }) => localPrefix + filter)
+}
+
+/** The session of the rule subscribes to these. */
+export const topicFiltersOf = (
+  sources: ReadonlyArray<string>,
+  bridges: ReadonlyArray<BridgeSettings>
+): ReadonlyArray<string> => [...new Set(sources.flatMap((source) => filtersOf(source, bridges)))]
+
+/** Returns a text with the fault if a source names a bridge that brings no messages in. */
+export const bridgeFault = (
+  sources: ReadonlyArray<string>,
+  bridges: ReadonlyArray<BridgeSettings>
+): string | undefined => {
+  const wrong = sources.find((source) => bridgeOf(source) !== undefined && filtersOf(source, bridges).length === 0)
+  return wrong === undefined ? undefined : `there is no table [bridges.${bridgeOf(wrong)}] with incoming topics`
+}
+
+/** Judges messages that match `topicFiltersOf`, because local clients can publish to the topics of a bridge too. */
+export const sourceTest = (sources: ReadonlyArray<string>): (message: Message) => boolean => {
+  const bridges = sources.flatMap((source) => bridgeOf(source) ?? [])
+  const filters = topicFiltersOf(sources, [])
+  if (bridges.length === 0) return () => true
+  return ({ publisher, topic }) =>
+    bridges.some((bridge) => isOfBridge(publisher, bridge)) || filters.some((filter) => matches(filter, topic))
+}

@@ -1,0 +1,107 @@
+// A broker process with a rule that writes to PostgreSQL: the table has every acknowledged message in the order of its
+// publisher, when either side is killed under load, and after a long outage. CRASH_SEED repeats a run.
+import { randomInt } from "node:crypto"
+import { setTimeout as delay } from "node:timers/promises"
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
+import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
+import { check, nothing } from "../cluster/History.ts"
+import { seeded } from "../otp/turns.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { Publisher } from "./clients.ts"
+import {
+  acknowledgedOf,
+  endLoad,
+  mostGrowthMegabytes,
+  peakMegabytes,
+  rounds,
+  startLoad,
+  storeAll,
+  stored
+} from "./longOutage.ts"
+
+const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
+const timeout = 120_000 + rounds * 30_000 + stored
+
+const settingsOf = (url: string): string => `
+[message_rules.r]
+sql = 'SELECT payload FROM "load/#"'
+sink = "db"
+template = "INSERT INTO public.t (id, payload) VALUES (\${id}, \${payload}) ON CONFLICT DO NOTHING"
+[sinks.db]
+type = "postgres"
+url = "${url}"
+retry_min = "100ms"
+retry_max = "300ms"
+`
+
+describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL, seed ${seed}`, { timeout }, () => {
+  let database: PostgresServer
+  let broker: RestartedBroker
+  let publishers: ReadonlyArray<Publisher> = []
+
+  const connect = () => Promise.all(publishers.map((publisher) => publisher.connect(broker.port)))
+  const status = () => JSON.parse(broker.ctl("message-rules", "show", "r", "--json"))
+
+  /** Waits until the rule has written all. Thanks to the ids, QoS 2 has one row for each message. */
+  const findings = async () => {
+    while (status().stored > 0) await delay(200)
+    const last = Number(database.query("SELECT max(at) FROM public.t"))
+    const page = 50_000
+    const payloads = Array.from(
+      { length: Math.ceil(last / page) },
+      (_, index) =>
+        database.query(`SELECT payload FROM public.t WHERE (at - 1) / ${page} = ${index} ORDER BY at`).split("\n")
+    ).flat()
+    return check(publishers, [{ name: "table", payloads, grantedQoS: 2 }])
+  }
+
+  beforeAll(() => void (database = PostgresServer.start()))
+  afterAll(() => database.stop())
+  beforeEach(async () => {
+    database.query(
+      "DROP TABLE IF EXISTS public.t; CREATE TABLE public.t (at serial, id text PRIMARY KEY, payload text)"
+    )
+    broker = await RestartedBroker.start("emqttd", settingsOf(database.url("public")))
+    publishers = Array.from({ length: 10 }, (_, index) => new Publisher(`p${index}`, index < 8 ? 1 : 2))
+    await connect()
+  })
+  afterEach(async () => {
+    for (const { client } of publishers) client?.drop()
+    await broker.stop()
+  })
+
+  it(`loses nothing in ${rounds} rounds in which broker, database or both are killed`, async () => {
+    const random = seeded(seed)
+    startLoad(publishers)
+    for (let round = 0; round < rounds; round++) {
+      const killed = ["broker", "database", "both"][round % 3]
+      await delay(100 + random(300))
+      if (killed !== "broker") database.pause()
+      await delay(random(200))
+      if (killed !== "database") {
+        await broker.kill()
+        await Promise.all(publishers.map(({ client }) => client?.ended))
+        await broker.start()
+        await connect()
+      }
+      if (killed !== "broker") database.resume()
+    }
+    await endLoad(publishers)
+    expect(acknowledgedOf(publishers)).toBeGreaterThan(0)
+    expect(await findings()).toEqual(nothing)
+  })
+
+  it(`stores ${stored} messages in constant memory while the database is away`, async () => {
+    database.pause()
+    const early = await storeAll(publishers, broker.pid)
+    const count = acknowledgedOf(publishers)
+    const during = status()
+    database.resume()
+    expect(during).toMatchObject({ matched: count, written: 0, set_aside: 0, stored: count })
+    expect(await findings()).toEqual(nothing)
+    expect(status()).toMatchObject({ matched: count, written: count, set_aside: 0, stored: 0 })
+    const peak = peakMegabytes(broker.pid)
+    process.stdout.write(`rule, ${count} stored: ${early} MB after a quarter, at most ${peak} MB\n`)
+    expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+  })
+})
