@@ -2,10 +2,10 @@
 // machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load, and only
 // the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is below the
 // bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15, BAR=0.97, and
-// in seconds of the broker's CPU WARMUP=1, TURN=0.2.
+// in seconds of the broker's CPU WARMUP=1, TURN=0.2. With SCRAPE=1, the metrics of the new build are read every second.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
+import { freePort, projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { medianInterval, showsLoss } from "./medianInterval.ts"
 import { faultKeys, type Scenario, scenarioNamed } from "./scenarios.ts"
@@ -99,6 +99,29 @@ const measureRound = async (
   return { ratio: cost.base / cost.next, faults }
 }
 
+const startNext = async (program: string): Promise<RunningBroker> => {
+  const options = { keeping: "nothing", command: [program] } as const
+  if (process.env["SCRAPE"] !== "1") return startEmqttd(options)
+  const port = await freePort()
+  const broker = await startEmqttd({ ...options, more: ["[http]", 'address = "127.0.0.1"', `port = ${port}`] })
+  let failure: unknown
+  const scrape = async (): Promise<void> => {
+    const answer = await fetch(`http://127.0.0.1:${port}/metrics`)
+    await answer.text()
+    if (!answer.ok) throw new Error(`/metrics answers with status ${answer.status}`)
+  }
+  let last = Promise.resolve()
+  const timer = setInterval(() => (last = scrape().catch((error) => void (failure = error))), 1_000)
+  const stop = async () => {
+    clearInterval(timer)
+    await last
+    const figures = await broker.stop()
+    if (failure !== undefined) throw failure
+    return figures
+  }
+  return { ...broker, stop }
+}
+
 /** Rounds with one process of each build. */
 const measureProcesses = async (
   scenario: Scenario,
@@ -107,7 +130,7 @@ const measureProcesses = async (
 ): Promise<ReadonlyArray<Round>> => {
   const base = await startEmqttd({ keeping: "nothing", command: [programs.base] })
   try {
-    const next = await startEmqttd({ keeping: "nothing", command: [programs.next] })
+    const next = await startNext(programs.next)
     try {
       const share = Math.min(await warmUp(scenario, base), await warmUp(scenario, next))
       // On a busy machine a broker gets only a part of a processor, so its turns are longer.
