@@ -143,3 +143,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: bridge {{ $labels.bridge }} has dropped {{ $value | humanize }} messages: {{ $labels.reason }}"
           description: The log names the topics and what to do.
+
+      - alert: EmqttdRuleNotWriting
+        expr: emqttd_message_rule_running == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: message rule {{ $labels.rule }} does not reach its sink"
+          description: Its results wait. emqttd ctl message-rules show says why.
+
+      - alert: EmqttdRuleSetsResultsAside
+        expr: emqttd_message_rule_set_aside > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the sink of message rule {{ $labels.rule }} has refused {{ $value }} results"
+          description: emqttd ctl message-rules refused shows them. Retry or discard them.
+
+      - alert: EmqttdRuleDropsResults
+        expr: increase(emqttd_message_rule_dropped_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: message rule {{ $labels.rule }} has dropped {{ $value | humanize }} results"
+          description: emqttd ctl message-rules show names the reasons.
+
+      - alert: EmqttdPluginOff
+        expr: emqttd_plugin_running == 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: plugin {{ $labels.plugin }} is switched off"
+          description: emqttd ctl plugins list says why. Correct its file and load it again.

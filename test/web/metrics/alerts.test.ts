@@ -33,6 +33,10 @@ const figures: ReadonlyArray<readonly [series: string, well: number | string, il
   ["emqttd_authentication_failures_total", 7, "+1"],
   [`emqttd_certificate_expiry_timestamp_seconds{setting="listeners.tls.certificate",of=""}`, 1e9, 90_000],
   [`emqttd_cluster_nodes{state="stopped"}`, 0, 1],
+  [`emqttd_message_rule_running{rule="r"}`, 1, 0],
+  [`emqttd_message_rule_set_aside{rule="r"}`, 0, 1],
+  [`emqttd_message_rule_dropped_total{rule="r"}`, 7, "+10"],
+  [`emqttd_plugin_running{plugin="p"}`, 1, 0],
   [`emqttd_bridge_connected{bridge="cloud"}`, 1, 0],
   [`emqttd_bridge_queue_nearly_full{bridge="cloud",limit="queue_bytes"}`, 0, 1],
   [`emqttd_bridge_dropped_total{bridge="cloud",reason="queue_full"}`, 7, "+10"]

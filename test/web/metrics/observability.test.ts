@@ -1,11 +1,13 @@
 // The Grafana board and the alert rules of etc/observability: each name and label in them exists, and a real Prometheus
 // understands them.
 import { assert, describe, it } from "@effect/vitest"
-import { readFileSync } from "node:fs"
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
 import { resolve } from "node:path"
 import { afterAll, beforeAll } from "vitest"
 import { defaultListener } from "../../../src/config/Settings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
+import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -41,7 +43,10 @@ const readBy = (expression: string, texts: string) => ({
 describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", () => {
   let broker: MetricsBroker
   let peer: InnerBroker
+  let plugins = ""
   beforeAll(async () => {
+    plugins = mkdtempSync(resolve(tmpdir(), "emqttd-plugins-"))
+    writeFileSync(resolve(plugins, "p.js"), `export default { api: 1, topics: ["p"], hooks: { onMessage() {} } }`)
     const { folder: files } = certificates()
     peer = await startInnerBroker()
     broker = await startMetricsBroker({}, (settings) => ({
@@ -65,6 +70,8 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
         certificate: `${files}/server.crt`,
         key: `${files}/server.key`
       }],
+      plugins: { ...settings.plugins, directory: plugins },
+      message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT * FROM "r"`, publishTopic: "again" }],
       bridges: [{
         ...bridgeDefaults,
         name: "cloud",
@@ -91,6 +98,7 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
   afterAll(async () => {
     await broker.stop()
     await peer.stop()
+    rmSync(plugins, { recursive: true })
   })
 
   it("read only metrics and labels that the broker has", async () => {
