@@ -9,7 +9,8 @@ export const root = path.resolve(import.meta.dirname, "../..")
 
 const flags = [
   "--compile",
-  "--minify",
+  "--minify-syntax", // names stay, because the log names slow and hanging actors by their class
+  "--minify-whitespace",
   "--sourcemap=inline",
   "--bytecode", // starts in a third of the time
   "--format=esm", // without it, an executable with bytecode fails at start
@@ -20,6 +21,7 @@ const flags = [
 /** Modules that run in their own thread need their own entry point (see src/platform/threadUrl.ts). */
 const threads = [
   "src/store/sqlite/writer.ts",
+  "src/app/watchdog/watchdogThread.ts",
   "src/access/authentication/passwords/bcryptThread.ts",
   "src/plugin/pluginThread.ts"
 ]

@@ -253,10 +253,10 @@ export const emqttd = base.pipe(
         return yield* runWorkers(loaded, process.argv.slice(2))
       }
       const { start } = yield* Effect.promise(() => import("./start.ts"))
-      const { Broker } = yield* Effect.promise(() => import("../app/Broker.ts"))
+      const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
       // The same flags were valid when `loaded` was read, so wrong usage here is a defect.
       const again = Effect.map(Effect.catchTag(settingsOf(flags), "ExitWith", Effect.die), ofWorker)
-      return yield* start(Broker.start, ofWorker(loaded), again, packageJson.version)
+      return yield* start(startNode, ofWorker(loaded), again, packageJson.version)
     })
   ),
   Command.withDescription(

@@ -13,6 +13,7 @@ import { isClustered } from "../config/sections/cluster.ts"
 import type { AnonymousAccess, Settings } from "../config/Settings.ts"
 import { hostPort } from "../platform/Tcp.ts"
 import { onSignals } from "../platform/Signals.ts"
+import type { Engine } from "../store/Engine.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { changeLogLevel, logLayer } from "./logLayer.ts"
@@ -47,6 +48,7 @@ export interface RunningBroker {
   readonly shutdown: Effect.Effect<void>
   /** Fails when a part of the broker has crashed too often. */
   readonly run: Effect.Effect<never, unknown>
+  readonly engine?: Pick<Engine, "whenLost"> | undefined
 }
 
 /** Why the broker did not start: one line for the operator, and the exit code. */
@@ -149,6 +151,7 @@ export const start = <R>(
       Effect.catchCause((cause) =>
         Effect.andThen(Effect.logFatal("the broker cannot continue and stops", cause), exitWith(ExitCode.Crash, []))
       ),
+      Effect.raceFirst(exitWithoutStore(broker)),
       Effect.onInterrupt(() => stop(broker, manager, stopMillis))
     )
   }).pipe(
@@ -157,6 +160,14 @@ export const start = <R>(
     Effect.provide(logLayer(settings.log))
   )
 }
+
+/** A broker that has lost its store has outdated sessions in its memory. Only a restart makes it useful again. */
+const exitWithoutStore = ({ engine }: RunningBroker) =>
+  Effect.catch(engine?.whenLost ?? Effect.never, ({ message }) =>
+    Effect.andThen(
+      Effect.logFatal("the broker has lost its store and stops", { reason: message }),
+      exitWith(ExitCode.InputOutput, [])
+    ))
 
 /** Only for the person at the terminal. The link must not get into a log. */
 const showLoginLink = ({ loginLink }: RunningBroker) =>

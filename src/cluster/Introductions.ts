@@ -1,5 +1,5 @@
-// Tells the other nodes the version and description of this node when a link comes up, so that every node knows them
-// for all members. A part of the cluster.
+// Tells the other nodes about this node when a link comes up and after a change: its version, some of its settings and
+// the place of its store. A part of the cluster.
 // Invariant: only members are stored here. A member that leaves or is forgotten is removed.
 import { BodyReader } from "./BodyReader.ts"
 import { BodyWriter } from "./BodyWriter.ts"
@@ -10,29 +10,59 @@ export interface Introduction {
   readonly description: string
 }
 
+/** These follow the introduction in the same frame. Release 0.1.0 neither sends nor reads them. */
+export interface NodeDetails {
+  /** The settings that should be the same on all nodes. */
+  readonly settings: ReadonlyMap<string, string>
+  /** The schema of the node's store in PostgreSQL, and a random text that is stored there. "" with other engines. */
+  readonly schema: string
+  readonly storeMark: string
+  /** For a stand-in: the epoch of the dead node whose store it has taken. Otherwise 0. */
+  readonly replacedEpoch: number
+}
+
 export interface IntroductionsOptions {
   readonly bus: Bus
   /** The version and description of this node. */
   readonly own: Introduction
 }
 
-/** Longest version or description that is stored, in characters. */
+const noDetails: NodeDetails = { settings: new Map(), schema: "", storeMark: "", replacedEpoch: 0 }
+
+/** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
 const mostLength = 200
+const mostValueLength = 2_000
 
 export class Introductions implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Introduction]
   /** The introductions of other nodes. */
   readonly known = new Map<string, Introduction>()
+  /** The details of all nodes, this one included. */
+  readonly details = new Map<string, NodeDetails>()
   /** Called in the cluster's turn. `introduction` is undefined if the node is no longer a member. */
   onChange: (node: string, introduction: Introduction | undefined) => void = () => {}
+  /** Called in the cluster's turn for the details of another node. */
+  onDetails: (node: string, details: NodeDetails) => void = () => {}
   private readonly bus: Bus
-  private readonly body: Uint8Array
+  private readonly own: Introduction
+  private body: Uint8Array
   /** Peers that have not got the introduction yet, because their link was full. */
   private readonly due = new Set<string>()
 
-  constructor({ bus, own: { description, version } }: IntroductionsOptions) {
+  constructor({ bus, own }: IntroductionsOptions) {
     this.bus = bus
-    this.body = new BodyWriter().text(version).text(description).written()
+    this.own = own
+    this.body = bodyOf(own, noDetails)
+  }
+
+  /** Changes details of this node and tells all peers. */
+  change(changed: Partial<NodeDetails>): void {
+    const { peers, self } = this.bus
+    const details = { ...noDetails, ...this.details.get(self.name), ...changed }
+    const settings = new Map([...details.settings].map(([key, value]) => [key, value.slice(0, mostValueLength)]))
+    this.details.set(self.name, { ...details, settings })
+    this.body = bodyOf(this.own, { ...details, settings })
+    for (const peer of peers.values()) this.linkUp(peer)
   }
 
   linkUp({ name }: Peer): void {
@@ -47,8 +77,14 @@ export class Introductions implements BusPart, MembersListener {
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
     const reader = new BodyReader(body)
     const introduction = { version: short(reader.text()), description: short(reader.text()) }
+    const details = reader.left === 0 ? noDetails : readDetails(reader)
+    const before = this.known.get(name)
     this.known.set(name, introduction)
-    this.onChange(name, introduction)
+    this.details.set(name, details)
+    if (before?.version !== introduction.version || before.description !== introduction.description) {
+      this.onChange(name, introduction)
+    }
+    this.onDetails(name, details)
   }
 
   writable({ name }: Peer): void {
@@ -57,6 +93,7 @@ export class Introductions implements BusPart, MembersListener {
 
   memberChanged(name: string, status: MemberStatus | "forgotten"): void {
     if (status !== "left" && status !== "forgotten") return
+    this.details.delete(name)
     if (this.known.delete(name)) this.onChange(name, undefined)
   }
 
@@ -66,3 +103,17 @@ export class Introductions implements BusPart, MembersListener {
 }
 
 const short = (text: string): string => text.slice(0, mostLength)
+
+const bodyOf = ({ description, version }: Introduction, details: NodeDetails): Uint8Array => {
+  const writer = new BodyWriter().text(version).text(description)
+  writer.text(details.schema).text(details.storeMark).uint64(details.replacedEpoch).uint8(details.settings.size)
+  for (const [key, value] of details.settings) writer.text(key).text(value)
+  return writer.written()
+}
+
+const readDetails = (reader: BodyReader): NodeDetails => ({
+  schema: reader.text(),
+  storeMark: reader.text(),
+  replacedEpoch: reader.uint64(),
+  settings: new Map(Array.from({ length: reader.uint8() }, () => [reader.text(), reader.text()]))
+})

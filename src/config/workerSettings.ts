@@ -6,6 +6,7 @@ import * as path from "node:path"
 import { clusterListensOn, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
+import { schemaOf, withSchema } from "./storeUrl.ts"
 
 /** The data directory of a worker. `worker` begins at 1. */
 export const workerDirectory = (dataDir: string, worker: number): string =>
@@ -79,7 +80,7 @@ export const workersFault = ({ cluster, listeners, node }: Settings): string | u
 
 /** The settings of the worker with the number `settings.node.worker`. */
 export const workerSettings = (settings: Settings): Settings => {
-  const { cluster, listeners, node } = settings
+  const { cluster, listeners, node, store } = settings
   const { worker, workers } = node
   if (worker === 0) return settings
   const others = Array.from({ length: workers }, (_, index) => index + 1).filter((one) => one !== worker)
@@ -93,6 +94,8 @@ export const workerSettings = (settings: Settings): Settings => {
       advertise: advertiseOf(cluster, worker),
       peers: [...cluster.peers, ...others.map((other) => peerOf(settings, other))]
     },
+    // Only one process can write to a schema in PostgreSQL.
+    store: worker === 1 ? store : { ...store, url: withSchema(store.url, `${schemaOf(store.url)}_worker_${worker}`) },
     // Only one process can listen on a Unix socket.
     listeners: listeners.map((one) => worker > 1 && one.address.startsWith("unix:") ? { ...one, enabled: false } : one)
   }

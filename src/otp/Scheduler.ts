@@ -6,6 +6,7 @@
  * for the next turn. A long task calls `spend` as it works, and continues in its next run when `spend` returns true.
  */
 import { clearImmediate, setImmediate } from "node:timers"
+import { RunningTask } from "./RunningTask.ts"
 import { SteadyClock } from "./SteadyClock.ts"
 
 export interface Task {
@@ -51,6 +52,7 @@ export class Scheduler {
   tasks = 0
 
   readonly clock: SteadyClock
+  readonly runningTask = new RunningTask()
   private readonly readClock: () => number
   private readonly turnMillis: number
   private readonly taskMillis: number
@@ -197,6 +199,7 @@ export class Scheduler {
       }
     }
     this.current = undefined
+    this.runningTask.clear()
     this.inTurn = false
     if (this.hasWork()) this.schedule()
   }
@@ -257,6 +260,7 @@ export class Scheduler {
     const started = this.now
     this.tasks++
     this.current = task
+    this.runningTask.set(task)
     this.isLate = false
     this.steps = 0
     this.taskEnds = started + this.taskMillis
@@ -279,6 +283,7 @@ export class Scheduler {
       const task = this.flushing[this.flushCursor++]
       if (task === undefined) continue
       this.current = task
+      this.runningTask.set(task)
       task.run()
     }
     this.flushing.length = 0

@@ -67,7 +67,7 @@ export const whenOpen = (
 export const connect = <S>(
   options: ConnectOptions,
   handlers: TcpHandlers<S>,
-  failed: (reason: string) => void
+  failed: (reason: string, code: string | undefined) => void
 ): () => void => {
   const { timeoutMillis, tls } = options
   const isUnix = unixPath(options.host) !== undefined
@@ -76,7 +76,7 @@ export const connect = <S>(
   return whenOpen(
     { socket, openEvent, timeoutMillis },
     () => accept(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
-    ({ message }) => failed(message)
+    ({ code, message }: NodeJS.ErrnoException) => failed(message, code)
   )
 }
 

@@ -234,6 +234,8 @@ export interface Engine {
   readonly highest: StoredHighest
   /** Size on disk at the last commit, without free space. Undefined if unknown. */
   readonly usedBytes?: number | undefined
+  /** Fails when another broker has taken the store over. Undefined if that cannot happen. */
+  readonly whenLost?: Effect.Effect<never, StoreFailure> | undefined
   /**
    * Finishes when the batch is as durable as configured. Only one commit may run at a time. `now` becomes
    * `committedAt`.

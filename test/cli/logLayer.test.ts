@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { formatJson, formatLogfmt, formatPretty } from "../../src/cli/logLayer.ts"
+import { formatJson, formatLogfmt, formatPretty } from "../../src/metrics/logLines.ts"
 
 const record = {
   at: "2026-01-02T03:04:05.678Z",

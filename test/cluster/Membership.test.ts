@@ -41,6 +41,16 @@ describe("Membership", () => {
     assert.deepStrictEqual(eventsOf(swarm, a).slice(-1), [`${b} alive`])
   })
 
+  it("a member stays alive if a firewall refuses only one other member", () => {
+    const swarm = joined(3)
+    swarm.split([a], [b])
+    for (let round = 0; round < 20; round++) {
+      swarm.advance(500)
+      swarm.members.get(a)?.membership.refused(b)
+    }
+    assert.notInclude(eventsOf(swarm, a), `${b} dead`)
+  })
+
   it("a member whose links all fail for 800 ms does not count as dead", () => {
     const swarm = joined(3)
     for (let round = 0; round < 5; round++) {

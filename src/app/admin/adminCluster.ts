@@ -8,6 +8,7 @@ import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
+import { differentSettings } from "../../config/uniformSettings.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { unixPath } from "../../platform/Tcp.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
@@ -22,7 +23,7 @@ export const adminCluster = (
   toSystemTime: (at: number) => number
 ): AdminCluster => {
   const { cluster: settings } = nodeSettings
-  const { cluster, later, links, membership, routes } = clusteredNode
+  const { cluster, introductions, later, links, membership, routes } = clusteredNode
   const { self, table } = membership
 
   /** Runs `act` in the turn of the cluster's actor and returns its result. */
@@ -55,6 +56,9 @@ export const adminCluster = (
         moving: later.takeover?.moving ?? 0
       },
       retained_digest: later.retained === undefined ? "" : folded(later.retained.stamps.digest),
+      different_settings: differentSettings(
+        new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
+      ),
       unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>
         lastReason === "" || isMember ? [] : [{ address: keyOf(address), reason: lastReason }]
       )

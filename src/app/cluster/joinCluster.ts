@@ -42,6 +42,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   )
   const advertised = clusterAdvertises(settings.cluster, listener.port)
   membership.announce(hostPort(advertised.host, advertised.port))
+  links.onPortClosed = (name) => cluster.post(() => membership.refused(name))
   const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {

@@ -60,8 +60,21 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       String(member.owed_messages),
       `${member.queued_bytes} bytes`
     ])
-  ])
+  ]),
+  ...differenceLines(status)
 ]
+
+const differenceLines = ({ different_settings = [] }: ClusterStatus): ReadonlyArray<string> =>
+  different_settings.length === 0 ? [] : [
+    "",
+    "These settings should be the same on all members:",
+    ...aligned([
+      ["SETTING", "VALUE", "MEMBERS"],
+      ...different_settings.flatMap(({ key, values }) =>
+        values.map(({ nodes, value }) => [plain(key), value === "" ? "-" : plain(value), plain(nodes.join(", "))])
+      )
+    ])
+  ]
 
 export const clusterStatus = (target: Target): Told =>
   Effect.gen(function* () {

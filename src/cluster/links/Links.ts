@@ -76,6 +76,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   admits: (name: string, epoch: number) => Refusal | undefined = () => undefined
   /** Tells whether a node is a member. Set by membership. */
   isMember: (name: string) => boolean = () => false
+  /** Called when no process listens at the address of a member. Set by membership. */
+  onPortClosed: (name: string) => void = () => {}
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
   private readonly newcomers: Newcomers<Link>
@@ -429,7 +431,11 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
           return link
         }
       },
-      (reason) => this.unreachable(target, reason)
+      (reason, code) => {
+        this.unreachable(target, reason)
+        const isClosed = code === "ECONNREFUSED" || code === "ENOENT"
+        if (isClosed && target.isMember && target.name !== undefined) this.onPortClosed(target.name)
+      }
     )
     return () => {
       cancel()

@@ -61,7 +61,8 @@ export const Refusal = {
   /** There is already a link to this node. */
   Twice: 7,
   Malformed: 8,
-  Leaving: 9
+  Leaving: 9,
+  Adopted: 10
 } as const
 export type Refusal = (typeof Refusal)[keyof typeof Refusal]
 
@@ -74,7 +75,8 @@ const reasons: { readonly [code: number]: string } = {
   [Refusal.Myself]: "it is this node itself",
   [Refusal.Twice]: "there is already a link",
   [Refusal.Malformed]: "it does not speak the protocol between nodes",
-  [Refusal.Leaving]: "the node is leaving the cluster"
+  [Refusal.Leaving]: "the node is leaving the cluster",
+  [Refusal.Adopted]: "another member has adopted the sessions of the node, so it has to be restarted"
 }
 
 export const reasonOf = (code: number): string => reasons[code] ?? `reason ${code}`

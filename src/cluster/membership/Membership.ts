@@ -79,6 +79,8 @@ export class Membership implements BusPart, Members {
   private readonly gossip = new GossipQueue()
   private readonly probes = new Probes()
   private readonly suspects = new Set<Member>()
+  /** Members whose hosts have refused a connection since their last sign of life. */
+  private readonly refusing = new Set<string>()
   private readonly own: Member
   private readonly writer = new BodyWriter(4096)
   private ring: Array<string> = []
@@ -188,8 +190,17 @@ export class Membership implements BusPart, Members {
     return undefined
   }
 
+  /**
+   * The host of a member has refused a connection, so its process has probably ended. The member counts as dead as soon
+   * as it is suspected. Until then others can still reach it, because a firewall may refuse only this node.
+   */
+  refused(name: string): void {
+    if (this.present.includes(name) && !this.bus.peers.has(name)) this.refusing.add(name)
+  }
+
   linkUp(peer: Peer): void {
     const { epoch, name } = peer
+    this.refusing.delete(name)
     this.learn({ name, epoch, incarnation: 0, status: "alive", address: "", ageSeconds: 0 })
     this.probes.cancel(name)
     this.sendState(name, this.self < name ? hasDigest : 0, [
@@ -352,7 +363,10 @@ export class Membership implements BusPart, Members {
       this.suspects.add(member)
       // The member can object at once.
       if (this.bus.peers.has(name)) this.sendState(name, 0, this.about(name))
-    } else this.suspects.delete(member)
+    } else {
+      this.suspects.delete(member)
+      this.refusing.delete(name)
+    }
     if (!isPresent(member)) this.probes.cancel(name)
     if (member !== this.own && (status !== before || isNewEpoch)) this.tellListeners(name, status)
   }
@@ -415,7 +429,7 @@ export class Membership implements BusPart, Members {
   private declareDead(now: number): void {
     const { suspicionMillis } = this
     for (const member of this.suspects) {
-      if (now - member.since < suspicionMillis) continue
+      if (now - member.since < suspicionMillis && !this.refusing.has(member.name)) continue
       this.learn({ ...this.table.entryOf(member, now), status: "dead" })
       if (this.bus.peers.has(member.name)) this.options.onDeadLink?.(member.name)
     }

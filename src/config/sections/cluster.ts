@@ -34,6 +34,8 @@ export interface ClusterSettings {
   readonly minority: "serve" | "refuse"
   /** How long a dead member is remembered, with the messages that wait for it. 1 min to 3650 d. */
   readonly forgetAfterMillis: number
+  /** How long a member is dead before this node adopts its store in PostgreSQL. 0 s to 3650 d; Infinity = never. */
+  readonly adoptAfterMillis: number
   /** Limit of members, dead ones included. 2 to 10,000. Further nodes are rejected. */
   readonly maxMembers: number
   /** Time between two probes of members, 100 ms to 1 min. */
@@ -100,6 +102,7 @@ export const clusterDefaults: ClusterSettings = {
   ca: "",
   minority: "serve",
   forgetAfterMillis: DAY,
+  adoptAfterMillis: 60 * SECOND,
   maxMembers: 1_000,
   probeIntervalMillis: SECOND,
   probeTimeoutMillis: SECOND / 2,
@@ -158,6 +161,7 @@ export const cluster: Fields<ClusterSettings> = {
   ca: ["ca", file],
   minority: ["minority", choice(["serve", "refuse"])],
   forgetAfterMillis: ["forget_after", duration({ minimum: "1m", maximum: "3650d" })],
+  adoptAfterMillis: ["adopt_after", duration({ minimum: "0s", maximum: "3650d", never: true })],
   maxMembers: ["max_members", integer(2, 10_000)],
   probeIntervalMillis: ["probe_interval", duration({ minimum: "100ms", maximum: "1m" })],
   probeTimeoutMillis: ["probe_timeout", duration({ minimum: "50ms", maximum: "1m" })],

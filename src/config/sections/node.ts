@@ -13,6 +13,8 @@ export interface NodeSettings {
   readonly shutdownTimeoutMillis: number
   /** Time between the signal to stop and the end of the listeners, 0 s to 10 min. /readyz fails in it. */
   readonly shutdownDelayMillis: number
+  /** The process is killed if its event loop hangs for this time, 1 s to 1 h. Infinity = never. */
+  readonly watchdogMillis: number
   /**
    * A share (0 to 1) of the memory that the process may use: the container's limit or the machine's memory. 0 = off.
    * Above it new connections get 0x89 Server busy (3.x: 3) until enough memory is free again.
@@ -33,6 +35,7 @@ export const nodeDefaults: NodeSettings = {
   dataDir: "./data",
   shutdownTimeoutMillis: 10 * SECOND,
   shutdownDelayMillis: 0,
+  watchdogMillis: 60 * SECOND,
   memoryHighWatermark: 0.8,
   workers: 1,
   worker: 0
@@ -49,6 +52,7 @@ export const node: Fields<NodeSettings> = {
   dataDir: ["data_dir", filePath("the path of a directory", true)],
   shutdownTimeoutMillis: ["shutdown_timeout", duration({ minimum: "0s", maximum: "10m" })],
   shutdownDelayMillis: ["shutdown_delay", duration({ minimum: "0s", maximum: "10m" })],
+  watchdogMillis: ["watchdog", duration({ minimum: "1s", maximum: "1h", never: true })],
   memoryHighWatermark: ["memory_high_watermark", decimal(0, 1)],
   workers: ["workers", integer(1, 256)],
   worker: ["worker", integer(0, 256)]

@@ -3,13 +3,13 @@
 // lease cannot write, whatever is between it and the server. Used by PostgresEngine.ts.
 //
 // A holder with a direct connection to the server is alive as long as it has the advisory lock (prepareWriter.ts).
-// Behind a pooler such a lock has no meaning. There the holder updates the row every two seconds, and another broker
-// takes over after ten seconds without an update.
+// Behind a pooler such a lock has no meaning. So the holder also updates the row every two seconds. After ten seconds
+// without an update, another broker may take over behind a pooler, and another member of the cluster may adopt the store.
 //
 // Invariant: no token is used twice, and a broker that has lost its token never gets another one.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
-import { Effect } from "effect"
+import { Deferred, Effect } from "effect"
 import type { SqlError } from "effect/sql/SqlError"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
@@ -20,7 +20,7 @@ export const leaseKind = "store lease"
 const key = "writer"
 
 export const beatSeconds = 2
-const silentSeconds = 10
+export const silentSeconds = 10
 
 interface Holder {
   readonly token: number
@@ -58,10 +58,20 @@ const tokenAt = bodyOf({ token: 0, beats: 0, isPooled: false, isGone: false }).l
 
 const here = `kind = '${leaseKind}' AND key_hash = sha256('${key}')`
 
+export const inUse = (name: string): Effect.Effect<never, StoreFailure> =>
+  Effect.fail(storeFailure(
+    "locked",
+    `store ${name}: another emqttd uses this store; choose another ?schema= in store.url, ` +
+      "or start again later if a member of the cluster is adopting it"
+  ))
+
 export class Lease {
   private readonly schema: string
   private readonly name: string
   private held: Holder | undefined
+  private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
+  /** Fails when this broker notices that it has lost the lease. */
+  readonly whenLost = Deferred.await(this.loss)
 
   constructor(schema: string, name: string) {
     this.schema = schema
@@ -84,11 +94,12 @@ export class Lease {
   }
 
   readonly lost: Effect.Effect<never, StoreFailure> = Effect.suspend(() =>
-    Effect.fail(storeFailure(
-      "locked",
-      `store ${this.name}: another emqttd has taken over this store; stop it, then restart this one`
-    ))
-  )
+    Deferred.fail(this.loss, storeFailure("locked", `store ${this.name}: another emqttd has taken over this store`))
+  ).pipe(Effect.andThen(this.whenLost))
+
+  get wasTaken(): boolean {
+    return this.held !== undefined
+  }
 
   /** Takes the lease for a new connection, or checks that this broker still has it. */
   take(connection: PgConnection, isPooled: boolean): Effect.Effect<void, SqlError | StoreFailure> {
@@ -107,24 +118,31 @@ export class Lease {
     })
   }
 
-  private acquire(connection: PgConnection, isPooled: boolean): Effect.Effect<void, SqlError | StoreFailure> {
-    const { name, schema } = this
-    const read = Effect.map(
-      connection.query(`SELECT body FROM ${schema}.record WHERE ${here}`),
+  private read(connection: PgConnection): Effect.Effect<Uint8Array | undefined, SqlError> {
+    return Effect.map(
+      connection.query(`SELECT body FROM ${this.schema}.record WHERE ${here}`),
       ({ rows: [row] }) => row?.["body"] instanceof Uint8Array ? row["body"] : undefined
     )
-    const inUse = Effect.fail(storeFailure(
-      "locked",
-      `store ${name}: another emqttd uses this store; choose another ?schema= in store.url`
-    ))
+  }
+
+  /** Watches the row for ten seconds. Fails as soon as its holder updates it. */
+  requireSilence(connection: PgConnection): Effect.Effect<void, SqlError | StoreFailure> {
     return Effect.gen({ self: this }, function* () {
-      const found = yield* read
-      const before = found === undefined ? undefined : holderOf(found)
-      for (let waited = 0; before?.isPooled === true && !before.isGone && waited < silentSeconds; waited++) {
+      const found = yield* this.read(connection)
+      for (let waited = 0; waited < silentSeconds; waited++) {
         yield* Effect.sleep("1 second")
-        const now = yield* read
-        if (now === undefined || found === undefined || !Buffer.from(now).equals(found)) return yield* inUse
+        const now = yield* this.read(connection)
+        if (now === undefined || found === undefined || !Buffer.from(now).equals(found)) return yield* inUse(this.name)
       }
+    })
+  }
+
+  private acquire(connection: PgConnection, isPooled: boolean): Effect.Effect<void, SqlError | StoreFailure> {
+    const { name, schema } = this
+    return Effect.gen({ self: this }, function* () {
+      const found = yield* this.read(connection)
+      const before = found === undefined ? undefined : holderOf(found)
+      if (before?.isPooled === true && !before.isGone) yield* this.requireSilence(connection)
       const next = { token: (before?.token ?? 0) + 1, beats: 0, isPooled, isGone: false }
       const body = PgTypes.bytea(bodyOf(next))
       // If several brokers try at the same time, only one finds the row unchanged.
@@ -137,7 +155,7 @@ export class Lease {
           body,
           PgTypes.bytea(found)
         ])
-      if (rowCount !== 1) return yield* inUse
+      if (rowCount !== 1) return yield* inUse(name)
       this.held = next
     })
   }

@@ -24,7 +24,7 @@ import { readDelivery, readMessage, readRecord, readSession, readSubscription } 
 import { parseAddress } from "./address.ts"
 import { recordKeyText } from "./recordKeyText.ts"
 import { applyBatch } from "./applyBatch.ts"
-import { beatSeconds, Lease, leaseKind } from "./Lease.ts"
+import { beatSeconds, Lease, leaseKind, silentSeconds } from "./Lease.ts"
 import { PgLink } from "./PgLink.ts"
 import { prepareWriter, synchronous, versionOf } from "./prepareWriter.ts"
 
@@ -37,6 +37,8 @@ export interface PostgresOptions {
    */
   readonly ca?: string
   readonly durability: "fsync" | "process"
+  /** True if the store belongs to a dead member of the cluster. */
+  readonly adopts?: boolean
 }
 
 interface Writing {
@@ -99,6 +101,10 @@ class PostgresEngine implements Engine {
     this.reader = reader
   }
 
+  get whenLost(): Effect.Effect<never, StoreFailure> | undefined {
+    return this.writing?.lease.whenLost
+  }
+
   commit(changes: Changes, now: number): Effect.Effect<void, StoreFailure> {
     return Effect.suspend(() => {
       const { schema, writer, writing } = this
@@ -110,8 +116,14 @@ class PostgresEngine implements Engine {
       return writer.use((connection) =>
         Effect.gen(function* () {
           yield* connection.query("BEGIN")
-          // Behind a pooler, a session setting would affect other clients of the pooler.
-          if (writer.isPooled) yield* connection.query(`SET LOCAL synchronous_commit = ${synchronous(durability)}`)
+          // Behind a pooler, a session setting would affect other clients of the pooler. The time-out keeps a frozen
+          // broker from locking the row of its lease for ever.
+          if (writer.isPooled) {
+            yield* connection.query(
+              `SELECT set_config('synchronous_commit', '${synchronous(durability)}', true), ` +
+                `set_config('idle_in_transaction_session_timeout', '${silentSeconds}s', true)`
+            )
+          }
           yield* applyBatch(connection, schema, batch, lease)
           yield* connection.query("COMMIT")
         })
@@ -322,12 +334,12 @@ const readFound = (link: PgLink, schema: string) =>
     )
   )
 
-export const openPostgres = ({ ca = "", durability, url }: PostgresOptions): OpenEngine =>
+export const openPostgres = ({ adopts = false, ca = "", durability, url }: PostgresOptions): OpenEngine =>
   Effect.gen(function* () {
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
     const lease = new Lease(schema, name)
-    const writer = new PgLink(address, prepareWriter({ schema, name, lease }, durability))
+    const writer = new PgLink(address, prepareWriter({ schema, name, lease, adopts }, durability))
     const reader = new PgLink(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))
     const found = yield* readFound(writer, schema)
@@ -340,9 +352,7 @@ export const openPostgres = ({ ca = "", durability, url }: PostgresOptions): Ope
 const beating = (writer: PgLink, reader: PgLink, lease: Lease): Effect.Effect<never> =>
   Effect.forever(Effect.andThen(
     Effect.sleep(`${beatSeconds} seconds`),
-    Effect.suspend(() =>
-      writer.isPooled ? Effect.ignore(reader.use((connection) => lease.beat(connection, true))) : Effect.void
-    )
+    Effect.ignore(reader.use((connection) => lease.beat(connection, writer.isPooled)))
   ))
 
 /** Releases the lease, so that the next broker behind the same pooler does not have to wait. */

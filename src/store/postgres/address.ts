@@ -1,5 +1,6 @@
 // Splits `store.url` into the server's address, the schema, and a name for the log.
 import { Effect } from "effect"
+import { schemaOf } from "../../config/storeUrl.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 
 export interface PgAddress {
@@ -15,7 +16,7 @@ export interface PgAddress {
 const addressOf = (url: string): Omit<PgAddress, "ca"> | undefined => {
   if (!URL.canParse(url)) return undefined
   const parsed = new URL(url)
-  const schema = parsed.searchParams.get("schema") ?? "emqttd"
+  const schema = schemaOf(url)
   if (!/^postgres(ql)?:$/.test(parsed.protocol) || !/^[a-z_][a-z0-9_]{0,62}$/.test(schema)) return undefined
   parsed.searchParams.delete("schema")
   const host = parsed.host === "" ? parsed.searchParams.get("host") ?? "" : parsed.host

@@ -7,7 +7,7 @@ import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import type { SqlError } from "effect/sql/SqlError"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
-import type { Lease } from "./Lease.ts"
+import { inUse, type Lease } from "./Lease.ts"
 import { migrationsFor, statementsFor, storeVersion } from "./schema.ts"
 
 type Step<A = void> = Effect.Effect<A, SqlError | StoreFailure>
@@ -17,6 +17,8 @@ export interface WriterOptions {
   /** The name of the store, for messages. */
   readonly name: string
   readonly lease: Lease
+  /** True if the store belongs to a dead member of the cluster, whose connection may still be open. */
+  readonly adopts: boolean
 }
 
 /** After a broker was killed, its server session ends within moments. The next broker waits for that. */
@@ -36,14 +38,33 @@ const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =
     yield* connection.query(`SELECT pg_advisory_lock(${lockKeys})`, lockName(schema)).pipe(
       Effect.catchIf(
         ({ reason }) => reason._tag === "LockTimeoutError",
-        () =>
-          Effect.fail(storeFailure(
-            "locked",
-            `store ${name}: another emqttd uses this store; choose another ?schema= in store.url`
-          ))
+        () => inUse(name)
       )
     )
     yield* connection.query("SET lock_timeout = 0")
+  })
+
+/** Returns the server process that has the lock. */
+const lockHolder = (connection: PgConnection, schema: string): Step<number | undefined> =>
+  Effect.gen(function* () {
+    const { rows: [row] } = yield* connection.query(
+      "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
+        "AND classid = (hashtext($1)::bigint & 4294967295)::oid " +
+        "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
+      lockName(schema)
+    )
+    return row === undefined ? undefined : Number(row["pid"])
+  })
+
+/** A frozen broker keeps its connection and so its lock. This closes the connection, unless the broker still runs. */
+const evictSilentHolder = (connection: PgConnection, { lease, schema }: WriterOptions): Step =>
+  Effect.gen(function* () {
+    const pid = yield* lockHolder(connection, schema)
+    if (pid === undefined) return
+    yield* lease.requireSilence(connection)
+    // Another member may have adopted the store in the meantime.
+    if ((yield* lockHolder(connection, schema)) !== pid) return
+    yield* connection.query("SELECT pg_terminate_backend($1)", [PgTypes.int4(pid)])
   })
 
 /**
@@ -52,14 +73,8 @@ const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =
  */
 const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
   Effect.gen(function* () {
-    const { rows: [row] } = yield* connection.query(
-      "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
-        "AND classid = (hashtext($1)::bigint & 4294967295)::oid " +
-        "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
-      lockName(schema)
-    )
-    if (row === undefined) return
-    const pid = Number(row["pid"])
+    const pid = yield* lockHolder(connection, schema)
+    if (pid === undefined) return
     return yield* Effect.fail(storeFailure(
       "locked",
       `store ${name}: another emqttd uses this store, through server process ${pid}; if no other emqttd runs, ` +
@@ -113,6 +128,7 @@ export const prepareWriter = (options: WriterOptions, durability: "fsync" | "pro
   isPooled: boolean
 ): Step =>
   Effect.gen(function* () {
+    if (options.adopts && !options.lease.wasTaken) yield* evictSilentHolder(connection, options)
     if (isPooled) yield* requireUnlocked(connection, options)
     else {
       yield* connection.query(`SET synchronous_commit = ${synchronous(durability)}`)

@@ -1,0 +1,19 @@
+// Starts the broker of a process, and the parts that watch over it: the watchdog, and in a cluster the comparison of
+// settings and the adoption of dead members. The command line uses this. Stand-ins and most tests start only a `Broker`.
+import { Effect } from "effect"
+import type { Settings } from "../config/Settings.ts"
+import { Broker } from "./Broker.ts"
+import { startWatchdog } from "./watchdog/startWatchdog.ts"
+
+export const startNode = Effect.fnUntraced(function* (settings: Settings) {
+  const broker = yield* Broker.start(settings)
+  yield* startWatchdog(broker.services)
+  const { clusteredNode, engine } = broker
+  if (clusteredNode === undefined) return broker
+  const { shareSettings } = yield* Effect.promise(() => import("./cluster/shareSettings.ts"))
+  yield* Effect.forkScoped(shareSettings(clusteredNode, () => broker.currentSettings))
+  if (engine === undefined || settings.store.engine !== "postgres") return broker
+  const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
+  yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))
+  return broker
+})

@@ -1,0 +1,43 @@
+// Starts the watchdog. The event loop counts beats in shared memory, and a thread ends the process when they stop. Then
+// systemd, the container's runtime or the parent of the workers starts the broker again.
+import { Effect, type Scope } from "effect"
+import { Worker } from "node:worker_threads"
+import { threadUrl } from "../../platform/threadUrl.ts"
+import type { Foundation } from "../makeFoundation.ts"
+
+/** The data of the thread. */
+export interface Watch {
+  readonly beats: Int32Array
+  /** The memory of `RunningTask`. */
+  readonly runningTask: Uint8Array
+  readonly checkMillis: number
+  readonly limitMillis: number
+  readonly isJson: boolean
+}
+
+const checksPerLimit = 10
+
+export const startWatchdog = Effect.fnUntraced(function* (
+  { log, scheduler, settings }: Pick<Foundation, "log" | "scheduler" | "settings">
+): Effect.fn.Return<void, never, Scope.Scope> {
+  const limitMillis = settings.node.watchdogMillis
+  if (limitMillis === Infinity) return
+  const watch: Watch = {
+    beats: new Int32Array(new SharedArrayBuffer(4)),
+    runningTask: scheduler.runningTask.memory,
+    checkMillis: limitMillis / checksPerLimit,
+    limitMillis,
+    isJson: settings.log.format === "json"
+  }
+  const url = threadUrl(import.meta.url, "./watchdogThread.ts", "./app/watchdog/watchdogThread.ts")
+  const thread = new Worker(url, { workerData: watch })
+  thread.unref()
+  thread.on("error", (error) => log.error("the watchdog has failed", { reason: String(error) }))
+  const timer = setInterval(() => Atomics.add(watch.beats, 0, 1), watch.checkMillis)
+  yield* Effect.addFinalizer(() =>
+    Effect.sync(() => {
+      clearInterval(timer)
+      void thread.terminate()
+    })
+  )
+})

@@ -1,0 +1,39 @@
+// The thread of the watchdog. If the event loop stops beating, it writes one log line and kills the process.
+// Invariant: it counts its own checks and reads no clock. So a pause of the whole process, such as a snapshot of its
+// machine, is not a hang.
+import { write } from "node:fs"
+import { workerData } from "node:worker_threads"
+import { formatJson, formatLogfmt } from "../../metrics/logLines.ts"
+import { runningTaskIn } from "../../otp/RunningTask.ts"
+import type { Watch } from "./startWatchdog.ts"
+
+const { beats, checkMillis, isJson, limitMillis, runningTask }: Watch = workerData
+
+// The handlers of other signals would need the event loop.
+const kill = () => process.kill(process.pid, "SIGKILL")
+
+const report = (): void => {
+  const line = (isJson ? formatJson : formatLogfmt)({
+    at: new Date().toISOString(),
+    level: "fatal",
+    message: "the event loop hangs, the watchdog ends the process",
+    fields: [["actor", runningTaskIn(runningTask) ?? "none"], ["seconds", limitMillis / 1000], [
+      "limit",
+      "node.watchdog"
+    ]]
+  })
+  // A log that nobody reads may be the cause of the hang, so the end does not depend on this write.
+  setTimeout(kill, 2_000)
+  write(2, `${line}\n`, kill)
+}
+
+let lastBeat = 0
+let silentMillis = 0
+const timer = setInterval(() => {
+  const beat = Atomics.load(beats, 0)
+  silentMillis = beat === lastBeat ? silentMillis + checkMillis : 0
+  lastBeat = beat
+  if (silentMillis < limitMillis) return
+  clearInterval(timer)
+  report()
+}, checkMillis)
