@@ -3,70 +3,12 @@
 // machine.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
-import * as net from "node:net"
 import * as path from "node:path"
-import { generate, type Packet, parser } from "mqtt-packet"
 import { emqttdCommand, freePort, listens, projectRoot, scratchFolder } from "./brokers.ts"
+import { ProbeClient } from "./ProbeClient.ts"
 
 const hops = Number(process.env["HOPS"] ?? 600)
 const many = 100_000
-
-class Client {
-  readonly socket: net.Socket
-  readonly packets: Array<Packet> = []
-  private wake: () => void = () => {}
-
-  private constructor(socket: net.Socket) {
-    this.socket = socket
-    const incoming = parser({ protocolVersion: 5 })
-    incoming.on("packet", (packet) => {
-      this.packets.push(packet)
-      this.wake()
-    })
-    socket.on("data", (chunk) => void incoming.parse(Buffer.from(chunk)))
-    socket.on("error", () => {})
-  }
-
-  static async connect(
-    port: number,
-    clientId: string,
-    expiry: number
-  ): Promise<{ client: Client; millis: number; present: boolean }> {
-    const socket = net.connect({ host: "127.0.0.1", port, noDelay: true })
-    await new Promise((resolve) => socket.once("connect", resolve))
-    const client = new Client(socket)
-    const began = performance.now()
-    client.send({
-      cmd: "connect",
-      protocolId: "MQTT",
-      protocolVersion: 5,
-      clean: expiry === 0,
-      keepalive: 0,
-      clientId,
-      properties: { sessionExpiryInterval: expiry, receiveMaximum: 65_535 }
-    })
-    const connack = await client.next("connack")
-    const millis = performance.now() - began
-    if (connack.cmd !== "connack" || connack.reasonCode !== 0) throw new Error(JSON.stringify(connack))
-    return { client, millis, present: connack.sessionPresent }
-  }
-
-  send(packet: Packet): void {
-    this.socket.write(generate(packet, { protocolVersion: 5 }))
-  }
-
-  async next(cmd: Packet["cmd"]): Promise<Packet> {
-    for (;;) {
-      const at = this.packets.findIndex((packet) => packet.cmd === cmd)
-      const found = this.packets[at]
-      if (found !== undefined) {
-        this.packets.splice(at, 1)
-        return found
-      }
-      await new Promise<void>((resolve) => (this.wake = resolve))
-    }
-  }
-}
 
 const folder = scratchFolder()
 const running: Array<ReturnType<typeof spawn>> = []
@@ -107,11 +49,11 @@ const percentile = (values: ReadonlyArray<number>, share: number): string => {
 
 const takeovers = async (ports: ReadonlyArray<number>, queued: number): Promise<string> => {
   const clientId = `mover-${queued}`
-  let { client } = await Client.connect(ports[0] ?? 0, clientId, 1_000)
+  let { client } = await ProbeClient.connect(ports[0] ?? 0, clientId, 1_000)
   client.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: `for/${clientId}`, qos: 1 }] })
   await client.next("suback")
   client.socket.destroy()
-  const writer = (await Client.connect(ports[0] ?? 0, `writer-${queued}`, 0)).client
+  const writer = (await ProbeClient.connect(ports[0] ?? 0, `writer-${queued}`, 0)).client
   for (let index = 0; index < queued; index++) {
     writer.send({
       cmd: "publish",
@@ -127,7 +69,7 @@ const takeovers = async (ports: ReadonlyArray<number>, queued: number): Promise<
   const times: Array<number> = []
   let lost = 0
   for (let hop = 0; hop < hops; hop++) {
-    const answer = await Client.connect(ports[(hop + 1) % ports.length] ?? 0, clientId, 1_000)
+    const answer = await ProbeClient.connect(ports[(hop + 1) % ports.length] ?? 0, clientId, 1_000)
     if (!answer.present) lost++
     times.push(answer.millis)
     client.socket.destroy()
@@ -142,9 +84,9 @@ const takeovers = async (ports: ReadonlyArray<number>, queued: number): Promise<
 
 const join = async (ports: ReadonlyArray<number>): Promise<string> => {
   const port = ports[0] ?? 0
-  const owners: Array<Client> = []
+  const owners: Array<ProbeClient> = []
   for (let first = 0; first < many; first += 100) {
-    const { client } = await Client.connect(port, `owner-${first}`, 0)
+    const { client } = await ProbeClient.connect(port, `owner-${first}`, 0)
     const subscriptions = Array.from(
       { length: 100 },
       (_, index) => ({ topic: `route/${first + index}`, qos: 1 as const })
@@ -153,7 +95,7 @@ const join = async (ports: ReadonlyArray<number>): Promise<string> => {
     await client.next("suback")
     owners.push(client)
   }
-  const owner = (await Client.connect(port, "publisher", 0)).client
+  const owner = (await ProbeClient.connect(port, "publisher", 0)).client
   for (let index = 0; index < many; index++) {
     owner.send({
       cmd: "publish",
@@ -170,7 +112,7 @@ const join = async (ports: ReadonlyArray<number>): Promise<string> => {
   const joined = await startNode("joins", ["a", "b"])
   await logged("joins", /link up/)
   const linked = performance.now()
-  const reader = (await Client.connect(joined, "reader", 0)).client
+  const reader = (await ProbeClient.connect(joined, "reader", 0)).client
   // This waits until a sample of 100 retained messages is complete.
   let seen = 0
   while (seen < 100) {

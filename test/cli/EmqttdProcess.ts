@@ -14,6 +14,8 @@ export interface SpawnOptions {
   readonly cwd?: string
   /** Another program than the broker's door, from the project's root. */
   readonly program?: string
+  /** Another build of the broker. */
+  readonly executable?: string
   /** Root's right to read and write whatever it likes is taken away. */
   readonly unprivileged?: boolean
   /** A command that runs it and gives its process to it, with its arguments. */
@@ -34,10 +36,11 @@ export class EmqttdProcess {
 
   constructor(
     args: ReadonlyArray<string>,
-    { cwd, environment = {}, input, program, unprivileged = false, within = [] }: SpawnOptions = {}
+    { cwd, environment = {}, executable, input, program, unprivileged = false, within = [] }: SpawnOptions = {}
   ) {
     const own = Object.entries(process.env).filter(([name]) => !name.startsWith("EMQTTD_") && name !== "NO_COLOR")
-    const run = program === undefined ? brokerProgram : sourceProgram(program)
+    const broker = executable === undefined ? brokerProgram : { command: executable, args: [] }
+    const run = program === undefined ? broker : sourceProgram(program)
     const limited = unprivileged && process.getuid?.() === 0 ? withoutCapabilities : []
     const [command = run.command, ...all] = [...within, ...limited, run.command, ...run.args, ...args]
     this.#child = spawn(command, all, {

@@ -19,10 +19,13 @@ export interface Place {
 export class NodeFarm {
   readonly directory = mkdtempSync(join(tmpdir(), "emqttd-cluster-"))
   readonly nodes: Array<ClusterNode> = []
+  /** Another build, and more arguments, for the nodes that start from now on. */
+  executable: string | undefined
+  args: ReadonlyArray<string> = []
 
   /** Ready when it returns: it listens for nodes and clients. */
   async start(name: string, ...args: ReadonlyArray<string>): Promise<ClusterNode> {
-    const node = new ClusterNode(this.directory, name, args, await this.place(name))
+    const node = new ClusterNode(this.directory, name, [...this.args, ...args], await this.place(name), this.executable)
     this.nodes.push(node)
     await node.process.told(/is ready/)
     return node
@@ -45,7 +48,7 @@ export class ClusterNode {
   private readonly data: string
   private readonly socket: string | undefined
 
-  constructor(directory: string, name: string, args: ReadonlyArray<string>, place?: Place) {
+  constructor(directory: string, name: string, args: ReadonlyArray<string>, place?: Place, executable?: string) {
     this.name = name
     this.data = join(directory, name)
     this.socket = place && join(directory, `${name}.sock`)
@@ -63,7 +66,7 @@ export class ClusterNode {
     // Deadlines are as they are for users, but for those that a test has to wait for.
     const soon = ["--set", "cluster.suspicion_timeout=1s", "--set", "cluster.max_backoff=500ms"]
     const all = [...own, ...listen, ...soon, "--log-format", "logfmt", ...place?.args ?? [], ...args]
-    this.process = new EmqttdProcess(all, { ...place, cwd: directory })
+    this.process = new EmqttdProcess(all, { ...place, cwd: directory, executable })
   }
 
   /** host:port for other nodes. */

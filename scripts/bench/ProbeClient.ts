@@ -1,0 +1,60 @@
+// A small MQTT 5 client for measurements of single packets in a cluster.
+import * as net from "node:net"
+import { generate, type Packet, parser } from "mqtt-packet"
+
+export class ProbeClient {
+  readonly socket: net.Socket
+  readonly packets: Array<Packet> = []
+  private wake: () => void = () => {}
+
+  private constructor(socket: net.Socket) {
+    this.socket = socket
+    const incoming = parser({ protocolVersion: 5 })
+    incoming.on("packet", (packet) => {
+      this.packets.push(packet)
+      this.wake()
+    })
+    socket.on("data", (chunk) => void incoming.parse(Buffer.from(chunk)))
+    socket.on("error", () => {})
+  }
+
+  static async connect(
+    port: number,
+    clientId: string,
+    expiry: number
+  ): Promise<{ client: ProbeClient; millis: number; present: boolean }> {
+    const socket = net.connect({ host: "127.0.0.1", port, noDelay: true })
+    await new Promise((resolve) => socket.once("connect", resolve))
+    const client = new ProbeClient(socket)
+    const began = performance.now()
+    client.send({
+      cmd: "connect",
+      protocolId: "MQTT",
+      protocolVersion: 5,
+      clean: expiry === 0,
+      keepalive: 0,
+      clientId,
+      properties: { sessionExpiryInterval: expiry, receiveMaximum: 65_535 }
+    })
+    const connack = await client.next("connack")
+    const millis = performance.now() - began
+    if (connack.cmd !== "connack" || connack.reasonCode !== 0) throw new Error(JSON.stringify(connack))
+    return { client, millis, present: connack.sessionPresent }
+  }
+
+  send(packet: Packet): void {
+    this.socket.write(generate(packet, { protocolVersion: 5 }))
+  }
+
+  async next(cmd: Packet["cmd"]): Promise<Packet> {
+    for (;;) {
+      const at = this.packets.findIndex((packet) => packet.cmd === cmd)
+      const found = this.packets[at]
+      if (found !== undefined) {
+        this.packets.splice(at, 1)
+        return found
+      }
+      await new Promise<void>((resolve) => (this.wake = resolve))
+    }
+  }
+}

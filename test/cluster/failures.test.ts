@@ -1,0 +1,166 @@
+// Failures and changes of a cluster of real processes under load, with the history checker. They take minutes, so only
+// `make test-cluster` runs them. RELEASED names the executable of release 0.1.0 for the upgrade.
+import { afterEach, assert, describe, it } from "@effect/vitest"
+import { rmSync } from "node:fs"
+import { join } from "node:path"
+import { setTimeout as pause } from "node:timers/promises"
+import { Subscriber } from "../crash/clients.ts"
+import { eventually } from "../support/eventually.ts"
+import { ChaosRun } from "./ChaosRun.ts"
+import { healed, isWhole, seed, told } from "./chaosChecks.ts"
+import type { ClusterNode } from "./ClusterNode.ts"
+import { enough } from "./ClusterRun.ts"
+
+class FailureRun extends ChaosRun {
+  async hops(count: number): Promise<void> {
+    for (let hop = 0; hop < count; hop++) await this.hop()
+  }
+
+  /** The clients of the node give up and connect to other nodes. */
+  async desert(node: ClusterNode): Promise<void> {
+    this.away.add(node.name)
+    for (const { client, name } of this.clients) if (this.places.get(name) === node.name) client?.drop()
+    await this.evacuate(node)
+  }
+
+  async freeze(node: ClusterNode, seconds: number): Promise<void> {
+    this.tell(`freeze ${node.name}`)
+    node.process.signal("SIGSTOP")
+    await Promise.all([this.desert(node), pause(seconds * 1000).then(() => node.process.signal("SIGCONT"))])
+    await eventually("the node is back", async () => {
+      const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      return members.every(({ link, status }) => link !== "down" && status === "alive")
+    })
+    this.away.delete(node.name)
+  }
+
+  async powerFailure(): Promise<void> {
+    for (const { name } of this.nodes) this.away.add(name)
+    await Promise.all(this.nodes.map((node) => node.kill()))
+    for (const node of [...this.nodes]) await this.start(node)
+    for (const client of this.clients) await this.move(client)
+  }
+
+  async grow(name: string): Promise<void> {
+    const node = await this.farm.start(name, ...enough, "--cluster", this.pick().address)
+    for (const other of this.nodes) await node.linkedTo(other.name)
+    this.nodes.push(node)
+  }
+
+  async shrink(node: ClusterNode): Promise<void> {
+    this.away.add(node.name)
+    const [{ code, stderr }] = await Promise.all([node.ctl("cluster", "leave"), this.evacuate(node)])
+    assert.strictEqual(code, 0, stderr)
+    await node.kill()
+    this.nodes.splice(this.nodes.indexOf(node), 1)
+  }
+}
+
+let run: FailureRun
+afterEach(async (context) => {
+  if (context.task.result?.state === "fail") await told(run)
+  run?.close()
+})
+
+const released = process.env["RELEASED"]
+const secret = ["--set", "cluster.secret=the secret of this test"]
+
+const begin = async (executable?: string): Promise<void> => {
+  run = new FailureRun(seed)
+  run.farm.executable = executable
+  run.farm.args = [...secret, "--set", "cluster.outbox_messages=10000000", "--set", "cluster.outbox_size=4GiB"]
+  await run.begin(3)
+  run.run()
+  await run.progress(50 + run.random(200))
+}
+
+const keptTheirSessions = () => {
+  for (const { name, sessionLost } of run.subscribers) assert.isFalse(sessionLost, name)
+}
+
+describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`, { timeout: 300_000 }, () => {
+  it.each([3, 10, 30])("a node is frozen for %i s", async (seconds) => {
+    await begin()
+    await run.freeze(run.pick(), seconds)
+    await run.hops(5)
+    await healed(run, `a freeze of ${seconds} s`)
+  })
+
+  it("all nodes lose power", async () => {
+    await begin()
+    await run.hops(5)
+    await run.powerFailure()
+    await run.progress(200)
+    await healed(run, "a power failure")
+    keptTheirSessions()
+  })
+
+  it("a node returns with a wiped disk, and the sessions of other nodes lose nothing", async () => {
+    await begin()
+    const node = run.pick()
+    await run.desert(node)
+    await eventually("its sessions have left", async () => {
+      const { sessions } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      return sessions.moving === 0
+    })
+    await run.kill(node)
+    rmSync(join(run.farm.directory, node.name), { recursive: true })
+    await run.start(node)
+    await run.hops(5)
+    await healed(run, "a wiped disk")
+    keptTheirSessions()
+  })
+
+  it("the cluster grows to five nodes and shrinks to two", async () => {
+    await begin()
+    for (const name of ["n3@test", "n4@test"]) {
+      await run.grow(name)
+      await run.hops(5)
+    }
+    while (run.nodes.length > 2) {
+      await run.shrink(run.pick())
+      await run.hops(3)
+    }
+    await healed(run, "growing and shrinking")
+    keptTheirSessions()
+  })
+
+  it("a shared group gets every message although the node of a member is killed", async () => {
+    await begin()
+    const members = run.nodes.map((_, index) => new Subscriber(`member-${index}`))
+    for (const [index, member] of members.entries()) {
+      await member.connect(run.node(index).door)
+      await member.subscribe("$share/group/load/#", 1)
+    }
+    await eventually(
+      "all nodes know the group",
+      () => run.publishers.every(({ name }) => members.every(({ order }) => order.some((one) => one.startsWith(name))))
+    )
+    await run.settle()
+    const acknowledged = () => run.publishers.flatMap((publisher) => [...publisher.acknowledged])
+    const before = new Set(acknowledged())
+    run.run()
+    await run.progress(200)
+    const index = run.random(members.length)
+    await run.kill(run.node(index))
+    await run.progress(200)
+    await members[index].connect((await run.start(run.node(index))).door)
+    await run.settle()
+    const owed = acknowledged().filter((payload) => !before.has(payload))
+    assert.isAtLeast(owed.length, 400)
+    await eventually("all have arrived", () => owed.every((one) => members.some(({ received }) => received.has(one))))
+  })
+
+  it.runIf(released !== undefined)("a rolling upgrade from release 0.1.0 (RELEASED=/path/to/emqttd)", async () => {
+    await begin(released)
+    run.farm.executable = undefined
+    run.farm.args = [...run.farm.args, "--set", "cluster.allow_protocol_1=true"]
+    for (const node of [...run.nodes]) {
+      assert.include(node.process.stderr, "emqttd 0.1.0 is ready")
+      await run.restart(node, false)
+      await run.hops(3)
+      await run.progress(100)
+    }
+    await healed(run, "a rolling upgrade")
+  })
+})
