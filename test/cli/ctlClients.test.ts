@@ -1,6 +1,7 @@
 // `emqttd ctl` for clients, sessions, subscriptions, topics and retained messages, as processes against a real broker.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as path from "node:path"
+import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { run } from "./EmqttdProcess.ts"
 
@@ -39,6 +40,14 @@ describe("emqttd ctl", () => {
     assert.strictEqual(ended.stdout, "deleted: a\\u001b[31m\n")
     assert.deepStrictEqual([nobody.code, nobody.stdout], [1, ""])
     assert.match(nobody.stderr, /^emqttd: no client nobody/)
+  })
+
+  it("clients show says why a client without a session is gone", async () => {
+    await (await inner.connect(5, { clientId: "gone" })).disconnect()
+    await eventually("its session has ended", () => inner.broker.sessions.get("gone") === undefined)
+    const { code, stdout } = await ctl("clients", "show", "gone")
+    assert.strictEqual(code, 0)
+    assert.match(stdout, /^session +none\n[^]*the client sent DISCONNECT/m)
   })
 
   it("subscriptions, topics and retained messages", async () => {

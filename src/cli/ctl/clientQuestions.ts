@@ -6,30 +6,26 @@ import type { RetainedFilter, RetainedMessage } from "../../admin/retainedApi.ts
 import type { NewSubscription } from "../../admin/sessionsApi.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { ask, askThere, type NodeClient, type Target } from "./askNode.ts"
-import { eventLines } from "./events.ts"
+import { eventLines, knownEvents } from "./events.ts"
 import { print, tellMissing, type Told, toldToAll } from "./questions.ts"
 import { aligned, bytesText, plain, protocolName, timeText } from "./render.ts"
 
 /** Asks all workers, and returns the answer of the one that has the client. */
-const found = <A, E>(
+const search = <A, E>(
   target: Target,
   question: (node: NodeClient) => Effect.Effect<A, E | NotFound>
-): Effect.Effect<A, ExitWith> =>
-  Effect.gen(function* () {
-    const { missing, there } = yield* askThere(target, (node) =>
-      Effect.catch(
-        question(node),
-        (error): Effect.Effect<NotFound, E | NotFound> =>
-          error instanceof NotFound ? Effect.succeed(error) : Effect.fail(error)
-      ))
-    let fault = ""
-    for (const { answer } of there) {
-      if (!(answer instanceof NotFound)) return answer
-      fault ||= answer.message
-    }
-    yield* tellMissing(missing)
-    return yield* exitWith(ExitCode.Refused, [`emqttd: ${plain(fault)}`])
-  })
+): Effect.Effect<A | NotFound, ExitWith> =>
+  askThere(target, (node) =>
+    Effect.catch(
+      question(node),
+      (error): Effect.Effect<NotFound, E | NotFound> =>
+        error instanceof NotFound ? Effect.succeed(error) : Effect.fail(error)
+    )).pipe(Effect.flatMap(({ missing, there }) => {
+      const holder = there.find(({ answer }) => !(answer instanceof NotFound))
+      return holder === undefined ? Effect.as(tellMissing(missing), there[0].answer) : Effect.succeed(holder.answer)
+    }))
+
+const refuse = ({ message }: NotFound) => exitWith(ExitCode.Refused, [`emqttd: ${plain(message)}`])
 
 const expiryText = (seconds: number | null): string =>
   seconds === null ? "never expires" : seconds === 0 ? "ends with the connection" : `expires after ${seconds} s`
@@ -63,8 +59,16 @@ const clientDetailLines = (client: ClientDetails): ReadonlyArray<string> => {
 
 export const clientShow = (target: Target, clientId: string): Told =>
   Effect.gen(function* () {
-    const client = yield* found(target, (node) => node.clients.show({ params: { clientId } }))
-    yield* print(target, client, clientDetailLines)
+    const client = yield* search(target, (node) => node.clients.show({ params: { clientId } }))
+    if (!(client instanceof NotFound)) return yield* print(target, client, clientDetailLines)
+    // The events say why the client is gone, or was never let in.
+    const events = yield* knownEvents(target, clientId)
+    if (events.length === 0) return yield* refuse(client)
+    yield* print(target, { client_id: clientId, connection: null, session: null, events }, () => [
+      ...aligned([["client", plain(clientId)], ["connected", "no"], ["session", "none"]]),
+      "",
+      ...eventLines(events)
+    ])
   })
 
 export const sessionDelete = (target: Target, clientId: string): Told =>
@@ -75,7 +79,8 @@ export const sessionDelete = (target: Target, clientId: string): Told =>
 
 export const subscriptionAdd = (target: Target, payload: NewSubscription): Told =>
   Effect.gen(function* () {
-    const added = yield* found(target, (node) => node.subscriptions.add({ payload }))
+    const added = yield* search(target, (node) => node.subscriptions.add({ payload }))
+    if (added instanceof NotFound) return yield* refuse(added)
     yield* print(target, added, ({ client_id, qos, topic_filter }) => [
       `subscribed: ${plain(client_id)} to ${plain(topic_filter)} with QoS ${qos}`
     ])

@@ -22,6 +22,13 @@ const combined = (all: ReadonlyArray<Events>): ReadonlyArray<ClientEvent> => {
     .sort((one, other) => one.at - other.at)
 }
 
+/** The events that the workers have of a client. */
+export const knownEvents = (target: Target, clientId: string) =>
+  Effect.map(
+    askThere(target, (node) => node.events.ofClient({ params: { clientId } })),
+    ({ there }) => combined(there.map(({ answer }) => answer))
+  )
+
 const show = <E>(
   target: Target,
   name: string,
