@@ -5,7 +5,7 @@
 /** More than answers, tokens and key sets need. */
 export const deepestJson = 32
 
-/** Says whether no value is nested deeper than `deepestJson`. For text that is no JSON the answer means nothing. */
+/** True if the text has at most `deepestJson` levels. It does not check that the text is JSON. */
 export const isShallowJson = (text: string): boolean => {
   let depth = 0
   let inString = false

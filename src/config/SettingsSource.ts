@@ -100,7 +100,7 @@ export const assignmentSource = (assignments: ReadonlyArray<Assignment>): Settin
   }
   return {
     tree,
-    // A list of tables is one value, so its name also sets what is in the list.
+    // One variable or flag sets a whole list of tables, so it is also the origin of each entry.
     originOf: (path) => assignments.findLast((one) => begins(one.path, path) || begins(path, one.path))?.origin
   }
 }

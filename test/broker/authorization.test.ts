@@ -251,6 +251,13 @@ describe("Broker.reloadRules", () => {
     await broker.stop()
   })
 
+  it("the log names the line of a rule whose accent is a character of its own", async () => {
+    const broker = await startWith(`{deny, all, publish, ["tür"]}.\n{deny, all, publish, ["ku\u0308che"]}.\n`)
+    const warning = broker.lines.find((line) => line.startsWith("a letter and its accent are two characters"))
+    expect(warning).toContain(`"file":"${file}","line":2`)
+    await broker.stop()
+  })
+
   it("a file without rules is named in the log, with what follows from it", async () => {
     const broker = await startWith("% nothing yet\n")
     const empty = path.join(directory, "empty")

@@ -64,7 +64,7 @@ describe("a file of mosquitto_passwd", () => {
     assert.match(await publish(port, ...user("ann", "sesame-1")), /user name or password/i)
     fs.appendFileSync(at("users"), "eve:sesame-4\n")
     broker.kill("SIGHUP")
-    await broker.logged(/authentication not changed.*users:3: no hash/)
+    await broker.logged(/authentication not changed.*users:3: the password is not hashed/)
     assert.strictEqual(await publish(port, ...user("ann", "sesame-3")), "")
     assert.notInclude(broker.errorOutput, "sesame")
     assert.notMatch(broker.errorOutput, /\$[67]\$/)

@@ -2,7 +2,7 @@
 // rules, bans and sessions compare names exactly, so only one spelling may reach them. Used by the authenticator
 // "ldap".
 
-/** Returns the first component of each pair `attribute=value` in a DN (RFC 4514), with unescaped values. */
+/** Splits a DN (RFC 4514) into its pairs `attribute=value`, and unescapes the values. */
 export const valuesOfName = (dn: string): ReadonlyArray<readonly [attribute: string, value: string]> =>
   (dn.match(/(?:\\.|[^\\,+])+/gs) ?? []).flatMap((pair) => {
     const [, attribute, value = ""] = /^\s*([^=\s]+)\s*=\s*(.*)$/s.exec(pair) ?? []
@@ -27,8 +27,8 @@ export const attributeOf = (template: string, placeholder: "%u" | "%c"): string 
 }
 
 /**
- * Returns `given` as one of `texts` spells it, as a whole or as a part. If none contains it, it is returned in lower
- * case, so that a user still has one spelling.
+ * Looks for `given` in `texts`, whatever its case, and returns the spelling found there. Otherwise it returns `given` in
+ * lower case, so that a user still has one spelling.
  */
 export const spelledAs = (texts: ReadonlyArray<string>, given: string): string => {
   const folded = fold(given)

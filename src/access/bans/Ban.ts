@@ -22,7 +22,7 @@ export interface Ban {
 /** Returns the key of the ban's record. No two bans have the same key. */
 export const banKey = ({ kind, value }: Pick<Ban, "kind" | "value">): string => `${kind}:${value}`
 
-/** Returns the written form that a ban uses, or undefined if this is no value of this kind. */
+/** Returns the value as bans store it, or undefined if it is not valid for this kind of ban. */
 export const banValue = (kind: BanKind, given: string): string | undefined => {
   if (kind !== "address") return given === "" || given.includes("\0") || given.length > 65_535 ? undefined : given
   const range = AddressRange.parse(given)
@@ -54,7 +54,7 @@ const split = (text: string, at: string): readonly [string, string] => {
 export const encodeBan = ({ by, kind, reason, since, until, value }: Ban): Uint8Array =>
   Buffer.from(JSON.stringify({ kind, value, reason, by, since, until: until === Infinity ? null : until }))
 
-/** Returns undefined if the bytes are no ban. */
+/** Returns undefined if the bytes are not a ban. */
 export const decodeBan = (bytes: Uint8Array): Ban | undefined => {
   let read: unknown
   try {

@@ -91,11 +91,22 @@ export const loadRules = Effect.fn("loadRules")(function* (
         : { no_match: authorization.noMatch }
       parts.log.warning("this file has no access rules", { file, ...effect })
     }
-    faults.push(...parsed.faults.map((fault) => formatRuleFault(file, fault)))
+    const line = lineWithSeparateAccent(text)
+    if (line !== undefined) {
+      const remedy = "type the name again: most clients send one character, which this rule does not match"
+      parts.log.warning("a letter and its accent are two characters", { file, line, remedy })
+    }
+    for (const fault of parsed.faults) faults.push(formatRuleFault(file, fault))
   }
   if (faults.length > 0) return yield* new RulesInvalid({ faults })
   return new Authorization(files, authorization)
 })
+
+/** Text that was copied from a PDF or from a file name on macOS may have "u" and U+0308 in place of "ü". */
+const lineWithSeparateAccent = (text: string): number | undefined => {
+  const at = text.search(/[\u0300-\u036f]/)
+  return at === -1 ? undefined : text.slice(0, at).split("\n").length
+}
 
 const noRules: RuleFile = { file: builtIn, rules: [], dialect: "first_match" }
 

@@ -23,12 +23,12 @@ export interface ClientFinal {
   readonly withoutProof: string
 }
 
-/** The highest size of a SCRAM message in bytes. No real name and nonce need more. */
+/** The maximum size of a SCRAM message in bytes. No real name and nonce need more. */
 export const maximumMessageSize = 4_096
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
 
-/** Returns undefined if the message is too long or no UTF-8. */
+/** Returns undefined if the message is too long or not UTF-8. */
 export const textOf = (message: Uint8Array): string | undefined => {
   if (message.length > maximumMessageSize) return undefined
   try {

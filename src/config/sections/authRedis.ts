@@ -15,7 +15,7 @@ import {
 export interface AuthRedisSettings extends BackendSettings, ClientRulesSettings {
   /** Returns the password, or a list with password and salt. */
   readonly authCmd: string
-  /** A format of passwordHash.ts. */
+  /** How the database stores passwords. access/backends/PasswordForm.ts lists the forms. */
   readonly passwordHash: string
   /** Returns 1 for a superuser. "" = no request. */
   readonly superCmd: string

@@ -15,7 +15,7 @@ import {
 export interface AuthSqlSettings extends BackendSettings, ClientRulesSettings {
   /** Returns the column password, and salt and username if they are needed. */
   readonly authQuery: string
-  /** A format of passwordHash.ts. */
+  /** How the database stores passwords. access/backends/PasswordForm.ts lists the forms. */
   readonly passwordHash: string
   /** The first column is 1 or true for a superuser. "" = no query. */
   readonly superQuery: string

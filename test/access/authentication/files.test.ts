@@ -76,10 +76,10 @@ describe("the password file", () => {
     )
     assert.deepStrictEqual(faults, [
       { line: 1, message: "expected user:hash" },
-      { line: 2, message: "no hash (passwords in the clear are not taken: emqttd passwd, or mosquitto_passwd -U)" },
+      { line: 2, message: "the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U." },
       { line: 4, message: "this user is already on line 3" },
       { line: 5, message: "an empty user name" },
-      { line: 6, message: "a hash of an unknown kind, damaged, or costlier than is taken" },
+      { line: 6, message: "the hash is damaged, of an unknown kind, or too slow to check" },
       { line: 7, message: `after the hash only ":superuser" may follow` }
     ])
     for (const { message } of faults) assert.notMatch(message, /sesame|broken|admin/)
@@ -176,8 +176,8 @@ describe("the original's clients.config", () => {
 
   it("every fault by its line", () => {
     assert.deepStrictEqual(parseClientIds("a 10.0.0.0/33\nb here\nc 10.0.0.1 10.0.0.2\n").faults, [
-      { line: 1, message: "10.0.0.0/33: no IP address, nor a network as in 10.0.0.0/8" },
-      { line: 2, message: "here: no IP address, nor a network as in 10.0.0.0/8" },
+      { line: 1, message: "10.0.0.0/33: expected an IP address, or a network such as 10.0.0.0/8" },
+      { line: 2, message: "here: expected an IP address, or a network such as 10.0.0.0/8" },
       { line: 3, message: "expected a client id and at most one address" }
     ])
   })
@@ -220,8 +220,8 @@ describe("makeAuthenticators", () => {
       const users = write("users", "ann:open sesame\n")
       const { faults } = yield* Effect.flip(make(settings(clients, users)))
       assert.deepStrictEqual(faults, [
-        `${users}:1: no hash (passwords in the clear are not taken: emqttd passwd, or mosquitto_passwd -U)`,
-        `${clients}:1: b: no IP address, nor a network as in 10.0.0.0/8`
+        `${users}:1: the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U.`,
+        `${clients}:1: b: expected an IP address, or a network such as 10.0.0.0/8`
       ])
       const none = yield* Effect.flip(make(settings("", "/nowhere")))
       assert.deepStrictEqual(none.faults, [

@@ -1,6 +1,6 @@
 // The authenticators "postgres", "mysql" and "redis": the database finds the user, and this code compares the password.
 // Invariants: a user that the database does not know is left to the next authenticator, after the same time as a wrong
-// password. An empty password is never right. Whether the user is a superuser is asked only after the right password.
+// password. An empty password is never right. The superuser query runs only after the right password.
 import { Effect } from "effect"
 import type { DatabaseType } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

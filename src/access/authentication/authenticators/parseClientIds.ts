@@ -20,7 +20,7 @@ export const clientIdsParser = (): LineParser<ParsedClientIds> => {
     const range = address === undefined ? undefined : AddressRange.parse(address)
     if (more.length > 0) return void faults.push({ line, message: "expected a client id and at most one address" })
     if (address !== undefined && range === undefined) {
-      return void faults.push({ line, message: `${address}: no IP address, nor a network as in 10.0.0.0/8` })
+      return void faults.push({ line, message: `${address}: expected an IP address, or a network such as 10.0.0.0/8` })
     }
     // One line without an address allows any address.
     if (range === undefined) open.add(clientId)

@@ -36,7 +36,7 @@ export const userNameFault = (name: string): string | undefined =>
     : name.includes(":")
     ? `a user name cannot contain ":"`
     : /^[#\s]|\p{Cc}|\s$/u.test(name)
-    ? `a user name cannot begin with "#", nor with or in a space, nor contain control characters`
+    ? `a user name cannot begin with "#", begin or end with a space, or contain control characters`
     : Buffer.byteLength(name) > 65_535
     ? "a user name has at most 65,535 bytes"
     : undefined
@@ -78,5 +78,5 @@ export const parsePasswordFile = (text: string): ParsedPasswordFile => {
 
 const noHash = (text: string): string =>
   text.startsWith("$")
-    ? "a hash of an unknown kind, damaged, or costlier than is taken"
-    : "no hash (passwords in the clear are not taken: emqttd passwd, or mosquitto_passwd -U)"
+    ? "the hash is damaged, of an unknown kind, or too slow to check"
+    : "the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U."

@@ -20,7 +20,7 @@ const wrongPassword: Deny = {
 /** How many users are read to find the most frequent cost. */
 const lookedAt = 1_000
 
-/** Returns a hash with the most frequent cost in the file, which unknown users are checked against. */
+/** Returns the hash for unknown users. Checking it takes as long as for most users of the file. */
 const usual = (users: ReadonlyMap<string, PasswordEntry>): PasswordHash => {
   const kinds = new Map<string, { count: number; readonly hash: PasswordHash }>()
   let seen = 0

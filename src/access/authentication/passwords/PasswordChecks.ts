@@ -16,10 +16,10 @@ export type PasswordLimits =
   & Pick<AuthenticationSettings, "hashesAtATime" | "hashesWaiting">
   & Partial<Pick<AuthenticationSettings, "hashesWaitingPerAddress">>
 
-/** The queue is full, in all or for this address. */
+/** The whole queue is full, or this address has used its share. */
 export type Busy = "busy" | "address busy"
 
-/** The answer of an authenticator in that case. */
+/** The answer of an authenticator when the queue is full. */
 export const tooBusy = (why: Busy): Deny => ({
   _tag: "Deny",
   reasonCode: ReasonCode.ServerBusy,
