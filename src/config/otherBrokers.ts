@@ -24,7 +24,8 @@ const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
   [
     "mosquitto",
     /^(?:# Config file for mosquitto)|^[ \t]*(?:listener \d+|port \d+|allow_anonymous (?:true|false)|persistence (?:true|false)|per_listener_settings (?:true|false)|(?:password_file|acl_file|include_dir|pid_file|log_dest|log_type|persistence_location|connection) \S)/m
-  ]
+  ],
+  ["mosquitto", /^[ \t]*(?:max_\w+ \d|message_size_limit \d|(?:retain_available|queue_qos0_messages) (?:true|false))/m]
 ]
 
 /**

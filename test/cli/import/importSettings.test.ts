@@ -69,10 +69,15 @@ describe("emqttd import", () => {
   })
 
   it("reads a mosquitto.conf without any line that only Mosquitto knows", async () => {
-    write("short/mosquitto.conf", "max_queued_messages 5000")
+    write("short/mosquitto.conf", "sys_interval 5")
     const { code, stdout } = await run(["import", "short/mosquitto.conf"], { cwd: directory })
     assert.strictEqual(code, 0)
-    assert.include(stdout, "capacity = 5000")
+    assert.include(stdout, 'interval = "5s"')
+  })
+
+  it("reads a file of conf.d that has only limits", async () => {
+    write("short/limits.conf", "max_queued_messages 5000")
+    assert.include((await run(["import", "short/limits.conf"], { cwd: directory })).stdout, "capacity = 5000")
   })
 
   it("leaves no part of the settings when there is no room for them", async () => {
