@@ -73,7 +73,7 @@ class Client {
 interface Stage {
   readonly connect: (clientId: string) => Promise<Client>
   readonly rulesFile: string
-  readonly reload: () => Promise<unknown>
+  readonly ctl: (command: string) => Promise<unknown>
 }
 
 interface Cause {
@@ -109,12 +109,15 @@ const causes: Readonly<Record<string, Cause>> = {
   },
   rules: {
     title: "a reload with 10,000 access rules",
-    prepare: async ({ reload, rulesFile }) => {
+    prepare: async ({ ctl, rulesFile }) => {
       const rules = times(10_000, (n) => `{allow, {user, "user-${n}"}, pubsub, ["plant/${n}/#"]}.\n`)
       fs.writeFileSync(rulesFile, rules.join(""))
-      return reload
+      // The first command has a cost of its own, which the cause "ctl" measures.
+      await ctl("status")
+      return () => ctl("reload")
     }
   },
+  ctl: { title: "the first `emqttd ctl`, which loads the API", prepare: async ({ ctl }) => () => ctl("status") },
   subscribe: {
     title: "one SUBSCRIBE with 100,000 filters",
     prepare: async ({ connect }) => {
@@ -188,7 +191,7 @@ const measure = async ({ prepare }: Cause): Promise<number> => {
     const action = await prepare({
       connect: (clientId) => Client.connect(port, clientId),
       rulesFile,
-      reload: () => promisify(execFile)(program, [...args, "ctl", "reload", "--data", data])
+      ctl: (command) => promisify(execFile)(program, [...args, "ctl", command, "--data", data])
     })
     return await longestPauseDuring(port, action)
   } finally {

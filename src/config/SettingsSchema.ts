@@ -131,7 +131,7 @@ const zones: Schema.Codec<ReadonlyArray<ZoneSettings>, unknown> = named(Schema.S
   queue: zoneTable<ZoneSettings["queue"]>(partialTable(zoneTables.queue), {})
 }))
 
-export const SettingsSchema: Schema.Codec<Settings, unknown> = Schema.Struct({
+const tables = Schema.Struct({
   node: optionalTable(node, defaultSettings.node),
   admin: optionalTable(admin, defaultSettings.admin),
   http: optionalTable(http, defaultSettings.http),
@@ -175,3 +175,8 @@ export const SettingsSchema: Schema.Codec<Settings, unknown> = Schema.Struct({
   cluster: optionalTable(cluster, defaultSettings.cluster),
   sys: optionalTable(sys, defaultSettings.sys)
 })
+
+export const SettingsSchema: Schema.Codec<Settings, unknown> = tables
+
+/** The schema of each table, by its name. */
+export const tableSchemas: { readonly [Name in keyof Settings]: Schema.Codec<unknown, unknown> } = tables.fields

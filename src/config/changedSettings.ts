@@ -1,6 +1,7 @@
 // Compares the current settings with those of a reload. Pure.
-import { settingsTree } from "./renderSettings.ts"
+import { Equal, Record, Schema } from "effect"
 import type { Settings } from "./Settings.ts"
+import { tableSchemas } from "./SettingsSchema.ts"
 import { isTree, type Tree } from "./SettingsSource.ts"
 
 /** Tables whose new values apply to new clients after a reload. Other tables need a restart. */
@@ -42,12 +43,16 @@ const leaves = (tree: Tree, path = ""): ReadonlyArray<readonly [key: string, val
 /** All tables of authenticators are live, because a reload creates a new chain. */
 const isLive = (key: string): boolean =>
   liveKeys.has(key) || key.startsWith("auth_") || liveTables.some((table) => key.startsWith(`${table}.`))
-const linkTables = (next: Settings) => Object.entries(next).filter(([table]) => table.startsWith("auth_"))
+const authenticatorTables = (next: Settings) => Object.entries(next).filter(([table]) => table.startsWith("auth_"))
 
 /** Returns the changed keys, such as "router.topic_cache", whose new values need a restart. */
 export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyArray<string> => {
-  const before = new Map(leaves(settingsTree(inForce)))
-  return leaves(settingsTree(next))
+  // Encoding all tables would keep the clients waiting for some 20 ms.
+  const changed = Record.keys(tableSchemas).filter((name) => !Equal.equals(inForce[name], next[name]))
+  const leavesOf = (settings: Settings) =>
+    changed.flatMap((name) => leaves({ [name]: Schema.encodeSync(tableSchemas[name])(settings[name]) }))
+  const before = new Map(leavesOf(inForce))
+  return leavesOf(next)
     .filter(([key, value]) => before.get(key) !== value)
     .map(([key]) => key)
     .filter((key) => fixedKeys.has(key) || !isLive(key))
@@ -56,6 +61,6 @@ export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyAr
 /** The current settings, with the live tables of `next`. */
 export const withLiveTables = (inForce: Settings, next: Settings): Settings => ({
   ...inForce,
-  ...Object.fromEntries([...liveTables.map((table) => [table, next[table]] as const), ...linkTables(next)]),
+  ...Object.fromEntries([...liveTables.map((table) => [table, next[table]] as const), ...authenticatorTables(next)]),
   session: { ...next.session, maxSessions: inForce.session.maxSessions }
 })
