@@ -182,12 +182,13 @@ export class Broker {
       const messageRules = yield* prepareMessageRules(foundation, core, store)
 
       // 3. Recovery
-      yield* restoreFromStore(core, store)
+      const beginSessions = yield* restoreFromStore(core, store)
       health.finished("recovery")
 
       // 4. Cluster
       const sys = startSystemTopics(core, clusteredNode)
       yield* startCluster(clusteredNode, core, access.builtIn, store.engine)
+      yield* beginSessions
       health.joined(clusteredNode)
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)

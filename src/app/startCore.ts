@@ -176,6 +176,7 @@ const makeServices = (
     log,
     zoneDrops: new ZoneDrops(),
     drops: undefined,
+    cluster: { reconciler: null },
     clientHooks: { connecting: null, subscribing: null },
     presence: sys.presence
       ? new ClientPresence({

@@ -58,6 +58,11 @@ export const FrameKind = {
   Closing: 0x50,
   LateRefused: 0x51,
   AskFence: 0x52,
+  Trouble: 0x53,
+  Facts: 0x54,
+  FactsQuestion: 0x55,
+  FactsAnswer: 0x56,
+  Wills: 0x57,
   /** Retained and other replicas. 0x60 to 0x6f */
   RetainedDelta: 0x60,
   RetainedDigest: 0x61,
@@ -65,6 +70,7 @@ export const FrameKind = {
   RecordDelta: 0x68,
   RecordDigest: 0x69,
   RecordRequest: 0x6a,
+  Time: 0x6b,
   /** Introductions.ts: version and description of a node. 0x70 to 0x7f */
   Introduction: 0x70,
   /** ApiRequests.ts: requests of the management API */
@@ -84,6 +90,9 @@ export interface Peer {
   /** The protocol version that both nodes have agreed on. */
   readonly version: number
 }
+
+/** Nodes of protocol 1 know neither facts about clients, nor copies of wills, nor the places of stored messages. */
+export const reconciles = (peer: Peer | undefined): boolean => peer !== undefined && peer.version >= 2
 
 export interface Bus {
   readonly self: Peer

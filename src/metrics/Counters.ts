@@ -237,6 +237,11 @@ export class Counters {
    * Internal messages about sessions, dropped because a node did not accept them and more than 100,000 were waiting.
    */
   cluster_words_dropped_total = 0
+  /** Facts about clients, and blocks of the records of received messages, dropped because of cluster.outbox_messages. */
+  cluster_facts_dropped_total = 0
+  cluster_receipts_dropped_total = 0
+  /** Wills that were dropped because their client had connected again, or another node had published them. */
+  wills_outdated_total = 0
   /** Dropped because of a fault of this node. The log names them. */
   forward_failed_total = 0
   /** Messages for a shared group that has no members any more. */

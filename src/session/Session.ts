@@ -40,6 +40,7 @@ import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./s
 import { storedSubscription, Subscriptions } from "./subscriptions/Subscriptions.ts"
 import { KeptWill } from "./will/KeptWill.ts"
 import { LastWill } from "./will/LastWill.ts"
+import type { WillCopy } from "./move/Reconciler.ts"
 
 /** The registry, as its sessions see it. */
 export interface SessionOwner {
@@ -53,6 +54,7 @@ export interface SessionOwner {
 }
 
 const crashesAllowed = 3
+const consultAgainMillis = 200
 
 /** The connection that is attached gets this when its client connects again. */
 const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
@@ -86,11 +88,8 @@ export class Session extends Actor
   expiryMillis = 0
   expiresAt = Infinity
   private timer: Timer<Timed> | undefined
-  /**
-   * True if the session began with a clean start. Then the client does not want messages that another node still has
-   * for it.
-   */
-  startedClean = false
+  /** The token of the clean start with which the session began. Null: it began otherwise. */
+  cleanToken: number | null = null
   /** True once the session has ended. The registry may not know this yet. */
   isFinished = false
 
@@ -116,7 +115,7 @@ export class Session extends Actor
   checkedFor: ClientIdentity | null = null
   checkedUnder = 0
 
-  /** The token under which the cluster gave this node the client id (RemoteSessions.ts). 0: there was none. */
+  /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
   token = 0
   /**
    * How far the messages of all nodes had come when the client subscribed last while a node was away. Null: no node was
@@ -197,7 +196,7 @@ export class Session extends Actor
     if (this.isFinished) return this.deliverTooLate(message, route)
     // A message of a shared group is always accepted, because no other member gets it. Other messages may have reached
     // the session on its new node.
-    if (this.lazyMove !== null && route.group === undefined && this.lazyMove.isElsewhere()) return
+    if (this.lazyMove !== null && route.group === undefined && this.lazyMove.isElsewhere(message)) return
     const { durable, inbox } = this
     const waiting = inbox.messageCount
     if (waiting >= this.services.settings.session.mailboxCapacity && !this.makesRoom(message, waiting)) return
@@ -389,15 +388,22 @@ export class Session extends Actor
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
-    if (!sessionPresent) this.startedClean = command.connect.cleanStart
+    if (!sessionPresent) this.cleanToken = command.connect.cleanStart ? this.token : null
+    this.willChanges()
     // [MQTT-3.1.2-8] [MQTT-3.1.2-12] [MQTT5-3.1.2-7]
-    this.lastWill = will === undefined ? null : new LastWill(will, connection.subject, connection.mountpoint)
+    this.lastWill = will === undefined
+      ? null
+      : new LastWill(will, connection.subject, connection.mountpoint, this.token)
     const { journal } = this.services
     if (journal.enabled && expiryMillis > 0 && this.durable === null) {
       invariant(this.inbox.messageCount === 0, "a session is durable before it gets its first message")
       this.durable = new DurableState(journal, journal.nextSession(), 0)
     }
+    if (this.services.cluster.reconciler?.isUnsettled === true && this.durable !== null) {
+      this.move.keepReceipts(sessionPresent ? undefined : { before: [], blocks: [] })
+    }
     this.save()
+    this.willChanges()
     this.keepWill()
     this.answer({ connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: [] }, command.batch)
     // From now on the session reads the messages that were stored before a restart.
@@ -423,6 +429,7 @@ export class Session extends Actor
     if (this.connection !== connection) return
     this.loseConnection()
     if (expiryMillis !== undefined) this.expiryMillis = expiryMillis
+    this.willChanges()
     const now = this.scheduler.now
     if (publishWill) this.lastWill?.arm(this.services, this.clientId, now, this.expiryMillis)
     else this.lastWill = null // [MQTT-3.1.2-10] [MQTT5-3.1.2-10] DISCONNECT 0x00 removes the will
@@ -480,10 +487,10 @@ export class Session extends Actor
 
   /** Records the session as it is now, for the next start of the node. */
   private save(): void {
-    const { clientId, connected, durable, expiresAt, expiryMillis, token, userName } = this
+    const { clientId, connected, durable, expiresAt, expiryMillis, userName } = this
     const { zone } = this.services
-    const will = this.lastWill?.row(clientId) ?? null
-    const cluster = token === 0 ? {} : { token }
+    const will = this.willRow
+    const cluster = this.clusterColumns
     durable?.save({ clientId, expiryMillis, expiresAt, connected, will, zone, ...userNameColumn(userName), ...cluster })
   }
 
@@ -496,13 +503,14 @@ export class Session extends Actor
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence)
     this.userName = row.userName
     this.token = row.token ?? 0
+    if (row.outdated === true) this.move.isOutdated = true
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
     this.stored = stored.owed
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions()).set(subscription)
     if (row.will === null) return
-    this.lastWill = LastWill.restore(row.will, row.clientId, this.services)
+    this.lastWill = LastWill.restore(row.will, row, this.services)
     // The node has crashed while the client was connected: its connection ended when the last batch was committed.
     if (row.connected) this.lastWill?.armAt(committedAt, this.expiryMillis, this.services)
   }
@@ -533,7 +541,13 @@ export class Session extends Actor
 
   private onDeadline(now: number): void {
     this.timer = undefined
+    // The will stays in the store until the node knows whether it is still valid.
+    if (this.lastWill !== null && this.services.cluster.reconciler?.isConsulting === true) {
+      this.timer = this.services.wheel.schedule(now + consultAgainMillis, this)
+      return
+    }
     if (this.lastWill !== null && this.lastWill.dueAt <= now) {
+      this.willChanges()
       this.lastWill.publish(this.services, this.clientId)
       this.save()
     }
@@ -561,6 +575,66 @@ export class Session extends Actor
 
   // --- the move to another node, and from one ----------------------------------------------------------------------
 
+  /** Then the client does not want messages that another node still has for it. */
+  get startedClean(): boolean {
+    return this.cleanToken !== null
+  }
+
+  /** Bridges and message rules have sessions of their own classes. */
+  get isOfClient(): boolean {
+    return this.constructor === Session
+  }
+
+  get isOutdated(): boolean {
+    return this.lazyMove?.isOutdated === true
+  }
+
+  /** Of two sessions of one client, the one with the higher rank stays. */
+  get rank(): number {
+    return this.isOutdated ? 0 : this.token
+  }
+
+  /** True if the session has moved a short time ago. */
+  get mayHaveCopies(): boolean {
+    return this.lazyMove !== null && this.lazyMove.receipts !== null
+  }
+
+  get clusterColumns(): DepartingSession["clusterColumns"] {
+    const { token } = this
+    return this.isOutdated ? { token, outdated: true } : token === 0 ? {} : { token }
+  }
+
+  get willRow(): DepartingSession["willRow"] {
+    return this.lastWill?.row(this.clientId) ?? null
+  }
+
+  get willCopy(): WillCopy | undefined {
+    return this.lastWill?.copy(this.services, this.clientId, this.expiryMillis)
+  }
+
+  /** Another node keeps a copy of the will. The cluster reads the will after this turn. */
+  private willChanges(): void {
+    if (this.lastWill !== null) this.services.cluster.reconciler?.willChanged(this.clientId)
+  }
+
+  /** The client has a newer session on another node. The registry may call this in its own turn. */
+  outdate(): void {
+    if (!this.isOfClient || this.isOutdated || this.services.cluster.reconciler === null) return
+    this.move.isOutdated = true
+    this.willChanges()
+    if (this.lastWill?.content !== undefined && !this.isLeaving) this.services.counters.wills_outdated_total++
+    this.lastWill = null
+    this.save()
+  }
+
+  /** Closes the connection, as if it had broken. */
+  dismiss(reasonCode: number, reason: string): void {
+    const { connection } = this
+    if (connection === null) return
+    connection.post({ _tag: "Close", reasonCode, reason })
+    this.detach(connection, true, undefined)
+  }
+
   get isLeaving(): boolean {
     return this.lazyMove?.isLeaving === true
   }
@@ -578,11 +652,12 @@ export class Session extends Actor
       return null
     }
     const { move } = this
-    // The session takes the messages that it holds with it, even if others are still missing.
-    move.isHolding = false
+    move.stopHolding()
+    move.keepReceipts()
+    this.willChanges()
     const will = connection === null ? null : this.lastWill
-    this.lastWill = null
     if (connection !== null) {
+      this.lastWill = null
       connection.post({ _tag: "Close", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
       this.loseConnection()
       this.expiresAt = scheduler.now + this.expiryMillis
@@ -596,7 +671,10 @@ export class Session extends Actor
 
   /** The other node has not taken the session, so it stays here. */
   stay(done: () => void): void {
-    this.move.isLeaving = false
+    const { move } = this
+    move.isLeaving = move.isLingering = false
+    if (move.receipts !== null) move.accepts = null
+    this.willChanges()
     this.setTimer()
     this.owner.stays(this, done)
   }
@@ -607,6 +685,7 @@ export class Session extends Actor
    */
   departed(): number {
     this.services.counters.sessions_moved_out_total++
+    this.lastWill = null
     this.services.log.history.record(this.clientId, { event: "session_left" })
     this.lazyOutgoing?.release()
     this.lazyOutgoing = null
@@ -633,19 +712,27 @@ export class Session extends Actor
     this.userName = row.userName
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.expiresAt
+    this.move.isOutdated = row.outdated === true
+    if (row.will !== null) this.lastWill = LastWill.restore(row.will, row, this.services)
+    this.willChanges()
     if (journal.enabled) this.durable = new DurableState(journal, journal.nextSession(), 0)
     this.save()
-    const all = subscriptions.flatMap(storedSubscription)
-    for (const subscription of all) {
-      ;(this.subscriptions ??= new Subscriptions()).set(subscription)
-      this.durable?.subscribed(subscription)
-    }
     if (awaitingPubrel.length > 0) this.awaitingPubrel.takeOver(awaitingPubrel)
     this.move.install(state)
     this.setTimer()
     const { batch } = journal
-    if (all.length === 0) return done(batch)
-    this.route(all, () => done(batch))
+    this.takeSubscriptions(subscriptions, () => done(batch))
+  }
+
+  /** Calls `done` when the router has them. */
+  takeSubscriptions(rows: SessionHead["subscriptions"], done: () => void): void {
+    const all = rows.flatMap(storedSubscription)
+    for (const subscription of all) {
+      ;(this.subscriptions ??= new Subscriptions()).set(subscription)
+      this.durable?.subscribed(subscription)
+    }
+    if (all.length === 0) done()
+    else this.route(all, done)
   }
 
   /** If the mailbox of the router is full, the session asks again. */
@@ -662,6 +749,10 @@ export class Session extends Actor
    */
   private terminate(reasonCode: number, reason: string, detail = reason): void {
     recordEnd(this, reasonCode, detail)
+    const { reconciler } = this.services.cluster
+    if (reconciler !== null && (reconciler.isUnsettled || this.mayHaveCopies) && this.isOfClient && !this.isOutdated) {
+      reconciler.ended(this.clientId, this.token)
+    }
     if (this.connection !== null) {
       this.connection.post({ _tag: "Close", reasonCode, reason, detail })
       this.loseConnection()
@@ -677,7 +768,7 @@ export class Session extends Actor
     this.isFinished = true
     if (handOver === undefined) this.durable?.leave()
     this.keptWill?.forget()
-    this.lazyMove?.dropTaken()
+    this.lazyMove?.end()
     this.owner.sessionEnded(this)
     for (const late of this.inbox.takeCommands() ?? []) this.refuse(late)
     this.lazyMove?.runDeferred()
@@ -688,6 +779,7 @@ export class Session extends Actor
     if (handOver === undefined) countDropped(this, this.lazyOutgoing?.end() ?? this.stored)
     this.lazyOutgoing?.release()
     handOver?.begin()
+    this.willChanges()
     this.lastWill?.publish(this.services, this.clientId)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = undefined
@@ -728,9 +820,6 @@ export class Session extends Actor
     const reason = "its session crashed"
     if (this.crashes > crashesAllowed) return this.terminate(ReasonCode.ImplementationSpecificError, reason)
     // [MQTT-4.8.0-2] a transient error closes the connection
-    const connection = this.connection
-    if (connection === null) return
-    connection.post({ _tag: "Close", reasonCode: ReasonCode.ImplementationSpecificError, reason })
-    this.detach(connection, true, undefined)
+    this.dismiss(ReasonCode.ImplementationSpecificError, reason)
   }
 }

@@ -25,6 +25,8 @@ import { whenCommitted } from "../store/whenCommitted.ts"
 import type { SessionMove } from "./move/SessionMove.ts"
 import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
 import { userMark } from "./userMark.ts"
+import { mergeOnNode } from "./move/mergeOnNode.ts"
+import { mergeInto } from "./move/mergeInto.ts"
 
 export type SessionsMessage =
   | {
@@ -53,6 +55,8 @@ export type SessionsMessage =
   | { readonly _tag: "With"; readonly clientId: string; readonly run: (move: SessionMove | undefined) => void }
   /** A session comes from another node, although no client waits for it here. */
   | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
+  /** The cluster has a new fact about this client id. */
+  | { readonly _tag: "Reconcile"; readonly clientId: string }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
@@ -122,9 +126,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.byClientId.size
   }
 
-  /** How many sessions are leaving for other nodes. */
+  /** How many sessions are leaving for other nodes, without copies that only relay messages. */
   get departingCount(): number {
-    return this.departing.size
+    let count = 0
+    for (const { move } of this.departing) if (!move.isLingering) count++
+    return count
   }
 
   get(clientId: string): Session | undefined {
@@ -208,6 +214,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.cast({ _tag: "Adopt", state, done })
   }
 
+  reconcile(clientId: string): void {
+    if (this.byClientId.has(clientId)) this.cast({ _tag: "Reconcile", clientId })
+  }
+
   protected handle(message: SessionsMessage): void {
     switch (message._tag) {
       case "Open":
@@ -226,6 +236,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
         return this.runWith(message.clientId, message.run)
       case "Adopt":
         return this.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
+      case "Reconcile":
+        return this.applyFact(this.byClientId.get(message.clientId))
       case "Stays":
         return this.stayed(message.session, message.done)
       case "Ended":
@@ -284,7 +296,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   private open(message: Open, token = 0): void {
     if (this.refused(message)) return
     const { clientId, connect, expiryMillis, connection } = message
-    const { counters } = this.services
+    const { cluster: { reconciler }, counters } = this.services
+    const outdated = reconciler === null ? undefined : this.takeOutdated(clientId)
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. So does a
@@ -312,12 +325,52 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
-    session.token = Math.max(session.token, token > 0 ? token : this.remote?.attached(clientId) ?? 0)
+    if (this.remote !== null) session.token = this.tokenFor(this.remote, session, token)
+    if (reconciler?.isUnsettled === true && session.isOfClient) {
+      reconciler.connected(clientId, session.token, connect.cleanStart)
+    }
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
     session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
+    if (outdated !== undefined) this.mergeAtHome(outdated)
   }
 
   // --- other nodes -------------------------------------------------------------------------------------------------
+
+  /** A claim may have waited so long that its token is older than another connection of the client. */
+  private tokenFor(remote: RemoteSessions, { clientId, token }: Session, claimed: number): number {
+    const fact = this.services.cluster.reconciler?.factOf(clientId)
+    const latest = Math.max(token, fact?.token ?? 0, fact?.endedBefore ?? 0)
+    return claimed > latest ? claimed : Math.max(token, claimed, remote.attached(clientId))
+  }
+
+  /** Brings a session in line with what its client has done on other nodes. */
+  private applyFact(session: Session | undefined): void {
+    const { cluster: { reconciler }, settings } = this.services
+    if (reconciler === null || session === undefined || session.isFinished || !session.isOfClient) return
+    const { clientId, token } = session
+    const fact = reconciler.factOf(clientId)
+    const dismiss = (reasonCode: number, reason: string) =>
+      session.command({ _tag: "Step", run: () => session.dismiss(reasonCode, reason) })
+    if (token < fact.endedBefore) {
+      if (token < fact.token) session.outdate()
+      session.move.isOutdated = true
+      session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
+    } else if (token < fact.token && fact.node !== settings.node.name) {
+      session.outdate()
+      dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
+    } else if (token < fact.willsBefore) {
+      dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")
+    }
+  }
+
+  /** Removes the session of this client id from the registry if no client may resume it. */
+  private takeOutdated(clientId: string): Session | undefined {
+    const session = this.byClientId.get(clientId)
+    this.applyFact(session)
+    if (session === undefined || session.isFinished || !session.isOutdated) return undefined
+    this.byClientId.delete(clientId)
+    return session
+  }
 
   private claim(remote: RemoteSessions, message: Open): void {
     const { clientId } = message
@@ -354,11 +407,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       if (waiting?.first !== message && this.remote !== null) return this.claim(this.remote, message)
       return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
     }
-    if (claimed.state !== null) {
+    const { state } = claimed
+    if (state !== null) {
       this.install(
-        claimed.state,
+        state,
         message?.connection.services ?? this.services,
-        (batch) => this.remote?.installed(clientId, claimed.token, batch)
+        (batch) => this.remote?.installed(state, claimed.token, batch)
       )
     }
     if (message === undefined) return
@@ -381,15 +435,26 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   private install(state: SessionState, services: SessionServices, done: (batch: number) => void): void {
-    const { clientId } = state.row
-    const present = this.byClientId.get(clientId)
-    if (present === undefined || present.isFinished) {
-      const session = this.create(clientId, services)
-      session.token = this.remote?.tokenOf(clientId) ?? 0
-      return session.install(state, done)
+    const { clientId, outdated, token } = state.row
+    const found = this.byClientId.get(clientId)
+    const present = found?.isFinished === false ? found : undefined
+    this.applyFact(present)
+    if (present !== undefined) {
+      const isNewer = present.isOutdated || (present.isOfClient && outdated !== true && (token ?? 0) > present.token)
+      if (!isNewer) return this.merge(present, state, done)
+      present.outdate()
+      this.byClientId.delete(clientId)
     }
+    const session = this.create(clientId, services)
+    session.token = (session.isOfClient ? token : undefined) ?? this.remote?.tokenOf(clientId) ?? 0
+    session.install(state, done)
+    this.applyFact(session)
+    if (present !== undefined) this.mergeAtHome(present)
+  }
+
+  private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
     if (this.isAnothers(present, state)) return this.giveUp(present, state, done)
-    present.command({ _tag: "Step", run: () => present.move.merge(state, done) })
+    present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
   }
 
   private isAnothers({ userName }: Session, { row }: SessionState): boolean {
@@ -423,12 +488,17 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const session = this.byClientId.get(clientId)
     if (session === undefined || session.isFinished) return reply(null)
     this.byClientId.delete(clientId)
+    const { journal } = this.services
+    // Until its end is on disk, a crash would bring the session and its will back.
+    const isStored = session.durable !== null || session.details.will !== null
+    const ended = () => whenCommitted(journal, isStored ? journal.barrier() : 0, () => reply(null))
     if (end) {
+      session.returned()
+      session.forget()
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
-      return reply(null)
     }
     this.departing.add(session)
-    session.command({ _tag: "Depart", reply })
+    session.command({ _tag: "Depart", reply: (departure) => departure === null ? ended() : reply(departure) })
   }
 
   private runWith(clientId: string, run: (move: SessionMove | undefined) => void): void {
@@ -441,37 +511,29 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
    * The session could not leave. If its client has come back meanwhile, the new session gets the messages of this one.
    */
   private stayed(session: Session, done: () => void): void {
-    if (!this.departing.delete(session) || session.isFinished) return
-    const { clientId } = session
-    if (!this.byClientId.has(clientId)) {
-      this.byClientId.set(clientId, session)
-      done()
-    } else session.command({ _tag: "Depart", reply: (departure) => this.mergeAtHome(clientId, departure) })
+    if (this.departing.delete(session) && !session.isFinished) {
+      this.applyFact(session)
+      const present = this.byClientId.get(session.clientId)
+      if (present === undefined || present.isFinished) this.byClientId.set(session.clientId, session)
+      else if (present.isOutdated && !session.isOutdated) {
+        this.byClientId.set(session.clientId, session)
+        this.mergeAtHome(present)
+      } else this.mergeAtHome(session)
+    }
+    done()
   }
 
-  /**
-   * Merges a session into the one that its client has now. It ends once the store has all its deliveries with the other
-   * one.
-   */
-  private mergeAtHome(clientId: string, departure: SessionDeparture | null): void {
-    departure?.read((page, more) => {
-      const at = this.byClientId.get(clientId)
-      if (at === undefined || at.isFinished) return departure.finish()
-      const { head: { restored, taken }, session } = departure
-      // The new session may have come back with deliveries that were taken from this one.
-      const from = { node: this.services.settings.node.name, session }
-      const state = { deliveries: page, from, restored, taken }
-      const then = (batch: number) =>
-        whenCommitted(this.services.journal, batch, () => {
-          if (more) return this.mergeAtHome(clientId, departure)
-          at.command({ _tag: "Step", run: () => at.move.release() })
-          departure.finish((ended) =>
-            whenCommitted(this.services.journal, ended, () => {
-              at.command({ _tag: "Step", run: () => at.move.forgetTaken(from) })
-            })
-          )
-        })
-      at.command({ _tag: "Step", run: () => at.move.merge(state, then) })
+  /** Merges a session that is not in the registry into the one that its client has now. */
+  private mergeAtHome(older: Session): void {
+    const { clientId } = older
+    const newer = this.byClientId.get(clientId)
+    if (newer === undefined) return
+    this.departing.add(older)
+    mergeOnNode({
+      older,
+      newer,
+      isCurrent: () => this.byClientId.get(clientId) === newer && !newer.isFinished,
+      merge: (state, done) => this.merge(newer, state, done)
     })
   }
 

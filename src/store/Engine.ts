@@ -44,6 +44,8 @@ export interface SessionRow {
    * one. 0 or missing: there was no cluster.
    */
   readonly token?: number
+  /** True if the client has a newer session on another node. This one only keeps messages for that session. */
+  readonly outdated?: boolean
 }
 
 export interface SubscriptionRow {
@@ -65,6 +67,7 @@ export interface MessageRow {
   readonly packet: Uint8Array
   /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
+  /** The client id. In a cluster, the place of the message may follow it (messagePlace.ts). */
   readonly publisher: string
   readonly receivedAt: number
   /** 0 = never. */

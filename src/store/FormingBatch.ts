@@ -5,6 +5,7 @@ import type { Message, Recorded } from "../mqtt/Message.ts"
 import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import { contentOf, type StoredContent } from "./storedMessage.ts"
+import { recordedPlace, withPlace } from "./messagePlace.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
 /** Number of finished deliveries at which the arrays are compacted. */
@@ -145,8 +146,10 @@ export class FormingBatch {
     for (const { message, recorded } of this.messages) {
       if (recorded.users === 0 || recorded.withdrawn) continue
       const content = contents.of(message)
+      const place = recordedPlace(recorded)
       if (content === undefined) recorded.users = 0
-      else messages.push({ message: recorded.number, ...content })
+      else if (place === undefined) messages.push({ message: recorded.number, ...content })
+      else messages.push({ message: recorded.number, ...content, publisher: withPlace(content.publisher, place) })
     }
     const changes: Changes = {
       sessionsEnded: [...ended],

@@ -16,6 +16,7 @@ import {
 } from "./Engine.ts"
 import { FormingBatch } from "./FormingBatch.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
+import type { PlacedRecord } from "./messagePlace.ts"
 
 /**
  * An actor that waits for a batch, such as a connection with delayed acknowledgements. It is woken at every commit and
@@ -169,11 +170,11 @@ export class Journal implements Task {
     topicFilter: string,
     subscriptionIdentifiers: ReadonlyArray<number> | undefined
   ): DurableDelivery {
-    let recorded = message.recorded
+    let recorded: PlacedRecord | undefined = message.recorded
     if (recorded === undefined || recorded.batch !== this.batch) {
       // The message is kept until the commit, so it must not keep the received chunk in memory.
       message.detach()
-      recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false }
+      recorded = { batch: this.batch, number: ++this.lastMessage, users: 0, withdrawn: false, place: recorded?.place }
       message.recorded = recorded
       this.forming.message(recorded, message)
     }

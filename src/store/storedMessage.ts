@@ -8,6 +8,7 @@ import { Message } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { MessageRow } from "./Engine.ts"
+import { withoutPlace } from "./messagePlace.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
@@ -68,7 +69,7 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
   if (payload > size) throw new RangeError("a stored message ends too early")
   const message = new Message(
     topics.lookup(buffer, topicStart, topicEnd),
-    content.publisher,
+    withoutPlace(content.publisher),
     buffer,
     0,
     size,

@@ -8,6 +8,7 @@ import type { SessionDeparture } from "../../src/session/move/RemoteSessions.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const routes = { epoch: 1, version: 7 }
+const late = { epoch: 0, version: 0 }
 const order = { clientId: "c", token: 9, to: "b", wanted: 0 } as const
 
 const departing = (...others: ReadonlyArray<string>) => {
@@ -34,6 +35,8 @@ const departing = (...others: ReadonlyArray<string>) => {
       taken: []
     },
     session: 3,
+    hasUnread: false,
+    lingers: () => {},
     read: (reply) => reply([], false),
     mark: () => said.push("mark"),
     accepts: (origin) => said.push(`accepts ${["", "a", "b", "c", "d"].filter(origin).join()}`),
@@ -53,15 +56,20 @@ const departing = (...others: ReadonlyArray<string>) => {
     now: () => network.now,
     moveMillis: 2_000,
     post: (task) => task(),
-    onStayed: (clientId, token) => said.push(`${clientId} stays under ${token}`),
-    onEnded: ({ to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
+    directory: { announce: () => {}, carriedOut: () => {}, gaveUp: () => {}, tokenOf: () => 4 },
+    absent: () => new Set(),
+    isBlocked: () => false,
+    detach: (_, __, reply) => reply(departure),
+    onStep: () => {},
+    holdAgain: (clientId) => said.push(`${clientId} stays`),
+    onEnded: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
   })
   a.add({ kinds: [], linkUp: () => {}, linkDown: ({ name }) => departures.linkDown(name), receive: () => {} })
   network.connectAll()
-  departures.begin(order, departure, 4)
+  departures.order(order)
   network.advance(10)
   const take = () => said.splice(0)
-  return { network, departures, take }
+  return { network, departure, departures, take }
 }
 
 describe("Departures", () => {
@@ -73,12 +81,12 @@ describe("Departures", () => {
     network.advance(10)
     assert.deepStrictEqual(take(), ["accepts a,c,d", "accepts ", "mark", "part late last"])
     assert.strictEqual(departures.size, 1)
-    departures.taken("c", 9, routes)
+    departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
   })
 
   it("who does not give its word holds nobody up: what it sends follows, until it has", () => {
-    const { departures, network, take } = departing("c")
+    const { departure, departures, network, take } = departing("c")
     take()
     departures.taken("c", 9, routes)
     network.advance(10)
@@ -87,19 +95,22 @@ describe("Departures", () => {
     assert.deepStrictEqual([take(), departures.has("c")], [["accepts a,c,d"], true])
     departures.tick(network.now + 1_100)
     network.advance(10)
-    assert.deepStrictEqual(take(), ["accepts c", "mark", "part late last"])
-    departures.taken("c", 9, routes)
+    assert.deepStrictEqual(take(), ["asks c for 7", "accepts c", "mark", "part late last"])
+    departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.has("c"), departures.size], [[], false, 1])
-    departures.tick(network.now + 1_100)
+    departures.tick(network.now + 2_000)
     network.advance(10)
-    assert.deepStrictEqual(take(), ["asks c for 7", "mark"], "nothing has come: nothing is sent")
+    assert.deepStrictEqual(take(), ["asks c for 7"], "nothing has come: nothing is sent")
+    departure.hasUnread = true
     departures.tick(network.now + 60_000)
-    assert.deepStrictEqual(take(), ["asks c for 7", "mark"], "it goes on")
+    network.advance(10)
+    assert.deepStrictEqual(take(), ["asks c for 7", "mark", "part late last"], "a message has come")
+    departures.taken("c", 9, late)
     departures.fencePassed("c", "c", 9)
     departures.tick(network.now)
     network.advance(10)
     assert.deepStrictEqual(take(), ["accepts ", "mark", "part late last"])
-    departures.taken("c", 9, routes)
+    departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
   })
 
@@ -114,7 +125,7 @@ describe("Departures", () => {
       take()
       if (how === "recall") departures.recall("c")
       else departures.refused("c", 9)
-      assert.deepStrictEqual([take(), departures.size], [["abort", "c stays under 4"], 0])
+      assert.deepStrictEqual([take(), departures.size], [["abort", "c stays"], 0])
     }
   })
 
@@ -127,7 +138,7 @@ describe("Departures", () => {
         take()
         if (how === "link") network.disconnect("a", "b")
         else departures.tick(network.now + 6_000)
-        assert.deepStrictEqual([take(), departures.size], [["abort", "c stays under 4"], 0], `${taken} ${how}`)
+        assert.deepStrictEqual([take(), departures.size], [["abort", "c stays"], 0], `${taken} ${how}`)
       }
     }
   })

@@ -16,6 +16,7 @@ import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
+import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 export interface ClusteredNode {
   readonly cluster: Cluster
@@ -28,7 +29,7 @@ export interface ClusteredNode {
   readonly introductions: Introductions
   /** Which node runs a bridge. */
   readonly bridges: BridgePlaces
-  /** Makes the tokens under which nodes hold sessions and bridges. */
+  /** Makes the tokens under which nodes hold sessions and bridges, and the stamps of replicated changes. */
   readonly tokens: HybridClock
   /** Passes requests of the management API on to the other nodes, and answers theirs. */
   readonly apiRequests: ApiRequests
@@ -53,5 +54,5 @@ export interface ClusteredNode {
   readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
   readonly admin: AdminCluster
   /** Set once the store has been read. */
-  readonly later: { takeover?: Takeover; retained?: RetainedReplica }
+  readonly later: { takeover?: Takeover; reconciler?: ClusterReconciler; retained?: RetainedReplica }
 }

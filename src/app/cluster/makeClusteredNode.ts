@@ -24,6 +24,7 @@ import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { thisNode } from "../startSystemTopics.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
+import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
 export const makeClusteredNode = Effect.fnUntraced(function* (
@@ -81,7 +82,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   })
   const introductions = new Introductions({ bus: links, own: thisNode })
   membership.listen(introductions)
-  const tokens = new HybridClock(Date.now)
+  const time = new ClusterTime(links, Date.now, scheduler.clock.now)
+  const tokens = new HybridClock(time.now)
   const bridges = new BridgePlaces({
     bus: links,
     members: membership,
@@ -91,7 +93,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   })
   membership.listen(bridges)
   const apiRequests = new ApiRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  cluster.add(membership, introductions, bridges, apiRequests)
+  cluster.add(time, membership, introductions, bridges, apiRequests)
   const handOver: ClusteredNode["handOver"] = []
   let state: ClusteredNode["state"] = "member"
   /** Runs `act` in the turn of the cluster's actor. Done when the frames that it wrote are sent. */

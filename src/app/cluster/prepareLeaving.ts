@@ -25,9 +25,9 @@ export const prepareLeaving = (
   takeover: Takeover,
   listeners: Listeners,
   sessions: Sessions,
-  { log, settings }: Pick<SessionServices, "log" | "settings">
+  { counters, log, settings }: Pick<SessionServices, "counters" | "log" | "settings">
 ): void => {
-  const { cluster, handOver, links, membership } = clusteredNode
+  const { cluster, handOver, later, links, membership, routes } = clusteredNode
   const handBridgesOver = () => handOverBridges(clusteredNode, sessions, settings.cluster.takeoverTimeoutMillis)
   const disconnectClients = Effect.suspend(() => {
     for (const listener of listeners.open) listener.disconnectAll(ReasonCode.ServerMoved, reason)
@@ -51,10 +51,32 @@ export const prepareLeaving = (
       )
       if (!posted) resume(Effect.void)
     })
-  handOver.push(handBridgesOver, () => Effect.asVoid(disconnectClients), handOverSessions)
+  const waitUntil = (isDone: () => boolean) =>
+    Effect.whileLoop({ while: () => !isDone(), body: () => Effect.sleep(lookMillis), step: () => {} }).pipe(
+      Effect.timeoutOption(settings.cluster.takeoverTimeoutMillis),
+      Effect.asVoid
+    )
+  // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
+  const consulted = () => waitUntil(() => later.reconciler?.isConsulting !== true)
+  // Relayed messages and those in the outboxes would be lost with this node.
+  const drained = () =>
+    Effect.gen(function* () {
+      const owed = () => [...links.peers.keys()].reduce((sum, name) => sum + routes.forwarder.owedTo(name).messages, 0)
+      const progress = () => counters.forward_received_total + counters.sessions_moved_out_total - owed()
+      const isDone = () => takeover.moving === 0 && takeover.departures.relaying === 0 && owed() === 0
+      takeover.hasHandedOver = true
+      for (let round = 0, before = NaN; round < mostDrainRounds && !isDone() && progress() !== before; round++) {
+        before = progress()
+        yield* waitUntil(isDone)
+      }
+      takeover.hasHandedOver = false
+    })
+  handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients), handOverSessions, drained)
 }
 
 const lookMillis = 20
+/** While messages still flow, a node that leaves waits this many times `takeover_timeout` for the last ones. */
+const mostDrainRounds = 6
 
 /** Called once the store has been read. */
 export const prepareStopping = (
@@ -67,7 +89,11 @@ export const prepareStopping = (
   const { drainTimeoutMillis } = settings.cluster
   clusteredNode.prepareStop = () => {
     const awaited = sessions.keptOfClients()
-    cluster.post(() => takeover.sayClosing())
+    cluster.post(() => {
+      takeover.sayClosing()
+      // Wills that wait for the consultation are in memory only.
+      clusteredNode.later.reconciler?.consultation.end()
+    })
     const mostMillis = Math.min(drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
     const bridgesGone = handOverBridges(clusteredNode, sessions, mostMillis)
     const looks = Math.ceil(mostMillis / lookMillis)

@@ -7,7 +7,6 @@ import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { scramKind } from "../../access/scram/Scram.ts"
 import { userKind } from "../../access/users/User.ts"
-import { HybridClock } from "../../cluster/HybridClock.ts"
 import { RecordReplica, recordStampKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedStampKind } from "../../cluster/replicas/RetainedReplica.ts"
@@ -17,12 +16,14 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
+import { factKind } from "../../cluster/sessions/reconcile/ClientFacts.ts"
+import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
 
 const digestMillis = 10_000
 
 /** Called once the store has been read. */
 export const startReplication = Effect.fnUntraced(function* (
-  { cluster, later, links }: ClusteredNode,
+  { cluster, later, links, tokens }: ClusteredNode,
   { bans, journal, log, retainer, scheduler, settings, topics }: Pick<
     ConnectionServices,
     "bans" | "journal" | "log" | "retainer" | "scheduler" | "settings" | "topics"
@@ -35,7 +36,7 @@ export const startReplication = Effect.fnUntraced(function* (
   const shared = {
     bus: links,
     journal,
-    clock: new HybridClock(Date.now),
+    clock: tokens,
     now,
     digestMillis,
     rememberMillis: settings.cluster.forgetAfterMillis
@@ -62,6 +63,13 @@ export const startReplication = Effect.fnUntraced(function* (
     const damaged = (yield* restore(engine, retained, retainedStampKind)) +
       (yield* restore(engine, records, recordStampKind))
     if (damaged > 0) log.error("cluster: stamps of replicated records cannot be read", { records: damaged })
+    if (later.reconciler !== undefined) {
+      const receipts = new StoredReceipts()
+      const records = (yield* restore(engine, later.reconciler.facts, factKind)) +
+        (yield* restore(engine, receipts, receiptsKind))
+      if (records > 0) log.error("cluster: records in the store cannot be read", { records })
+      later.reconciler.restored(receipts)
+    }
     for (const kind of [userKind, scramKind, ruleKind, keyKind, banRecords, bridgeRecords]) {
       yield* eachRecord(engine, kind, ({ key, value }) => records.has(kind, key, value))
     }

@@ -6,18 +6,40 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { prepareStopping } from "./prepareLeaving.ts"
+import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 /** Called once the store has been read. */
 export const startTakeover = (
   clusteredNode: ClusteredNode,
-  services: Pick<SessionServices, "counters" | "journal" | "log" | "scheduler" | "settings">,
+  services: SessionServices,
   sessions: Sessions
 ): Takeover => {
   const { cluster, later, links, membership, routes, tokens } = clusteredNode
   const { journal, scheduler, settings } = services
   const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
   const now = () => scheduler.now
-  const takeover = new Takeover(
+  const expectsPeers = () => peers.length > 0 || discovery !== "" || routes.expectsPeers
+  const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
+    bus: links,
+    members: membership,
+    clock: tokens,
+    services,
+    sessions,
+    now,
+    expectsPeers,
+    others: () => [
+      ...routes.others(),
+      ...[...membership.table.members.keys()].filter((name) =>
+        name !== membership.self && membership.status(name) === "dead"
+      )
+    ],
+    retained: () => later.retained,
+    placeOf: (message) => routes.placeOf(message),
+    post: (task) => takeover.post(task)
+  })
+  cluster.add(...reconciler.parts)
+  membership.listen(reconciler.absences)
+  const takeover: Takeover = new Takeover(
     {
       // The other node has to get the session's subscriptions, and the messages that wait for it, before anything that
       // is sent next.
@@ -27,6 +49,7 @@ export const startTakeover = (
       },
       knowsRoutes: (peer, version) => routes.routes.hasReached(peer, version),
       gaps: routes.gaps,
+      reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       bus: links,
       members: membership,
@@ -45,7 +68,7 @@ export const startTakeover = (
         now,
         claimMillis: claimTimeoutMillis,
         moveMillis: takeoverTimeoutMillis,
-        expectsPeers: () => peers.length > 0 || discovery !== "" || routes.expectsPeers,
+        expectsPeers,
         onYield,
         post: (task) => cluster.post(task),
         counts: services.counters,

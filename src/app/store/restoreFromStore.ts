@@ -21,11 +21,15 @@ const retainedPageBytes = 4 * 1024 * 1024
 /** The log gets a line about the progress at most this often. */
 const progressMillis = 1_000
 
+/**
+ * Returns the effect that starts the deadlines of the sessions. It has to run after the node has joined its cluster,
+ * because it can publish wills.
+ */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   { services, sessions }: Core,
   { aliveAt, engine }: DurableStore
-): Effect.fn.Return<void, StoreFailure> {
-  if (engine === undefined) return
+): Effect.fn.Return<Effect.Effect<void>, StoreFailure> {
+  if (engine === undefined) return Effect.void
   const started = yield* Clock.currentTimeMillis
   let sessionCount = 0
   let retained = 0
@@ -88,11 +92,15 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     if (page.length === 0) break
     yield* progress()
   }
-  for (const { crashed, session } of found) session.begin(crashed)
+  const beginSessions = Effect.suspend(() => {
+    for (const { crashed, session } of found.splice(0)) session.begin(crashed)
+    return services.cluster.reconciler === null ? idle(services) : Effect.void
+  })
   yield* idle(services)
-  if (sessionCount + retained === 0) return
+  if (sessionCount + retained === 0) return beginSessions
   const milliseconds = (yield* Clock.currentTimeMillis) - started
   yield* Effect.logInfo("the store has been read", { sessions: sessionCount, messages: owed, retained, milliseconds })
+  return beginSessions
 })
 
 /** If the engine cannot decode a row, the broker reports damage in one line. */

@@ -41,6 +41,20 @@ export const nowhere: Position = { epoch: 0, sequence: 0 }
 export const isAfter = (one: Position, other: Position): boolean =>
   one.epoch > other.epoch || (one.epoch === other.epoch && one.sequence > other.sequence)
 
+/**
+ * A copy for a gap may need a new position in its stream. Then its last key has the former epoch and the distance to
+ * the former sequence. A node of protocol 1 takes this for a gap that no session has.
+ */
+const movedKey = "$gap/from "
+
+/** The position that a copy for a gap had when it was published. */
+export const originalPosition = (keys: ReadonlyArray<string>, position: Position): Position => {
+  const key = keys[keys.length - 1]
+  if (key?.startsWith(movedKey) !== true) return position
+  const [, epoch, distance] = key.split(" ")
+  return { epoch: Number(epoch), sequence: position.sequence + Number(distance) }
+}
+
 /** The largest size of a run. */
 const mostRunBytes = 32 * 1024
 /**
@@ -59,7 +73,7 @@ export class Run {
   readonly publisher: string
   readonly receivedAt: number
   readonly expiresAt: number
-  readonly target: Target
+  target: Target
 
   constructor(message: Message, target: Target) {
     const { expiresAt, mark, publisher, receivedAt, shape } = message
@@ -165,6 +179,14 @@ export class Entry extends Run implements Position {
   /** As `extend`, but only for the next position, and only if the message goes to the same nodes. */
   follows(message: Message, target: Target, sequence: number, given: ReadonlyArray<number> | undefined): boolean {
     return sequence === this.sequence + this.count && given === this.given && this.extend(message, target)
+  }
+
+  /** Gives a copy for a gap another position. */
+  moveTo({ epoch, sequence }: Position): void {
+    const key = `${movedKey}${this.epoch} ${this.sequence - sequence}`
+    this.target = { ...this.target, groups: [...this.target.groups, key] }
+    this.epoch = epoch
+    this.sequence = sequence
   }
 
   /** The entry is kept for the peer while the peer is down. */

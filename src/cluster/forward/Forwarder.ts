@@ -106,6 +106,10 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return ++this.sequence
   }
 
+  get lastSequence(): number {
+    return this.sequence
+  }
+
   /** Queues a message that is sent with the next flush, or dropped and counted. */
   loose(stream: PeerStream, message: Message, target: Target): void {
     this.wake()

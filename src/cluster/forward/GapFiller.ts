@@ -26,7 +26,7 @@ export interface GapFillerOptions {
   /** Returns true if the peer has a subscription that matches this message. */
   readonly matches: (peer: string, message: Message) => boolean
   /** Delivers a message to these sessions of this node, if they have a matching subscription. */
-  readonly deliverTo: (message: Message, clientIds: ReadonlySet<string>) => void
+  readonly deliverTo: (message: Message, clientIds: ReadonlySet<string>, position: Position) => void
   readonly counts: { forward_filled_total: number }
 }
 
@@ -178,7 +178,7 @@ export class GapFiller implements BusPart, MembersListener {
   private copy(job: Job, source: string, entry: Entry): void {
     const { given } = entry
     if (given === undefined || !entry.target.routes || !entry.isOwed) return
-    const { bus, deliverTo, forwarder, matches, names, topics } = this.options
+    const { bus, deliverTo, matches, names, topics } = this.options
     const number = names.numberOf(source)
     for (let at = entry.start, place = entry.sequence; at < entry.end; place++) {
       const { buffer, end, epoch, expiresAt, publisher, receivedAt, shape } = entry
@@ -188,7 +188,7 @@ export class GapFiller implements BusPart, MembersListener {
       at = message.end
       if (owed.length === 0) continue
       if (job.node === bus.self.name) {
-        for (const { clientIds } of owed) deliverTo(markApart(message), clientIds)
+        for (const { clientIds } of owed) deliverTo(markApart(message), clientIds, { epoch, sequence: place })
         continue
       }
       if (!matches(job.node, message)) continue
@@ -201,7 +201,8 @@ export class GapFiller implements BusPart, MembersListener {
         ) continue
         const { forward } = entry
         if (forward !== null) forward.open++
-        const position = { epoch, sequence: index === 0 ? place : forwarder.nextSequence() }
+        // Further copies with the same position get a new one when they are inserted.
+        const position = { epoch, sequence: place }
         const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, given)
         job.copies.push({ entry: copy, isStored })
       }

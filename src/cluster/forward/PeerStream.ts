@@ -56,6 +56,8 @@ const frameBytes = 64 * 1024
 const closeGapFrom = 1_024
 /** Many broken links are up again within this time. After it, messages go to disk at once, so that no publisher waits. */
 const brokenLinkMillis = 200
+/** A peer that acknowledges nothing for this long while messages wait may be frozen. It counts as away too. */
+const silentMillis = 300
 
 export class PeerStream {
   readonly peer: string
@@ -83,6 +85,8 @@ export class PeerStream {
   private ready = false
   /** Since when the peer has no link. Infinity: it has one, or has never had one. */
   private brokenSince = Infinity
+  /** Since when messages wait without any acknowledgement. Infinity: none waits, or one has come since the last tick. */
+  private silentSince = Infinity
   private full = false
   /** Calls that wait until everything up to a position has been sent on this link. */
   private fences: Array<{ readonly after: Position; readonly run: () => void }> = []
@@ -156,6 +160,7 @@ export class PeerStream {
     waited.open++
     this.sequence = sequence
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, given)
+    if (this.messages === 0) this.silentSince = now
     this.add(entry)
     // A crash of this node must neither lose a QoS 2 message nor repeat it, once the publisher's identifier is on disk.
     if (isStored) this.store(entry)
@@ -214,8 +219,8 @@ export class PeerStream {
     }
     const { entries, late } = mergeCopies(taken, this.entries.slice(this.next), this.reached, this.epoch)
     for (const entry of late) {
-      entry.epoch = this.epoch
-      entry.sequence = this.sequence = nextSequence()
+      this.sequence = nextSequence()
+      entry.moveTo({ epoch: this.epoch, sequence: this.sequence })
       // A run has as many places as messages.
       for (let more = entry.count; more > 1; more--) this.sequence = nextSequence()
       entries.push(entry)
@@ -317,6 +322,7 @@ export class PeerStream {
     while (this.first < this.entries.length) {
       const entry = this.entries[this.first]
       if (entry === undefined || isAfter(entry, position)) break
+      this.silentSince = Infinity
       this.shift()
     }
     if (this.full && this.messages === 0) this.setFull(false)
@@ -395,12 +401,16 @@ export class PeerStream {
 
   /** The peer cannot answer, so its messages go to disk without a wait. */
   private isAway(now: number): boolean {
-    return this.isDown || now - this.brokenSince >= brokenLinkMillis
+    if (this.isDown || now - this.brokenSince >= brokenLinkMillis) return true
+    // Above half of the outbox, publishers have to slow down for a peer that still has a link.
+    const { outboxBytes, outboxMessages } = this.limits
+    return now - this.silentSince >= silentMillis && this.messages * 2 < outboxMessages && this.bytes * 2 < outboxBytes
   }
 
   /** Answers publishers that have waited too long, after their messages are on disk. */
   tick(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
+    if (this.messages > 0) this.silentSince = Math.min(this.silentSince, now)
     const deadline = now - this.limits.forwardTimeoutMillis
     const isAway = this.isAway(now)
     for (; this.secured < this.entries.length; this.secured++) {

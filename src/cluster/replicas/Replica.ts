@@ -74,10 +74,17 @@ export class Replica<A> implements BusPart {
 
   // --- this node's changes ------------------------------------------------------------------------------------------
 
-  /** Call this for a change that was made on this node. Null if the key was deleted. */
-  changed(key: string, content: A | null): void {
-    const { bus, clock, wake } = this.options
-    const stamp = { stamp: clock.next(), node: bus.self.name }
+  /**
+   * Call this for a change that was made on this node. Null if the key was deleted. With the stamp `asOf`, the change
+   * replaces the content that this node knows, but not later changes that it has missed.
+   */
+  changed(key: string, content: A | null, asOf?: number): void {
+    const { bus, clock, rememberMillis, wake } = this.options
+    const now = clock.next()
+    // The peers would ignore a deletion that is older than they remember.
+    const oldest = Math.floor(now * (1 - rememberMillis / 2 / millisOfStamp(now)))
+    const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.stamps.get(key)?.stamp ?? 0) + 1)
+    const stamp = { stamp: at, node: bus.self.name }
     this.set(key, stamp, content === null)
     if (this.fresh.size < maxFresh) this.fresh.set(key, { ...stamp, key, content })
     if (this.flushDue) return

@@ -25,6 +25,7 @@ export type RetainedReplicaOptions =
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
   /** The message of another node that is being passed to the retainer. */
   private incoming: Message | undefined
+  private readonly backdated = new WeakMap<Message, number>()
 
   constructor(options: RetainedReplicaOptions) {
     const { retainer, topics } = options
@@ -61,11 +62,16 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
     })
   }
 
+  /** A will must not replace what its client has published on a later connection that this node does not know. */
+  backdate(will: Message, connectedAt: number): void {
+    this.backdated.set(will, connectedAt)
+  }
+
   taken(message: Message): void {
     if (message === this.incoming) return
     // The message waits for a turn, so it must not keep the received chunk in memory.
     message.detach()
-    this.changed(message.topic, message.payloadLength === 0 ? null : message)
+    this.changed(message.topic, message.payloadLength === 0 ? null : message, this.backdated.get(message))
   }
 }
 

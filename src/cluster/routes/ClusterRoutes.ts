@@ -11,7 +11,7 @@ import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
 import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
-import { isGapKey, mostHops, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
+import { isGapKey, mostHops, originalPosition, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
@@ -21,6 +21,7 @@ import { RemoteTable } from "./RemoteTable.ts"
 import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, Routes } from "./Routes.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
+import { setPlace } from "../../store/messagePlace.ts"
 
 /** The router of this node. */
 export interface LocalRouter {
@@ -101,6 +102,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly startedAt: number
   /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
+  /** The message that is being delivered, if it has a place already, and that place. */
+  private placed: Message | undefined
+  private place: Place | undefined
   /** The message whose shared groups go to other nodes, with the node and the key of each group. */
   private pickedFor: Message | undefined
   private readonly pickedNodes: Array<number> = []
@@ -146,7 +150,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       names: routes,
       isCurrent: (peer) => routes.isCurrent(peer),
       matches: (peer, { topicName }) => table.match(topicName.text).nodes.includes(routes.numberOf(peer)),
-      deliverTo: (message, clientIds) => this.router.publishTo(message, clientIds),
+      deliverTo: (message, clientIds, position) =>
+        this.fillGap(message, clientIds, { node: bus.self.name, ...position }),
       counts
     })
     this.gaps = new SessionGaps({
@@ -161,7 +166,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   /** All nodes that may keep messages for this one. */
-  private others(): ReadonlySet<string> {
+  others(): ReadonlySet<string> {
     const names = new Set(this.routes.peerNames())
     for (const name of this.options.members.present) names.add(name)
     names.delete(this.options.bus.self.name)
@@ -196,7 +201,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   private remember(name: string, owed: boolean): void {
     const { journal } = this.options
-    if (owed) journal.putRecordLazily(peerKind, name, new Uint8Array(1))
+    if (owed) journal.putRecord(peerKind, name, new Uint8Array(1))
     else journal.deleteRecordLazily(peerKind, name)
   }
 
@@ -357,7 +362,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
         return result
       }
     }
-    const sequence = message.qos === 0 ? 0 : this.forwarder.nextSequence()
+    const sequence = message.qos === 0 ? 0 : this.sequenceOf(message)
     for (const group of groups) {
       // The router has asked the groups that have a member here.
       if (group.local !== undefined) continue
@@ -375,6 +380,36 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     }
     if (this.pickedFor === message) this.sendToGroups(message, storeFirst)
     return result
+  }
+
+  /** Identifies the message that the router is delivering. A message of this node gets its position here. */
+  placeOf(message: Message): Place | undefined {
+    if (this.placed === message) return this.place
+    if (message.qos === 0) return undefined
+    const { forwarder, options: { bus: { self } } } = this
+    const { hasPlace, origin } = forwarder
+    if (origin !== null) return hasPlace ? { node: origin, ...forwarder.reached(origin) } : undefined
+    this.placed = message
+    return this.place = { node: self.name, epoch: self.epoch, sequence: forwarder.nextSequence() }
+  }
+
+  /** The position of a message that the sessions of this node have just got. */
+  private sequenceOf(message: Message): number {
+    const { forwarder } = this
+    if (message.recorded === undefined && this.placed !== message) return forwarder.nextSequence()
+    const place = this.placeOf(message)
+    this.placed = undefined
+    setPlace(message, place)
+    // The positions in a stream must grow, and another message may have been queued in between.
+    return place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
+  }
+
+  private fillGap(message: Message, clientIds: ReadonlySet<string>, place: Place | undefined): void {
+    this.placed = message
+    this.place = place
+    this.router.publishTo(message, clientIds)
+    this.placed = undefined
+    setPlace(message, place)
   }
 
   get origin(): string | null | undefined {
@@ -461,13 +496,15 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       this.spreading = true
       try {
         this.router.publishHere(message)
+        if (message.recorded !== undefined) setPlace(message, this.placeOf(message))
       } finally {
         this.spreading = false
       }
     }
     if (groups.length === 0) return null
     if (isGapKey(groups[0] ?? "")) {
-      this.router.publishTo(message, this.gaps.clientsOf(groups))
+      const place = this.placeOf(message)
+      this.fillGap(message, this.gaps.clientsOf(groups), place && { ...place, ...originalPosition(groups, place) })
       return null
     }
     let forward: Forward | null = null

@@ -1,383 +1,323 @@
-// Sessions that leave this node because their clients have connected to another one. A session is sent in parts and
-// kept here until the other node has it on disk. Then late messages are sent, and only then the session ends here.
-// Owned by Takeover. Invariants: a session ends here only after the other node has confirmed that it has it. Messages
-// that arrive here before all nodes know the new place are sent after the session.
+// Sessions that leave this node. It turns orders, frames and time-outs into events for `step`, and has the actions of
+// the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
+// Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
-import type { StoredDelivery } from "../../store/Engine.ts"
-import { type Bus, FrameKind, type Members } from "../Bus.ts"
+import { FrameKind, type Members, reconciles } from "../Bus.ts"
+import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
+import type { Directory } from "./Directory.ts"
 import type { Yield } from "./directoryFrames.ts"
+import { Wanted } from "./DirectoryTable.ts"
+import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
+import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
+import type { DepartureAction, Move } from "./step.ts"
 
-/** The phases of a departure. */
-const Sending = 0
-const Sent = 1
-/** The other node has the session. The nodes in `unfenced` may still send messages only to this node. */
-const Fencing = 2
-const Finishing = 3
-/** The late messages are sent, but the other node has not confirmed them. */
-const Ending = 4
-/** All is sent, but some nodes may not know the new place yet. Their messages are passed on. */
-const Trailing = 5
-
-interface Leaving {
-  readonly order: Yield
-  readonly departure: SessionDeparture
-  readonly formerToken: number
-  phase: 0 | 1 | 2 | 3 | 4 | 5
-  deadline: number
+interface Leaving extends Move {
+  wanted: Wanted
+  /** The member that has given the order. Undefined: this node. */
+  readonly by: string | undefined
+  /** Both are null until the session is detached from the registry. */
+  departure: SessionDeparture | null
+  sender: SessionSender | null
+  /** A confirmation can arrive before the other node reports that it has the session. */
   readonly fenced: Set<string>
-  readonly unfenced: Set<string>
   /** The version of the other node's routes when it got the session. */
   routes: SetVersion
-  trails: boolean
-  /** In the phase Trailing: the next time to ask the others and to send new messages. */
-  nextLook: number
-  lookMillis: number
-  readonly ended: (moved: boolean) => void
-  /** True while the link has no room. */
-  waiting: boolean
-  reading: boolean
-  /** The page that was read. The deliveries from `at` on are not sent yet. */
-  page: ReadonlyArray<StoredDelivery>
-  at: number
-  /** True if there is another page. */
-  more: boolean
-  /** False if a frame still has to be sent even without deliveries, for the head or for an empty last page. */
-  isSaid: boolean
+  /** When the copy stops waiting for members without a link. 0: it does not relay. */
+  relaysUntil: number
+  /** When the members in `unfenced` are asked again, and the pause after that. */
+  askAt: number
+  askMillis: number
 }
 
-export interface DeparturesOptions {
-  readonly bus: Bus
+export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly members: Pick<Members, "present">
-  readonly now: () => number
-  /** The longest time between two steps of the other node. */
-  readonly moveMillis: number
-  /** Asks the peer to confirm as soon as it knows these routes of the other node. */
-  readonly ask: (peer: string, order: Yield, routes: SetVersion) => void
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
-  /** The move has failed, and the session stays here. */
-  readonly onStayed: (clientId: string, formerToken: number) => void
-  /** Messages that arrive from now on do not move with the session. The nodes in `fenced` have confirmed. */
-  readonly onMarked?: (order: Yield, fenced: ReadonlySet<string>) => void
-  /** The session is on the other node. Messages that arrive here still follow for a while. */
-  readonly onTrails?: (order: Yield) => void
-  /** The session has ended here. `batch` has its end, and after that batch it will not be sent again. */
-  readonly onEnded: (order: Yield, session: number, batch: number) => void
+  readonly directory: Pick<Directory, "announce" | "gaveUp" | "tokenOf" | "carriedOut">
+  readonly gaps?: Pick<SessionGaps, "hasLeft" | "leaves" | "stayed"> | undefined
+  /** The members without a link to this node. They may keep messages for its sessions. */
+  readonly absent: () => ReadonlySet<string>
+  /** True while the session cannot leave, for example because parts of it are still arriving. */
+  readonly isBlocked: (clientId: string) => boolean
+  /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
+  readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
+  /** Asks the member to confirm as soon as it knows these routes of the other node. */
+  readonly ask: (member: string, move: Move, routes: SetVersion) => void
+  /** The session stays here, if it has not ended. */
+  readonly holdAgain: (clientId: string) => void
+  /** The session has ended here. After `batch` it will not be sent again. */
+  readonly onEnded: (move: Move, session: number, batch: number) => void
 }
 
 /** Stands for this node as the origin of messages. */
 const here = ""
-const nothing: ReadonlyArray<StoredDelivery> = []
-
+/** The client's messages wait this long for members that have a link and have not confirmed, in ms. */
+const fenceMillis = 1_000
 /**
- * After this time the session no longer waits for nodes that have not confirmed, in ms. They may be slow or have no
- * link to the other node. Their messages follow later.
+ * A copy waits this long for members without a link, in ms. After that, they fill the session's gap by themselves
+ * (forward/SessionGaps.ts).
  */
-const trailAfterMillis = 1_000
-const firstLookMillis = 1_000
-const longestLookMillis = 30_000
+const relayMillis = 600_000
+/** Above this number of moves, copies do not wait for members without a link. Each tick looks at all moves. */
+const mostRelays = 20_000
+const firstAskMillis = 100
+const longestAskMillis = 10_000
+
+const isPending = ({ phase }: Leaving): boolean => phase === "ordered" || phase === "waiting" || phase === "unreachable"
 
 export class Departures {
   private readonly options: DeparturesOptions
-  private readonly leaving = new Map<string, Leaving>()
-  private readonly waiting = new Map<string, Array<Leaving>>()
-  stayed = 0
+  private readonly moves: Moves<Leaving>
 
   constructor(options: DeparturesOptions) {
     this.options = options
+    this.moves = new Moves(options, this.actions())
   }
 
+  /** The number of moves, without those that only wait for a node that has no link. */
   get size(): number {
-    return this.leaving.size
-  }
-
-  /** True while the other node does not have the session with its late messages. */
-  has(clientId: string): boolean {
-    return this.leaving.get(clientId)?.trails === false
-  }
-
-  /** True while a part of the session is still here. */
-  knows(clientId: string): boolean {
-    return this.leaving.has(clientId)
-  }
-
-  /** The client has come back to this node. The messages that are left here are for its present session. */
-  recall(clientId: string): void {
-    const leaving = this.leaving.get(clientId)
-    if (leaving?.trails === true) this.abort(leaving)
-  }
-
-  /** The session has moved on from the other node. The directory has to find it again. */
-  refused(clientId: string, token: number): void {
-    const leaving = this.of(clientId, token)
-    if (leaving !== undefined) this.abort(leaving)
-  }
-
-  /** If `departure` is null, there is no session to move. */
-  begin(
-    order: Yield,
-    departure: SessionDeparture | null,
-    formerToken: number,
-    ended: (moved: boolean) => void = () => {}
-  ): void {
-    const { clientId, to, token } = order
-    if (departure === null) {
-      const part = {
-        clientId,
-        token,
-        session: 0,
-        none: true,
-        late: false,
-        last: true,
-        head: null,
-        subscriptions: [],
-        deliveries: []
-      }
-      this.options.bus.send(to, FrameKind.SessionPart, sessionFrame(part, 0, this.options.now()).body)
-      return
+    let size = 0
+    for (const move of this.moves.all) {
+      if (move.phase === "lingering" ? !this.awaitsOnlyAbsent(move) : move.phase !== "unreachable") size++
     }
-    const leaving: Leaving = {
-      order,
-      departure,
-      formerToken,
-      phase: Sending,
-      deadline: this.options.now() + this.options.moveMillis,
+    return size
+  }
+
+  /** The number of copies that relay messages. */
+  get relaying(): number {
+    return [...this.moves.all].filter(({ relaysUntil }) => relaysUntil > 0).length
+  }
+
+  /** True while the session is on its way, and the other node does not have it with its late messages. */
+  has(clientId: string): boolean {
+    return this.moves.of(clientId).some((move) => !isPending(move) && move.phase !== "lingering")
+  }
+
+  /** True while an order for the session waits. */
+  isOrdered(clientId: string): boolean {
+    return this.moves.of(clientId).some(isPending)
+  }
+
+  /** True while a part of the session is still here, or an order for it. */
+  knows(clientId: string): boolean {
+    return this.moves.of(clientId).length > 0
+  }
+
+  // --- events ------------------------------------------------------------------------------------------------------
+
+  order({ by, clientId, to, token, wanted }: Yield): void {
+    this.consider(this.moves.add({
+      clientId,
+      token,
+      peer: to,
+      wanted,
+      by,
+      phase: "ordered",
+      deadline: 0,
+      departure: null,
+      sender: null,
       fenced: new Set(),
       unfenced: new Set(),
       routes: { epoch: 0, version: 0 },
-      trails: false,
-      nextLook: 0,
-      lookMillis: firstLookMillis,
-      ended,
-      waiting: false,
-      reading: false,
-      page: nothing,
-      at: 0,
-      more: true,
-      isSaid: false
+      relaysUntil: 0,
+      askAt: 0,
+      askMillis: firstAskMillis
+    }))
+  }
+
+  /** Another move of this client id has made a step, so an order may go on. */
+  unblock(clientId: string): void {
+    for (const move of this.moves.of(clientId)) {
+      if (move.phase === "waiting" && !this.isBlocked(clientId)) this.moves.fire(move, "ready")
     }
-    const before = this.leaving.get(clientId)
-    if (before?.trails === true) this.abort(before)
-    if (this.leaving.has(clientId)) this.behind(leaving)
-    else this.start(leaving)
   }
 
-  /**
-   * This client had a second session, from a time when nodes had no link to each other. They leave one after the other.
-   */
-  private behind(leaving: Leaving): void {
-    const { clientId } = leaving.order
-    const queue = this.waiting.get(clientId)
-    if (queue === undefined) this.waiting.set(clientId, [leaving])
-    else queue.push(leaving)
+  /** The client has come back to this node. The messages of a copy that relays are for its present session. */
+  recall(clientId: string): void {
+    for (const move of this.moves.of(clientId)) if (move.relaysUntil > 0) this.moves.fire(move, "failed")
   }
 
-  private start(leaving: Leaving): void {
-    leaving.deadline = this.options.now() + this.options.moveMillis
-    this.leaving.set(leaving.order.clientId, leaving)
-    this.goOn(leaving)
+  /** The other node does not take the session or its late messages. */
+  refused(clientId: string, token: number): void {
+    for (const move of this.of(clientId, token)) this.moves.fire(move, "failed")
   }
 
-  private over({ order: { clientId } }: Leaving): void {
-    this.leaving.delete(clientId)
-    const queue = this.waiting.get(clientId)
-    const next = queue?.shift()
-    if (queue?.length === 0) this.waiting.delete(clientId)
-    if (next !== undefined) this.start(next)
-  }
-
-  /** The other node has everything that was sent on disk. */
+  /** The other node has everything that was sent on disk. Its answer to late messages has no routes. */
   taken(clientId: string, token: number, routes: SetVersion): void {
-    const leaving = this.of(clientId, token)
-    if (leaving?.phase === Ending) return this.restTaken(leaving)
-    if (leaving === undefined || leaving.phase >= Fencing) return
-    leaving.phase = Fencing
-    leaving.routes = routes
-    const { bus, now } = this.options
-    // This node knows the routes of the other one now, so messages that are published here go there.
-    leaving.fenced.add(here).add(leaving.order.to)
-    leaving.departure.accepts((origin) => !leaving.fenced.has(origin))
-    // Members without a link send nothing here. They send the messages that they keep for this node to the session's
-    // new node, when they know it (forward/SessionGaps.ts).
-    for (const name of bus.peers.keys()) if (!leaving.fenced.has(name)) leaving.unfenced.add(name)
-    leaving.deadline = now() + trailAfterMillis
-    this.finishFenced(leaving)
+    for (const move of this.of(clientId, token)) {
+      if (move.sender?.isDone !== true) continue
+      if (move.phase === "sending") move.routes = routes
+      this.moves.fire(move, routes.epoch === 0 ? "late stored" : "stored")
+    }
   }
 
-  /** The peer confirms that the other node gets all messages for the session from now on. */
-  fencePassed(peer: string, clientId: string, token: number): void {
-    const leaving = this.of(clientId, token)
-    if (leaving === undefined) return
-    leaving.fenced.add(peer)
-    leaving.unfenced.delete(peer)
-    if (leaving.phase === Fencing) this.finishFenced(leaving)
+  /** The member confirms that the other node gets all messages for the session from now on. */
+  fencePassed(member: string, clientId: string, token: number): void {
+    for (const move of this.of(clientId, token)) {
+      move.fenced.add(member)
+      move.unfenced.delete(member)
+      this.checkFences(move)
+    }
   }
 
-  /** This node asks the peer again, because the request of the other node may have come too early. */
   linkUp(peer: string): void {
-    for (const leaving of this.leaving.values()) {
-      if (leaving.phase === Fencing && leaving.unfenced.has(peer)) {
-        this.options.ask(peer, leaving.order, leaving.routes)
-      }
+    for (const move of this.moves.all) {
+      if (move.phase === "unreachable" && move.peer === peer) this.moves.fire(move, "ready")
+      if (!move.unfenced.has(peer)) continue
+      move.askAt = 0
+      move.askMillis = firstAskMillis
     }
   }
 
   linkDown(peer: string): void {
-    for (const leaving of this.leaving.values()) {
-      if (leaving.order.to === peer) this.abort(leaving)
-      else if (leaving.unfenced.delete(peer) && leaving.phase === Fencing) this.finishFenced(leaving)
+    for (const move of this.moves.all) {
+      if (move.peer === peer) this.moves.fire(move, "failed")
+      else this.checkFences(move)
     }
   }
 
   writable(peer: string): void {
-    for (const leaving of this.leaving.values()) {
-      if (leaving.order.to !== peer || !leaving.waiting) continue
-      leaving.waiting = false
-      this.goOn(leaving)
-    }
+    for (const move of this.moves.all) if (move.peer === peer) move.sender?.goOn()
   }
 
   tick(now: number): void {
-    const { bus, members } = this.options
-    for (const leaving of this.leaving.values()) {
-      const { phase, unfenced } = leaving
-      if (phase === Fencing || phase === Trailing) {
-        // A node that has died in the meantime will not confirm.
-        for (const name of unfenced) {
-          if (!bus.peers.has(name) && !members.present.includes(name)) unfenced.delete(name)
-        }
-        if (phase === Fencing) this.finishFenced(leaving)
-        else if (unfenced.size === 0 || now >= leaving.nextLook) this.look(leaving)
-      }
-      if (now < leaving.deadline || leaving.phase === Trailing) continue
-      if (leaving.phase === Fencing) this.trail(leaving)
-      else this.abort(leaving)
-    }
-  }
-
-  /** Some node has not confirmed. Its messages are passed on as they arrive. */
-  private trail(leaving: Leaving): void {
-    leaving.trails = true
-    leaving.departure.accepts((origin) => leaving.unfenced.has(origin))
-    leaving.departure.mark()
-    this.options.onMarked?.(leaving.order, new Set([...leaving.fenced, ...leaving.unfenced]))
-    this.sendRest(leaving)
-  }
-
-  private look(leaving: Leaving): void {
-    if (leaving.unfenced.size === 0) return this.finishFenced(leaving)
-    for (const name of leaving.unfenced) this.options.ask(name, leaving.order, leaving.routes)
-    leaving.departure.mark()
-    this.sendRest(leaving)
-  }
-
-  private restTaken(leaving: Leaving): void {
-    if (leaving.unfenced.size === 0) return this.end(leaving)
-    if (leaving.phase === Ending) this.options.onTrails?.(leaving.order)
-    leaving.phase = Trailing
-    leaving.nextLook = this.options.now() + leaving.lookMillis
-    leaving.lookMillis = Math.min(longestLookMillis, leaving.lookMillis * 2)
-    leaving.ended(true)
-  }
-
-  private of(clientId: string, token: number): Leaving | undefined {
-    const leaving = this.leaving.get(clientId)
-    return leaving?.order.token === token ? leaving : undefined
-  }
-
-  private finishFenced(leaving: Leaving): void {
-    if (leaving.unfenced.size > 0) return
-    // From now on the other node gets all messages itself.
-    leaving.departure.accepts(() => false)
-    leaving.departure.mark()
-    this.options.onMarked?.(leaving.order, leaving.fenced)
-    this.sendRest(leaving)
-  }
-
-  private sendRest(leaving: Leaving): void {
-    leaving.phase = Finishing
-    leaving.deadline = this.options.now() + this.options.moveMillis
-    leaving.more = true
-    this.goOn(leaving)
-  }
-
-  /** Sends the page that was read while the link has room, and reads the next one. */
-  private goOn(leaving: Leaving): void {
-    const { departure, page, phase } = leaving
-    const size = isAtHead(leaving) ? departure.head.subscriptions.length : page.length
-    if (leaving.reading || (phase !== Sending && phase !== Finishing)) return
-    while (!leaving.isSaid || leaving.at < size) {
-      if (this.options.bus.isCongested(leaving.order.to) || !this.sendOne(leaving)) {
-        leaving.waiting = true
-        return
+    const { moves, options: { members } } = this
+    for (const move of moves.all) {
+      this.checkFences(move)
+      if (now >= move.askAt) this.askAgain(move, now)
+      if (move.phase === "waiting") this.unblock(move.clientId)
+      else if (move.phase === "unreachable") {
+        if (!members.present.includes(move.peer)) moves.fire(move, "peer dead")
+      } else if (move.phase === "lingering") {
+        if (move.departure?.hasUnread === true) moves.fire(move, "message")
+      } else if (now >= move.deadline) {
+        // A session that has ended in the meantime does not report its return.
+        moves.fire(
+          move,
+          move.phase === "fencing" ? "fence missing" : move.phase === "returning" ? "returned" : "failed"
+        )
       }
     }
-    if (!leaving.more) return
-    leaving.reading = true
-    departure.read((read, more) => this.options.post(() => this.onPage(leaving, read, more)))
   }
 
-  private onPage(leaving: Leaving, page: ReadonlyArray<StoredDelivery>, more: boolean): void {
-    leaving.reading = false
-    if (this.leaving.get(leaving.order.clientId) !== leaving) return
-    leaving.page = page
-    leaving.at = 0
-    leaving.more = more
-    leaving.isSaid &&= more || page.length > 0
-    // No message has arrived since the last look.
-    if (leaving.lookMillis > firstLookMillis && page.length === 0 && !more && leaving.unfenced.size > 0) {
-      leaving.isSaid = true
-      return this.restTaken(leaving)
-    }
-    this.goOn(leaving)
+  private of(clientId: string, token: number): ReadonlyArray<Leaving> {
+    return this.moves.of(clientId).filter((move) => move.token === token && move.sender !== null)
   }
 
-  /** Sends one frame. Returns false if the link has no room. */
-  private sendOne(leaving: Leaving): boolean {
-    const { at, departure: { head, session }, more, order, page, phase } = leaving
-    const { clientId, to, token } = order
-    const isHead = isAtHead(leaving)
-    const part = {
-      clientId,
-      token,
-      session,
-      none: false,
-      late: phase === Finishing,
-      last: !more,
-      head: isHead ? head : null,
-      subscriptions: isHead ? head.subscriptions : [],
-      deliveries: page
+  private isBlocked(clientId: string): boolean {
+    return this.options.isBlocked(clientId) || this.has(clientId)
+  }
+
+  private consider(move: Leaving): void {
+    const { moves, options: { bus, directory } } = this
+    const { clientId, peer, token, wanted } = move
+    if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
+    // A client may still wait for its session, even if it has been here after its claim.
+    if (wanted !== Wanted.State && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
+    moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
+  }
+
+  private checkFences(move: Leaving): void {
+    if (move.phase !== "fencing" && move.phase !== "lingering") return
+    const { absent, bus } = this.options
+    for (const name of move.unfenced) {
+      if (!bus.peers.has(name) && !(this.mayAwaitAbsent(move) && absent().has(name))) move.unfenced.delete(name)
     }
-    const { body, next } = sessionFrame(part, at, this.options.now())
-    if (!this.options.bus.send(to, FrameKind.SessionPart, body)) return false
-    leaving.at = next
-    leaving.isSaid = true
-    leaving.deadline = this.options.now() + this.options.moveMillis
-    if (!more && next >= page.length) leaving.phase = phase === Sending ? Sent : Ending
+    if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
+    else if (move.phase === "fencing" && this.awaitsOnlyAbsent(move)) this.moves.fire(move, "fence missing")
+  }
+
+  /** An absent member also fills the gap by itself. So the session must be able to recognise what it gets twice. */
+  private mayAwaitAbsent({ departure, peer, relaysUntil }: Leaving): boolean {
+    const { bus, now } = this.options
+    if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > mostRelays) return false
+    return departure?.head.received !== undefined && reconciles(bus.peers.get(peer))
+  }
+
+  private awaitsOnlyAbsent({ unfenced }: Leaving): boolean {
+    for (const name of unfenced) if (this.options.bus.peers.has(name)) return false
     return true
   }
 
-  /** The other node has the complete session on disk. */
-  private end(leaving: Leaving): void {
-    const { departure, order } = leaving
-    departure.finish((batch) => this.options.onEnded(order, departure.session, batch))
-    this.over(leaving)
-    leaving.ended(true)
+  /** The request of the other node may not have reached a member. */
+  private askAgain(move: Leaving, now: number): void {
+    if (move.unfenced.size === 0) return
+    const { ask, bus } = this.options
+    for (const name of move.unfenced) if (bus.peers.has(name)) ask(name, move, move.routes)
+    move.askAt = now + move.askMillis
+    move.askMillis = Math.min(longestAskMillis, move.askMillis * 2)
   }
 
-  private abort(leaving: Leaving): void {
-    const { departure, ended, formerToken, order } = leaving
-    this.stayed++
-    departure.abort(() =>
-      this.options.post(() => {
-        this.options.onStayed(order.clientId, formerToken)
-        ended(false)
-      })
-    )
-    this.over(leaving)
+  // --- actions -----------------------------------------------------------------------------------------------------
+
+  private actions(): Record<DepartureAction, (move: Leaving) => void> {
+    const { absent, bus, detach, directory, gaps, holdAgain, now, onEnded, post } = this.options
+    return {
+      consider: (move) => this.consider(move),
+      sendNone: (move) => {
+        bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body)
+        // If this node has a newer session, the responsible member has to learn of it.
+        directory.announce(move.clientId)
+      },
+      // The session loses its connection. This node has to claim the client id before it serves the client again.
+      setAside: (move) => {
+        const { clientId } = move
+        move.wanted = Wanted.Merge
+        directory.gaveUp(clientId)
+        detach(clientId, false, (departure) => departure?.abort(() => {}))
+      },
+      detach: (move) => {
+        directory.gaveUp(move.clientId)
+        detach(move.clientId, move.wanted === Wanted.End, (departure) =>
+          post(() => {
+            move.departure = departure
+            if (departure === null) return this.moves.fire(move, "no session")
+            move.sender = new SessionSender(this.options, move, departure, () => this.moves.progressed(move))
+            this.moves.fire(move, "detached")
+          }))
+      },
+      send: (move) => bus.peers.has(move.peer) ? move.sender?.sendSession() : this.moves.fire(move, "failed"),
+      awaitFences: (move) => {
+        const { departure, fenced, peer, unfenced } = move
+        // This node knows the routes of the other one now, so messages that are published here go there.
+        fenced.add(here).add(peer)
+        departure?.accepts((origin) => !fenced.has(origin))
+        for (const name of [...bus.peers.keys(), ...absent()]) if (!fenced.has(name)) unfenced.add(name)
+        move.deadline = move.askAt = now() + fenceMillis
+        this.checkFences(move)
+      },
+      beginRelay: (move) => {
+        const { clientId, departure, fenced, peer, unfenced } = move
+        move.relaysUntil = now() + relayMillis
+        departure?.accepts((origin) => unfenced.has(origin))
+        gaps?.leaves(clientId, new Set([...fenced, ...[...unfenced].filter((name) => bus.peers.has(name))]), peer)
+      },
+      sendLate: ({ sender }) => sender?.sendLate(),
+      linger: (move) => {
+        gaps?.hasLeft(move.clientId, move.peer)
+        move.departure?.lingers()
+        this.checkFences(move)
+      },
+      sendLast: ({ clientId, departure, fenced, peer, sender }) => {
+        departure?.accepts(() => false)
+        gaps?.leaves(clientId, fenced, peer)
+        sender?.sendLate()
+      },
+      endCopy: (move) => {
+        const { clientId, departure, peer } = move
+        gaps?.hasLeft(clientId, peer)
+        departure?.finish((batch) => onEnded(move, departure.session, batch))
+      },
+      takeBack: (move) => {
+        move.sender?.stop()
+        gaps?.stayed(move.clientId)
+        move.departure?.abort(() => post(() => this.moves.fire(move, "returned")))
+      },
+      // The node that has claimed a session reports the end of the move itself.
+      report: ({ by, clientId, token, wanted }) => {
+        if (wanted === Wanted.Merge) directory.carriedOut(clientId, token, by)
+      },
+      holdAgain: ({ clientId }) => holdAgain(clientId)
+    }
   }
 }
-
-const isAtHead = ({ page, phase }: Leaving): boolean => phase === Sending && page === nothing

@@ -26,9 +26,9 @@ import {
   writeYield,
   type Yield
 } from "./directoryFrames.ts"
-import { Former } from "./Former.ts"
-import { Parked } from "./Parked.ts"
-import { type WordCounts, Words } from "./Words.ts"
+import { ReassignedIds } from "./ReassignedIds.ts"
+import { WaitingClaims } from "./WaitingClaims.ts"
+import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
 
 /** How many entries of the table one slice checks. This takes some milliseconds. */
 const sweptPerSlice = 10_000
@@ -52,7 +52,7 @@ export interface DirectoryOptions {
    * in a turn of the cluster.
    */
   readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
-  readonly counts?: WordCounts
+  readonly counts?: FrameQueueCounts
   /**
    * Continues long work in the next turn of the cluster. If it is missing or returns false, the work continues at the
    * next tick.
@@ -83,9 +83,9 @@ export class Directory implements BusPart, DirectoryOrders {
   private readonly doubted = new Set<string>()
   private readonly claims: Claims
   private readonly announcing: Announcing
-  private readonly words: Words
-  private readonly parked: Parked
-  private readonly former: Former
+  private readonly frames: FrameQueue
+  private readonly waitingClaims: WaitingClaims
+  private readonly reassigned: ReassignedIds
   /** True while another slice of work is posted. */
   private goesOn = false
   /**
@@ -98,14 +98,14 @@ export class Directory implements BusPart, DirectoryOrders {
     const { bus, clock, moveMillis, now } = options
     const table = this.table = new DirectoryTable(clock, this, moveMillis * movesWaitedFor)
     const view = this.view = new DirectoryView({ expectsPeers: () => false, ...options })
-    this.words = new Words(bus, options.counts ?? { cluster_words_dropped_total: 0 })
-    this.former = new Former({
+    this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
+    this.reassigned = new ReassignedIds({
       table,
       now,
       isOurs: (clientId) => view.memberFor(clientId) === bus.self.name,
       memberCount: () => view.names.length
     })
-    this.parked = new Parked({
+    this.waitingClaims = new WaitingClaims({
       now,
       claimMillis: options.claimMillis,
       // A node that claims a client id although it holds it is not sure of it. So its own entry does not count.
@@ -182,7 +182,7 @@ export class Directory implements BusPart, DirectoryOrders {
     if (claim === undefined) return
     const { clientId, member, wanted } = claim
     if (member === this.self) return this.ask({ clientId, claimant: this.self, request, wanted })
-    if (this.words.say(member, FrameKind.Claim, writeClaim({ request, clientId, wanted }))) return
+    if (this.frames.send(member, FrameKind.Claim, writeClaim({ request, clientId, wanted }))) return
     this.answerHere(request)
   }
 
@@ -190,7 +190,7 @@ export class Directory implements BusPart, DirectoryOrders {
 
   private question(question: Question, node: string): void {
     if (node === this.self) this.onQuestion(question)
-    else if (!this.words.say(node, FrameKind.Question, writeQuestion(question))) this.tell(question, true)
+    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.tell(question, true)
   }
 
   private onQuestion(question: Question): void {
@@ -199,7 +199,7 @@ export class Directory implements BusPart, DirectoryOrders {
       return this.options.judge(clientId, mark, (may) => this.tell(question, may))
     }
     // Like a claim, the question waits until a node has announced the session.
-    this.parked.whenKnown(clientId, question.claimant, () => this.passOn(question))
+    this.waitingClaims.whenKnown(clientId, question.claimant, () => this.passOn(question))
   }
 
   private passOn(question: Question): void {
@@ -213,7 +213,7 @@ export class Directory implements BusPart, DirectoryOrders {
 
   private tell({ claimant, request }: Question, may: boolean): void {
     if (claimant === this.self) this.onTold(request, may)
-    else this.words.say(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer({ request, may }))
+    else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer({ request, may }))
   }
 
   private onTold(request: number, may: boolean): void {
@@ -231,13 +231,13 @@ export class Directory implements BusPart, DirectoryOrders {
   private saySettled(members: Iterable<string>, clientId: string, token: number): void {
     for (const member of members) {
       if (member === this.self) this.table.settled(clientId, this.self, token, this.options.now())
-      else this.words.say(member, FrameKind.Settled, writeHoldings([{ clientId, token }]))
+      else this.frames.send(member, FrameKind.Settled, writeHoldings([{ clientId, token }]))
     }
   }
 
-  /** The session is here, but there is no link to the node that has claimed it. */
-  unreachable(clientId: string, token: number): void {
-    this.saySettled([this.memberFor(clientId)], clientId, token)
+  /** This node has carried out an order of this member, or cannot do so. The other node may not know of the order. */
+  carriedOut(clientId: string, token: number, member = this.self): void {
+    this.saySettled([member], clientId, token)
   }
 
   /**
@@ -255,10 +255,8 @@ export class Directory implements BusPart, DirectoryOrders {
 
   /** The session is on this node without a claim. */
   keeps(clientId: string, token: number): void {
-    if (!this.held.has(clientId)) {
-      this.held.set(clientId, token)
-      this.doubted.add(clientId)
-    }
+    if (!this.held.has(clientId)) this.doubted.add(clientId)
+    this.held.set(clientId, Math.max(token, this.tokenOf(clientId)))
     this.announce(clientId)
   }
 
@@ -286,7 +284,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.doubted.delete(clientId)
     const member = this.memberFor(clientId)
     if (member === this.self) this.table.release(clientId, this.self, token)
-    else this.words.say(member, FrameKind.Release, writeHoldings([{ clientId, token }]))
+    else this.frames.send(member, FrameKind.Release, writeHoldings([{ clientId, token }]))
   }
 
   /** Another node has got the session. */
@@ -300,13 +298,13 @@ export class Directory implements BusPart, DirectoryOrders {
   answer(claim: Claim, token: number, from: string): void {
     const { claimant, clientId, request } = claim
     if (claimant === this.self) return this.answered(request, clientId, token, from)
-    this.words.say(claimant, FrameKind.ClaimAnswer, writeAnswer({ request, clientId, token, from }))
+    this.frames.send(claimant, FrameKind.ClaimAnswer, writeAnswer({ request, clientId, token, from }))
   }
 
   yieldTo(holder: string, clientId: string, token: number, to: string, wanted: Wanted): void {
     const order: Yield = { clientId, token, to, wanted }
     if (holder === this.self) this.yielding(order)
-    else this.words.say(holder, FrameKind.Yield, writeYield(order))
+    else this.frames.send(holder, FrameKind.Yield, writeYield(order))
   }
 
   reachable(node: string): boolean {
@@ -329,15 +327,15 @@ export class Directory implements BusPart, DirectoryOrders {
     this.view.forget(peer.name)
     if (isGone(members.status(peer.name))) this.table.nodeGone(peer.name, now())
     else this.table.linkDown(peer.name, now())
-    this.words.linkDown(peer.name)
+    this.frames.linkDown(peer.name)
     this.announcing.linkDown(peer.name)
     this.look()
     this.claims.lost(peer.name)
-    this.parked.look()
+    this.waitingClaims.look()
   }
 
   writable(peer: Peer): void {
-    this.words.writable(peer.name)
+    this.frames.writable(peer.name)
     this.work()
   }
 
@@ -357,12 +355,12 @@ export class Directory implements BusPart, DirectoryOrders {
         return this.onTold(request, may)
       }
       case FrameKind.Yield:
-        return this.yielding(readYield(body))
+        return this.yielding({ ...readYield(body), by: peer.name })
       case FrameKind.Announce:
         return this.onAnnounce(peer.name, body)
       case FrameKind.Told:
         if (this.view.tell(peer.name, readNames(body))) this.table.confirmed(peer.name)
-        return this.parked.look()
+        return this.waitingClaims.look()
       case FrameKind.Release:
         return readHoldings(body).forEach(({ clientId, token }) => this.table.release(clientId, peer.name, token))
       case FrameKind.Settled:
@@ -378,14 +376,14 @@ export class Directory implements BusPart, DirectoryOrders {
   tick(now: number): void {
     this.claims.tick(now)
     this.table.tick(now)
-    this.words.tick()
+    this.frames.tick()
     this.work()
   }
 
   /** Does one slice of long work, so that other parts of the cluster do not wait longer than for this slice. */
   private work(): void {
-    const more = this.announcing.some() || this.table.sweep(sweptPerSlice) || this.former.some()
-    this.parked.look()
+    const more = this.announcing.some() || this.table.sweep(sweptPerSlice) || this.reassigned.some()
+    this.waitingClaims.look()
     if (!more || this.goesOn || this.options.post === undefined) return
     this.goesOn = this.options.post(() => {
       this.goesOn = false
@@ -409,7 +407,7 @@ export class Directory implements BusPart, DirectoryOrders {
     if (!this.view.refresh()) return
     this.claims.reassign(this.self)
     this.announcing.start(before)
-    this.former.lookAtAll()
+    this.reassigned.lookAtAll()
   }
 
   private answered(request: number, clientId: string, token: number, from: string): void {
@@ -460,11 +458,11 @@ export class Directory implements BusPart, DirectoryOrders {
     if (token !== undefined && this.table.holder(clientId) === undefined) {
       this.table.announce(clientId, this.self, token, now)
     }
-    this.parked.whenKnown(clientId, claim.claimant, () => {
+    this.waitingClaims.whenKnown(clientId, claim.claimant, () => {
       // Another member has joined in the meantime and got this claim.
       if (claim.claimant === this.self && this.claims.get(claim.request)?.member !== this.self) return
       this.table.claim(claim, this.options.now())
-      this.former.look(clientId)
+      this.reassigned.look(clientId)
     })
   }
 
@@ -472,10 +470,10 @@ export class Directory implements BusPart, DirectoryOrders {
     const now = this.options.now()
     for (const { clientId, token } of readHoldings(body)) {
       this.table.announce(clientId, peer, token, now)
-      this.former.look(clientId)
+      this.reassigned.look(clientId)
     }
-    if (!this.view.hasTold(peer)) this.parked.heard()
-    this.parked.look()
+    if (!this.view.hasTold(peer)) this.waitingClaims.heard()
+    this.waitingClaims.look()
   }
 }
 

@@ -66,6 +66,8 @@ interface Move {
   readonly to: string
   readonly token: number
   readonly deadline: number
+  /** The node `to` does not expect a merge, so it does not report that the session stays away. */
+  readonly isMerge: boolean
   /** At most one claim of each node, the oldest first. */
   waiting: Array<Claim>
   /** Other nodes that have announced the same client id during the move, with their tokens. */
@@ -195,7 +197,7 @@ export class DirectoryTable {
     for (const [clientId, move] of this.moves) {
       move.waiting = move.waiting.filter(({ claimant }) => claimant !== node)
       move.rivals.delete(node)
-      if (move.to === node) this.finish(clientId, move, now)
+      if (move.to === node || (move.from === node && move.isMerge)) this.finish(clientId, move, now)
     }
   }
 
@@ -275,7 +277,15 @@ export class DirectoryTable {
     from: string,
     { now, to, token, wanted }: { to: string; token: number; wanted: Wanted; now: number }
   ): void {
-    this.moves.set(clientId, { from, to, token, deadline: now + this.moveMillis, waiting: [], rivals: new Map() })
+    this.moves.set(clientId, {
+      from,
+      to,
+      token,
+      isMerge: wanted === Wanted.Merge,
+      deadline: now + this.moveMillis,
+      waiting: [],
+      rivals: new Map()
+    })
     this.orders.yieldTo(from, clientId, token, to, wanted)
   }
 }

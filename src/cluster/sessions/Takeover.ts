@@ -3,7 +3,7 @@
 // (Departures.ts). A part of the cluster that runs in its turns. The registry sees it as RemoteSessions. Invariants:
 // every claim is answered, with the session if it arrives in time. A session leaves only when all of its parts have
 // arrived here.
-import type { Claimed, RemoteSessions } from "../../session/move/RemoteSessions.ts"
+import type { Claimed, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
@@ -18,13 +18,15 @@ import type { Directory } from "./Directory.ts"
 import { readNames, writeNames, type Yield } from "./directoryFrames.ts"
 import { Wanted } from "./DirectoryTable.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
-import { Postponed } from "./Postponed.ts"
-import { Unheld } from "./Unheld.ts"
-import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
+import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
+import type { Move, MoveEvent, Phase } from "./step.ts"
+import { UnlistedSessions } from "./UnlistedSessions.ts"
+import { readSessionPart } from "./sessionFrames.ts"
 
 /** Late messages are refused if their session has moved on from here. This is remembered for this many client ids. */
 const movedRemembered = 10_000
 const nowhere: SetVersion = { epoch: 0, version: 0 }
+const nobody: ReadonlySet<string> = new Set()
 
 export interface TakeoverOptions {
   readonly bus: Bus
@@ -49,6 +51,7 @@ export interface TakeoverOptions {
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
+  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">
 }
 
 export class Takeover implements BusPart, RemoteSessions {
@@ -68,16 +71,14 @@ export class Takeover implements BusPart, RemoteSessions {
   readonly directory: Directory
   /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
+  /** Gets each step of a move. The simulator counts them. */
+  onTransition: ((clientId: string, from: Phase, event: MoveEvent) => void) | undefined
   private readonly options: TakeoverOptions
   private readonly arrivals: Arrivals
-  /** Orders for sessions that have not completely arrived here. */
-  private readonly deferred = new Map<string, Array<Yield>>()
-  /** Client ids whose arriving session is merged into a present one. */
-  private readonly merging = new Set<string>()
-  /** Orders to move sessions to nodes without a link to this one. */
-  private readonly postponed: Postponed
-  private readonly unheld: Unheld
+  private readonly unlisted: UnlistedSessions
   private leaving: HandOver | null = null
+  /** True while this node leaves the cluster. Its copies of sessions cannot wait for absent members. */
+  hasHandedOver = false
   /** Tasks that wait for a turn of the cluster, in their order. None is lost if the mailbox is full. */
   private waiting: Array<() => void> = []
   private posted = false
@@ -89,68 +90,61 @@ export class Takeover implements BusPart, RemoteSessions {
 
   constructor(options: TakeoverOptions, makeDirectory: (onYield: (order: Yield) => void) => Directory) {
     this.options = options
-    const { bus, journal, members, moveMillis, now, sessions } = options
+    const { bus, journal, reconciler, sessions } = options
     const post = (task: () => void) => this.post(task)
     const directory = this.directory = makeDirectory((order) => this.onYield(order))
-    this.arrivals = new Arrivals({
-      bus,
-      sessions,
-      journal,
-      now,
-      moveMillis,
-      post,
-      isClaiming: (clientId) => directory.isClaiming(clientId),
-      fence: (clientId, token, from) => this.fence(clientId, token, from),
-      lateTaken: (clientId, token, from) => this.sayTaken(from, clientId, token, nowhere),
-      hasMovedOn: (clientId) => this.movedOn.has(clientId) || this.departures.knows(clientId),
-      lateRefused: (clientId, token, from) => this.say(from, FrameKind.LateRefused, clientId, token, ""),
-      adopted: (clientId, token) => directory.keeps(clientId, token),
-      settled: (clientId, token) => directory.settled(clientId, token),
-      quiet: (clientId) => this.quiet(clientId)
-    })
+    const shared = { ...options, directory, post, onStep: this.onStep.bind(this) }
     const holdAgain = (clientId: string) => {
       const session = sessions.get(clientId)
-      if (session !== undefined) directory.keeps(clientId, session.token)
+      if (session !== undefined) directory.keeps(clientId, session.rank)
     }
-    this.postponed = new Postponed({
-      members,
-      setAside: (clientId) => {
-        directory.gaveUp(clientId)
-        sessions.yieldTo(clientId, false, (departure) => departure?.abort(() => {}))
+    this.arrivals = new Arrivals({
+      ...shared,
+      fence: (move, merges) => this.fence(move, merges),
+      lateTaken: ({ clientId, peer, token }) => this.sayTaken(peer, clientId, token, nowhere),
+      refuse: ({ clientId, peer, token }) => {
+        reconciler?.facts.remind(peer, clientId)
+        this.say(peer, FrameKind.LateRefused, clientId, token, "")
       },
-      unreachable: (clientId, token) => directory.unreachable(clientId, token),
-      keeps: holdAgain
+      hasMovedOn: (clientId) => this.movedOn.has(clientId) || this.departures.knows(clientId),
+      hasEnded: (clientId, token) => token < (reconciler?.facts.get(clientId).endedBefore ?? 0),
+      adopted: holdAgain
     })
-    this.unheld = new Unheld({
+    this.departures = new Departures({
+      ...shared,
+      absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
+      isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId),
+      detach: (clientId, ends, reply) => sessions.yieldTo(clientId, ends, reply),
+      ask: (member, { clientId, peer, token }, { epoch, version }) => {
+        const body = this.body.reset().uint64(token).text(clientId).text(peer).uint64(epoch).uint64(version).written()
+        bus.send(member, FrameKind.AskFence, body)
+      },
+      holdAgain,
+      onEnded: ({ clientId, peer }, session, batch) =>
+        whenCommitted(journal, batch, () => post(() => this.say(peer, FrameKind.SessionEnded, clientId, session, "")))
+    })
+    this.unlisted = new UnlistedSessions({
       clientIds: () => sessions.clientIds(),
       isKnown: (clientId) =>
         directory.holds(clientId) || directory.isClaiming(clientId) || this.arrivals.has(clientId) ||
-        this.arrivals.isComing(clientId) || this.departures.knows(clientId) || this.ending.has(clientId) ||
-        this.postponed.has(clientId) || this.deferred.has(clientId),
+        this.departures.has(clientId) || this.departures.isOrdered(clientId) || this.ending.has(clientId),
       hold: holdAgain
     })
-    this.departures = new Departures({
-      bus,
-      members,
-      ask: (peer, { clientId, to, token }, { epoch, version }) => {
-        const body = this.body.reset().uint64(token).text(clientId).text(to).uint64(epoch).uint64(version).written()
-        bus.send(peer, FrameKind.AskFence, body)
-      },
-      now,
-      moveMillis,
-      post,
-      onStayed: (clientId, formerToken) => {
-        options.gaps?.stayed(clientId)
-        directory.keeps(clientId, formerToken)
-      },
-      onMarked: ({ clientId, to }, fenced) => options.gaps?.leaves(clientId, fenced, to),
-      onTrails: ({ clientId, to }) => options.gaps?.hasLeft(clientId, to),
-      onEnded: ({ clientId, to }, session, batch) => {
-        post(() => options.gaps?.hasLeft(clientId, to))
-        this.moved(clientId)
-        whenCommitted(journal, batch, () => post(() => this.say(to, FrameKind.SessionEnded, clientId, session, "")))
-      }
-    })
+  }
+
+  private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
+    this.onTransition?.(clientId, from, event)
+    if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.trouble()
+    if (event === "detached") this.moved(clientId)
+    if (phase !== "done" && phase !== "lingering") return
+    this.departures.unblock(clientId)
+    if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
+  }
+
+  /** True if this node has a session of the client, and has not heard yet what became of the client. */
+  private mustConsult(clientId: string): boolean {
+    const { reconciler, sessions } = this.options
+    return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
   /** The number of sessions that are arriving or leaving. */
@@ -165,15 +159,18 @@ export class Takeover implements BusPart, RemoteSessions {
 
   /** Takes the sessions of the store, before the first link is up. */
   begin(): void {
-    this.directory.restored(this.options.sessions.all())
+    this.directory.restored(
+      Array.from(this.options.sessions.all(), ({ clientId, rank }) => ({ clientId, token: rank }))
+    )
   }
 
   // --- the registry's side -----------------------------------------------------------------------------------------
 
   holds(clientId: string): boolean {
-    if (!this.directory.isSureOf(clientId) || this.ending.has(clientId)) return false
-    // If there is a session here already, the arriving one is merged into it.
-    return !this.arrivals.isComing(clientId) || this.options.sessions.get(clientId) !== undefined
+    if (!this.directory.isSureOf(clientId) || this.ending.has(clientId) || this.mustConsult(clientId)) return false
+    // If there is a session here already, an arriving one is merged into it.
+    const session = this.options.sessions.get(clientId)
+    return session === undefined ? !this.arrivals.has(clientId) : !session.isOutdated
   }
 
   tokenOf(clientId: string): number {
@@ -187,30 +184,35 @@ export class Takeover implements BusPart, RemoteSessions {
   }
 
   claim(clientId: string, resume: boolean, mark: string | null, done: (claimed: Claimed) => void): void {
-    this.post(() =>
+    const { reconciler } = this.options
+    const ask = () => {
+      const { unanswered } = this.directory
       this.directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, ({ from, refused, token }) => {
+        if (this.directory.unanswered > unanswered) reconciler?.absences.trouble()
         if (refused === true) return done({ _tag: "Refused" })
         if (token === 0) return done({ _tag: "Superseded" })
         this.arrivals.granted(clientId, token, from, (claimed) => {
-          this.movedOn.delete(clientId)
           done(claimed)
-          if (claimed._tag === "Granted" && claimed.state === null) {
-            this.post(() => this.departures.recall(clientId))
-          }
+          if (claimed._tag === "Granted" && claimed.state === null) this.post(() => this.departures.recall(clientId))
         })
       })
-    )
+    }
+    this.post(() => {
+      if (this.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {
+        reconciler?.consultation.afterwards(ask)
+      } else ask()
+    })
   }
 
-  installed(clientId: string, token: number, batch: number): void {
+  installed({ from, row: { clientId } }: SessionState, token: number, batch: number): void {
     whenCommitted(this.options.journal, batch, () =>
       this.post(() => {
-        this.arrivals.installed(clientId, token)
+        this.arrivals.installed({ clientId, token, peer: from.node })
         this.departures.recall(clientId)
       }))
   }
 
-  /** The session has moved from here to another node. */
+  /** The session moves from here to another node. */
   private moved(clientId: string): void {
     this.movedOn.add(clientId)
     for (const oldest of this.movedOn) {
@@ -221,6 +223,7 @@ export class Takeover implements BusPart, RemoteSessions {
 
   ended(clientId: string): void {
     this.ending.add(clientId)
+    this.movedOn.delete(clientId)
     this.post(() => {
       this.ending.delete(clientId)
       this.directory.released(clientId)
@@ -252,7 +255,6 @@ export class Takeover implements BusPart, RemoteSessions {
   linkUp(peer: Peer): void {
     this.closing.delete(peer.name)
     this.departures.linkUp(peer.name)
-    for (const order of this.postponed.take(peer.name)) this.onYield(order)
   }
 
   linkDown(peer: Peer): void {
@@ -264,7 +266,7 @@ export class Takeover implements BusPart, RemoteSessions {
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
     switch (kind) {
       case FrameKind.SessionPart:
-        return this.onPart(peer.name, readSessionPart(bytes, this.options.now()))
+        return this.arrivals.onPart(peer.name, readSessionPart(bytes, this.options.now()))
       case FrameKind.Offer:
         return readNames(bytes).forEach((clientId) => this.onOffer(peer.name, clientId))
       case FrameKind.OfferRefused:
@@ -298,12 +300,6 @@ export class Takeover implements BusPart, RemoteSessions {
     }
   }
 
-  private onPart(from: string, part: SessionPart): void {
-    const { clientId, head } = part
-    if (head !== null && this.options.sessions.get(clientId) !== undefined) this.merging.add(clientId)
-    this.arrivals.onPart(from, part)
-  }
-
   private onFence(peer: string, clientId: string, token: number, from: string): void {
     const { afterMessages, bus } = this.options
     // The former node and the present node of the session both get the confirmation, after all messages that were sent
@@ -316,7 +312,7 @@ export class Takeover implements BusPart, RemoteSessions {
 
   private fencePassed(peer: string, clientId: string, token: number, from: string): void {
     if (from === this.options.bus.self.name) return this.departures.fencePassed(peer, clientId, token)
-    this.arrivals.fencePassed(peer, clientId, token, from)
+    this.arrivals.fencePassed(peer, { clientId, token, peer: from })
   }
 
   writable(peer: Peer): void {
@@ -325,18 +321,17 @@ export class Takeover implements BusPart, RemoteSessions {
 
   tick(now: number): void {
     this.takeWaiting()
-    this.postponed.tick()
     this.departures.tick(now)
     this.arrivals.tick(now)
     this.leaving?.tick(now)
-    this.unheld.tick(now)
+    this.unlisted.tick(now)
   }
 
-  private fence(clientId: string, token: number, from: string): void {
+  private fence({ clientId, peer: from, token }: Move, merges: boolean): void {
     const { afterMessages, bus, flushRoutes } = this.options
     const routes = flushRoutes()
     const subscribedAt = this.options.sessions.get(clientId)?.subscribedAt ?? null
-    this.options.gaps?.cameIn(clientId, this.merging.delete(clientId), subscribedAt)
+    this.options.gaps?.cameIn(clientId, merges, subscribedAt)
     for (const name of bus.peers.keys()) this.say(name, FrameKind.Fence, clientId, token, from)
     afterMessages(from, () => this.sayTaken(from, clientId, token, routes))
   }
@@ -353,35 +348,9 @@ export class Takeover implements BusPart, RemoteSessions {
   // --- a session goes ----------------------------------------------------------------------------------------------
 
   private onYield(order: Yield): void {
-    const { clientId, to, wanted } = order
-    const { bus, sessions } = this.options
-    if (to === bus.self.name) return
-    if (this.arrivals.has(clientId)) {
-      // The session moves on when it has arrived completely.
-      const waiting = this.deferred.get(clientId)
-      if (waiting === undefined) this.deferred.set(clientId, [order])
-      else waiting.push(order)
-      return
-    }
-    const formerToken = this.directory.tokenOf(clientId)
-    // This node has a newer token, so the order is out of date.
-    if (order.token < formerToken) return this.departures.begin(order, null, formerToken)
-    if (wanted !== Wanted.End && !bus.peers.has(to)) return this.postponed.add(order)
-    this.directory.gaveUp(clientId)
-    sessions.yieldTo(
-      clientId,
-      wanted === Wanted.End,
-      (departure) =>
-        this.post(() => this.departures.begin(order, departure, formerToken, () => this.leaving?.look(clientId)))
-    )
-  }
-
-  private quiet(clientId: string): void {
-    this.merging.delete(clientId)
-    const orders = this.deferred.get(clientId)
-    if (orders === undefined) return
-    this.deferred.delete(clientId)
-    for (const order of orders) this.post(() => this.onYield(order))
+    const { bus, reconciler } = this.options
+    if (order.wanted === Wanted.Merge) reconciler?.absences.trouble()
+    if (order.to !== bus.self.name) this.departures.order(order)
   }
 
   // --- a node leaves, or stops -------------------------------------------------------------------------------------

@@ -12,6 +12,8 @@ export interface Holding {
 export interface Yield extends Holding {
   readonly to: string
   readonly wanted: Wanted
+  /** The member that has given the order. It is not part of the frame. */
+  readonly by?: string
 }
 
 export interface Answer {

@@ -17,6 +17,8 @@ import {
   writeSession,
   writeSubscription
 } from "../../store/records/rows.ts"
+import { withoutPlace } from "../../store/messagePlace.ts"
+import { readPlaces, readReceipts, writePlaces, writeReceipts } from "../../session/move/Receipts.ts"
 
 export interface SessionPart {
   readonly clientId: string
@@ -46,6 +48,7 @@ const late = 2
 const last = 4
 const withHead = 8
 const withSubscriptions = 16
+const withReceipts = 32
 
 const to = new RecordWriter(partBytes)
 
@@ -69,6 +72,7 @@ export const sessionFrame = (
   to.uint32(0)
   to.text(part.clientId)
   if (head !== null) writeHead(head)
+  if (head?.received !== undefined) writeReceipts(to, head.received)
   let next = from
   const withSome = next < subscriptions.length
   if (withSome) {
@@ -88,7 +92,8 @@ export const sessionFrame = (
   to.overwriteUint32(
     flagsAt,
     (part.none ? none : 0) | (part.late ? late : 0) | (part.last && next >= size ? last : 0) |
-      (head === null ? 0 : withHead) | (withSome ? withSubscriptions : 0)
+      (head === null ? 0 : withHead) | (withSome ? withSubscriptions : 0) |
+      (head?.received === undefined ? 0 : withReceipts)
   )
   return { body: to.written(), next }
 }
@@ -104,7 +109,9 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   const ahead = now - from.float64()
   const flags = from.uint32()
   const clientId = from.text()
-  const head = (flags & withHead) === 0 ? null : readHead(from, ahead)
+  const head = (flags & withHead) === 0
+    ? null
+    : { ...readHead(from, ahead), ...((flags & withReceipts) === 0 ? {} : { received: readReceipts(from) }) }
   const subscriptions = (flags & withSubscriptions) === 0
     ? []
     : Array.from({ length: bounded(from.uint32()) }, () => readSubscription(from, 0))
@@ -123,6 +130,15 @@ export const readSessionPart = (body: Uint8Array, now: number): SessionPart => {
   }
 }
 
+/** Leaves out what a node of protocol 1 would not understand. */
+export const forProtocol1 = (part: SessionPart): SessionPart => ({
+  ...part,
+  head: part.head === null ? null : { ...part.head, received: undefined },
+  deliveries: part.deliveries.map((row) => (
+    { ...row, stored: { ...row.stored, publisher: withoutPlace(row.stored.publisher) } }
+  ))
+})
+
 const writeHead = ({ awaitingPubrel, restored, row, seen, taken }: Omit<SessionHead, "subscriptions">): void => {
   writeSession(to, { session: 0, ...row })
   to.uint32(awaitingPubrel.length)
@@ -131,12 +147,7 @@ const writeHead = ({ awaitingPubrel, restored, row, seen, taken }: Omit<SessionH
     to.float64(since)
   }
   to.float64(restored)
-  to.uint16(seen.length)
-  for (const { epoch, node, sequence } of seen) {
-    to.text(node)
-    to.float64(epoch)
-    to.float64(sequence)
-  }
+  writePlaces(to, seen)
   writeTaken(to, taken)
 }
 
@@ -147,12 +158,10 @@ const readHead = (from: RecordReader, ahead: number): Omit<SessionHead, "subscri
     () => ({ packetIdentifier: from.uint16(), since: from.float64() + ahead })
   )
   const restored = from.float64()
-  const seen = Array.from(
-    { length: from.uint16() },
-    () => ({ node: from.text(), epoch: from.float64(), sequence: from.float64() })
-  )
+  const seen = readPlaces(from)
   const taken = readTaken(from)
-  return { row: { ...row, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
+  const will = row.will === null ? null : { ...row.will, dueAt: row.will.dueAt + ahead }
+  return { row: { ...row, will, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
 }
 
 /** No session may have so many, so these bytes are not from a broker of ours. */

@@ -31,6 +31,12 @@ export interface DepartingSession {
   readonly outgoing: Outgoing
   readonly services: { readonly zone: string }
   command(command: SessionCommand): void
+  /** The token and the flag `outdated` for the session's row. */
+  readonly clusterColumns: Pick<SessionHead["row"], "outdated" | "token">
+  /** A will that waits for its delay moves with the session. */
+  readonly willRow: SessionHead["row"]["will"]
+  /** Another node has the session now. */
+  outdate(): void
   /** All of the session is on the other node, so it ends here. Returns the batch of the store that has its end. */
   departed(): number
   /**
@@ -89,7 +95,18 @@ export class Departure implements SessionDeparture {
   }
 
   accepts(origin: (name: string) => boolean): void {
-    if (!this.over) this.departing.move.accepts = origin
+    if (this.over) return
+    this.departing.move.accepts = origin
+    this.step(() => this.departing.outdate())
+  }
+
+  get hasUnread(): boolean {
+    const { durable, outgoing } = this.departing
+    return durable === null ? outgoing.queue.toArray().at(-1) !== this.last : durable.lastSequence > this.after
+  }
+
+  lingers(): void {
+    this.departing.move.isLingering = true
   }
 
   finish(done?: (batch: number) => void): void {
@@ -140,23 +157,36 @@ export class Departure implements SessionDeparture {
 }
 
 const headOf = (
-  { clientId, durable, expiresAt, expiryMillis, move, openReceipts, services, subscriptions, userName }:
-    DepartingSession
+  {
+    clientId,
+    clusterColumns,
+    durable,
+    expiresAt,
+    expiryMillis,
+    move,
+    openReceipts,
+    services,
+    subscriptions,
+    userName,
+    willRow
+  }: DepartingSession
 ): SessionHead => ({
   row: {
     clientId,
     expiryMillis,
     expiresAt,
     connected: false,
-    will: null,
+    will: willRow,
     zone: services.zone,
-    ...userNameColumn(userName)
+    ...userNameColumn(userName),
+    ...clusterColumns
   },
   subscriptions: [...subscriptions?.values() ?? []],
   awaitingPubrel: openReceipts,
   restored: durable?.storedSequence ?? 0,
   seen: move.places,
-  taken: move.takenRanges
+  taken: move.takenRanges,
+  received: move.receipts?.state
 })
 
 /** Stands for a message whose PUBREC has come, because only its identifier is needed. */

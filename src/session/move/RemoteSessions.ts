@@ -5,6 +5,7 @@
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { TakenFrom, TakenRange } from "./TakenDeliveries.ts"
+import type { ReceiptsState } from "./Receipts.ts"
 
 /** The connection gets this reason when its client has connected to another node. */
 export const takenOverElsewhere = "taken over by a new connection on another node"
@@ -23,12 +24,19 @@ export interface SessionHead {
   readonly seen: ReadonlyArray<Place>
   /** The deliveries that it has taken from sessions that other nodes may still have. */
   readonly taken: ReadonlyArray<TakenRange>
+  /**
+   * Exactly which messages it has got. This replaces the three estimates above. Sessions in memory, sessions of bridges
+   * and those from a node of protocol 1 do not have it.
+   */
+  readonly received?: ReceiptsState | undefined
 }
 
 /** A session that comes from another node. Deliveries are in their order, with exchanges that are under way first. */
 export interface SessionState extends SessionHead {
   readonly deliveries: ReadonlyArray<StoredDelivery>
   readonly from: TakenFrom
+  /** True if more deliveries follow in another state. */
+  readonly isPartial?: boolean
 }
 
 /** A session that leaves this node (Departure.ts). A session that has ended does not answer. */
@@ -40,6 +48,10 @@ export interface SessionDeparture {
   read(reply: (page: ReadonlyArray<StoredDelivery>, more: boolean) => void): void
   /** Deliveries from now on are not read out: they reach the other node by another way. */
   mark(): void
+  /** True if the session has deliveries that were not read out. */
+  readonly hasUnread: boolean
+  /** The move is complete, but this copy stays to relay messages. */
+  lingers(): void
   /**
    * The other node has the session. From now on this one takes only messages of nodes that do not know that. The origin
    * "" is this node.
@@ -81,7 +93,7 @@ export interface RemoteSessions {
    */
   claim(clientId: string, resume: boolean, mark: string | null, done: (claimed: Claimed) => void): void
   /** The state that came with a claim is in a session. The store has it once this batch is committed. */
-  installed(clientId: string, token: number, batch: number): void
+  installed(state: SessionState, token: number, batch: number): void
   /** The session is over on all nodes. */
   ended(clientId: string): void
 }

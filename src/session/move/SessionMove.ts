@@ -15,11 +15,17 @@ import type { SessionServices } from "../SessionServices.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 import { SameMessages } from "./SameMessages.ts"
 import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import { placeIn, recordedPlace, setPlace, withPlace } from "../../store/messagePlace.ts"
+import { isShared } from "../subscriptions/isShared.ts"
+import { Receipts, type ReceiptsState } from "./Receipts.ts"
+import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
 /** The session, as its move sees it. */
 export interface MovingSession extends Subscriber {
   readonly durable: DurableState | null
   readonly inbox: Inbox
+  readonly subscriptions: Subscriptions | null
   readonly isFinished: boolean
   /** A client is attached that has not got its CONNACK yet. */
   readonly awaitsConnack: boolean
@@ -27,12 +33,22 @@ export interface MovingSession extends Subscriber {
   readonly startedClean: boolean
   readonly outgoing: Outgoing
   readonly keepsExchanges: boolean
+  /** False for the sessions of bridges and message rules. */
+  readonly isOfClient: boolean
   wake(): void
 }
 
 export class SessionMove {
   /** True from the order to leave until the session is on the other node, or stays after all. */
   isLeaving = false
+  /** True while the session is on the other node, and this copy only relays messages. */
+  isLingering = false
+  /** True if the client has a newer session. No client may resume this one, but the newer one gets its messages. */
+  isOutdated = false
+  /** Null: the session does not record which messages it gets. */
+  receipts: Receipts | null = null
+  /** The places of the messages that wait in the inbox while the session is holding. */
+  private held: Set<string> | null = null
   /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
   isHolding = false
   /**
@@ -66,7 +82,17 @@ export class SessionMove {
    * Returns true if the message that the router is delivering reaches the session on another node, or has reached it
    * there.
    */
-  isElsewhere(): boolean {
+  isElsewhere(message: Message): boolean {
+    if (this.comesAnotherWay()) return true
+    const { receipts } = this
+    const place = receipts === null ? undefined : this.services.cluster.reconciler?.placeOf(message)
+    if (receipts === null || place === undefined) return false
+    if (receipts.isEarlier(place) || !receipts.add(place)) return true
+    if (this.isHolding) (this.held ??= new Set()).add(keyOf(place))
+    return false
+  }
+
+  private comesAnotherWay(): boolean {
     if (this.accepts === null && this.seen === null) return false
     const { remote } = this.services.router
     const { origin } = remote
@@ -93,14 +119,48 @@ export class SessionMove {
     return this.taken?.all ?? []
   }
 
+  /** The session records its messages from now on, if it does not do so already. `state` has those that it has had. */
+  keepReceipts(state?: ReceiptsState): void {
+    const { durable, isOfClient } = this.session
+    if (durable === null || !isOfClient) return
+    const { cluster: { reconciler }, journal } = this.services
+    if (reconciler === null) return
+    reconciler.receipts.add(this)
+    if (this.receipts !== null) return
+    this.receipts = new Receipts(
+      state ?? { before: this.places, blocks: [] },
+      durable.number,
+      journal,
+      reconciler.receipts
+    )
+    this.receipts.save()
+  }
+
+  endReceipts(): void {
+    if (this.receipts === null) return
+    this.services.cluster.reconciler?.receipts.remove(this)
+    this.receipts.end()
+    this.receipts = null
+  }
+
+  /** True if this session continues that one. */
+  descendsFrom({ node, session }: TakenFrom): boolean {
+    return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
+  }
+
   // --- what comes from another node --------------------------------------------------------------------------------
 
   /** Begins this session as it was on another node. It holds until `release`. */
-  install({ deliveries, from, seen, taken }: SessionState): void {
-    for (const delivery of deliveries) this.take(delivery)
+  install({ deliveries, from, received, seen, taken }: SessionState): void {
+    this.keepReceipts(received ?? { before: seen, blocks: [] })
+    for (const delivery of deliveries) {
+      const place = placeOfRow(delivery)
+      if (place !== undefined) this.receipts?.add(place)
+      this.take(delivery)
+    }
     this.note(taken, from, deliveries, true)
     const behind = this.services.router.remote.behind(seen)
-    if (behind.length > 0) this.seen = behind
+    if (behind.length > 0 && this.receipts === null) this.seen = behind
     this.isHolding = true
   }
 
@@ -109,13 +169,12 @@ export class SessionMove {
     if (this.defers(() => this.arrive(from, rows, done))) return
     const { isFinished, startedClean } = this.session
     if (!isFinished && !startedClean && !this.refusesAll && rows.length > 0) {
-      const unknown = this.taken?.unknown(from, rows) ?? rows
-      this.came ??= new SameMessages()
-      for (const row of unknown) {
-        this.came.add(messageOf(row.stored, this.services.topics))
+      const came = this.came ??= new SameMessages()
+      this.takeUnknown({ from, deliveries: rows }, (row, isSure) => {
+        if (!isSure) came.add(messageOf(row.stored, this.services.topics))
         this.take(row)
-      }
-      this.note([], from, unknown, false)
+      })
+      this.note([], from, rows, false)
     }
     done(this.came === null ? 0 : this.services.journal.barrier())
   }
@@ -125,31 +184,66 @@ export class SessionMove {
    * there is no such session, so its open exchanges start again with new identifiers. `done` gets the batch of the
    * store that has all messages.
    */
-  merge(
-    { deliveries, from, restored, taken }: Pick<SessionState, "deliveries" | "from" | "restored" | "taken">,
-    done: (batch: number) => void
-  ): void {
+  merge(state: SessionState, done: (batch: number) => void): void {
+    const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
     const { session } = this
-    if (!session.isFinished) this.isHolding = true
-    if (this.defers(() => this.merge({ deliveries, from, restored, taken }, done))) return
+    if (!session.isFinished && !this.isLeaving) this.isHolding = true
+    if (this.defers(() => this.merge(state, done))) return
     if (!session.isFinished && !session.startedClean) {
       this.taken?.offered(from, restored)
-      const unknown = this.taken?.unknown(from, deliveries) ?? deliveries
-      const owed = this.owedMessages()
-      for (const row of unknown) {
-        if (session.keepsExchanges && row.state !== DeliveryState.Queued) {
-          this.take(row)
-          continue
-        }
-        if (row.state === DeliveryState.AwaitingPubcomp || owed.take(messageOf(row.stored, this.services.topics))) {
-          continue
-        }
+      let owed: SameMessages | undefined
+      this.takeUnknown(state, (row, isSure) => {
+        if (!isSure) owed ??= this.owedMessages()
+        if (session.keepsExchanges && row.state !== DeliveryState.Queued) return this.take(row)
+        if (row.state === DeliveryState.AwaitingPubcomp) return
+        if (!isSure && owed?.take(messageOf(row.stored, this.services.topics)) === true) return
         this.take({ ...row, state: DeliveryState.Queued, packetIdentifier: 0 })
+      })
+      this.note(taken, from, deliveries, false)
+      if (received !== undefined && isPartial !== true) {
+        const theirs = new Set(subscriptions.map(({ topicFilter }) => topicFilter))
+        this.receipts?.include(received, session.subscriptions?.topicFilters().every((one) => theirs.has(one)) ?? false)
       }
-      this.note(taken, from, unknown, false)
     }
     done(this.services.journal.barrier())
     session.wake()
+  }
+
+  /**
+   * Passes the rows that the session has not had to `take`. `isSure` is false if the receipts cannot tell that. A
+   * message that also waits in the inbox is taken here and removed there, because the rows have the right order.
+   */
+  private takeUnknown(
+    { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
+    take: (row: StoredDelivery, isSure: boolean) => void
+  ): void {
+    const hadReceipts = this.receipts !== null
+    this.keepReceipts({ before: [], blocks: [] })
+    const { held, receipts, session } = this
+    const untaken = new Set(this.taken?.unknown(from, rows) ?? rows)
+    const overtaken = new Set<string>()
+    for (const row of rows) {
+      const place = placeOfRow(row)
+      const isNew = place !== undefined && receipts?.isEarlier(place, received) === false && receipts.add(place)
+      if (place === undefined || !hadReceipts) {
+        if (untaken.has(row)) take(row, false)
+      } else if (isNew) take(row, true)
+      else if (held?.delete(keyOf(place)) === true) {
+        overtaken.add(keyOf(place))
+        take(row, true)
+      }
+    }
+    if (held === null || rows.length === 0) return
+    session.inbox.placeBehind(session.durable, ({ recorded }) => {
+      const place = recordedPlace(recorded)
+      return place !== undefined && overtaken.delete(keyOf(place))
+    })
+  }
+
+  /** The session takes the messages that it holds with it, even if others are still missing. */
+  stopHolding(): void {
+    this.isHolding = false
+    this.held = null
   }
 
   /** Until `release`, nothing that comes from the other node is taken. */
@@ -164,9 +258,9 @@ export class SessionMove {
   release(): void {
     const { came, session } = this
     if (session.isFinished || this.defers(() => this.release())) return
-    if (came !== null) session.inbox.placeBehind(session.durable, (message) => came.take(message))
+    if (came !== null && !this.isLeaving) session.inbox.placeBehind(session.durable, (message) => came.take(message))
     this.came = null
-    this.isHolding = false
+    this.stopHolding()
     this.refusesAll = false
     session.wake()
   }
@@ -186,6 +280,7 @@ export class SessionMove {
     const message = messageOf(row.stored, topics)
     const route = Route.stored(this.session, row)
     const record = durable?.deliver(message, route, row.retain) ?? null
+    setPlace(message, placeIn(row.stored.publisher))
     if (row.state === DeliveryState.Queued) return outgoing.deliver(message, route, record)
     if (record !== null) journal.exchange(record, row.state, row.packetIdentifier)
     if (!outgoing.resume(message, route, record, row)) outgoing.deliver(message, route, record)
@@ -222,7 +317,8 @@ export class SessionMove {
   }
 
   /** The session has ended. */
-  dropTaken(): void {
+  end(): void {
+    this.endReceipts()
     const { durable } = this.session
     if (durable !== null && this.taken !== null) {
       this.services.journal.deleteRecordLazily(takenKind, String(durable.number))
@@ -251,3 +347,9 @@ export class SessionMove {
     if (durable !== null) this.taken?.save(this.services.journal, clientId, durable.number)
   }
 }
+
+const keyOf = (place: Place): string => withPlace("", place)
+
+/** A session can get one message twice with good reason: for a shared subscription and for another one. */
+const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined =>
+  isShared(topicFilter) ? undefined : placeIn(stored.publisher)

@@ -14,6 +14,7 @@ import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { storedSubject, subjectText } from "./storedSubject.ts"
+import type { WillCopy } from "../move/Reconciler.ts"
 
 /**
  * The shape of a packet from `Message.make`, without the expiry, because the expiry of a will counts from its
@@ -36,11 +37,15 @@ export class LastWill {
 
   private readonly mountpoint: string
 
+  /** In a cluster, the token of the will's connection. */
+  private readonly token: number
+
   /**
    * `subject` is the client of the will, for the access rules. Undefined: only the client id is known. The topic
    * contains the mount point.
    */
-  constructor(will: Will, subject: Subject | undefined, mountpoint: string) {
+  constructor(will: Will, subject: Subject | undefined, mountpoint: string, token: number) {
+    this.token = token
     this.will = will
     this.subject = subject
     this.mountpoint = mountpoint
@@ -52,7 +57,7 @@ export class LastWill {
    */
   static restore(
     row: NonNullable<SessionRow["will"]>,
-    clientId: string,
+    { clientId, token = 0 }: Pick<SessionRow, "clientId" | "token">,
     services: Pick<SessionServices, "log" | "topics">
   ): LastWill | null {
     const content = { packet: row.packet, shape: willShape(row.packet), publisher: "", receivedAt: 0, expiresAt: 0 }
@@ -68,7 +73,8 @@ export class LastWill {
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
-      mountpoint
+      mountpoint,
+      token
     )
     will.packet = row.packet
     will.dueAt = row.dueAt
@@ -90,6 +96,17 @@ export class LastWill {
     const by = subjectText(this.subject, this.mountpoint, will)
     const row = { packet: this.packet, delaySeconds: will.delayIntervalSeconds, dueAt }
     return by === "" ? row : { ...row, by }
+  }
+
+  /** Returns the will for another node, or undefined after it was published. */
+  copy({ scheduler, settings }: SessionServices, clientId: string, expiryMillis: number): WillCopy | undefined {
+    const row = this.row(clientId)
+    if (row === null) return undefined
+    const isArmed = row.dueAt < Infinity
+    const delayMillis = isArmed
+      ? row.dueAt - scheduler.now
+      : Math.min(row.delaySeconds * 1000, settings.will.maxDelayMillis, expiryMillis)
+    return { token: this.token, packet: row.packet, by: row.by ?? "", isArmed, delayMillis }
   }
 
   /** Sets the deadline of a will whose connection ended at `at`, while the broker did not run. */
@@ -143,9 +160,13 @@ export class LastWill {
       now: services.scheduler.now
     })
     // The session may be over before the access rules have answered.
-    new PublishQueue(services, source, 1).push(message, ({ denied, reasonCode }) => {
-      if (reasonCode !== ReasonCode.UnspecifiedError) this.published(services, message, denied)
-    })
+    const publish = () =>
+      new PublishQueue(services, source, 1).push(message, ({ denied, reasonCode }) => {
+        if (reasonCode !== ReasonCode.UnspecifiedError) this.published(services, message, denied)
+      })
+    const { reconciler } = services.cluster
+    if (reconciler === null) publish()
+    else reconciler.passWill(message, this.token, publish)
   }
 
   private published(

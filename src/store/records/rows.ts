@@ -14,7 +14,7 @@ export const writeSession = (to: RecordWriter, row: SessionRow) => {
   to.uint8(
     (connected ? 1 : 0) | (will === null ? 0 : 2) | (zone === "" ? 0 : 4) | (by === "" ? 0 : 8) |
       userNameFlag(userName) |
-      (token === 0 ? 0 : 64)
+      (token === 0 ? 0 : 64) | (row.outdated === true ? 128 : 0)
   )
   to.float64(expiryMillis)
   to.float64(expiresAt)
@@ -52,7 +52,8 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
     will: will === null || by === undefined ? will : { ...will, by },
     ...(zone === undefined ? {} : { zone }),
     ...(userName === undefined ? {} : { userName }),
-    ...(token === 0 ? {} : { token })
+    ...(token === 0 ? {} : { token }),
+    ...((flags & 128) === 0 ? {} : { outdated: true })
   }
 }
 

@@ -39,7 +39,8 @@ const Line = Schema.Union([
       })),
       zone: Schema.optionalKey(Schema.String),
       user_name: Schema.optionalKey(Schema.NullOr(Schema.String)),
-      token: Schema.optionalKey(Number0)
+      token: Schema.optionalKey(Number0),
+      outdated: Schema.optionalKey(Schema.Boolean)
     })
   }),
   Schema.Struct({
@@ -90,7 +91,7 @@ const base64 = (bytes: Uint8Array): string =>
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"))
 
 export const sessionLine = (
-  { clientId, connected, expiresAt, expiryMillis, session, token, userName, will, zone }: SessionRow
+  { clientId, connected, expiresAt, expiryMillis, outdated, session, token, userName, will, zone }: SessionRow
 ): Line => ({
   session: {
     session,
@@ -106,7 +107,8 @@ export const sessionLine = (
     },
     ...(zone === undefined ? {} : { zone }),
     ...(userName === undefined ? {} : { user_name: userName }),
-    ...(token === undefined ? {} : { token })
+    ...(token === undefined ? {} : { token }),
+    ...(outdated === true ? { outdated } : {})
   }
 })
 
@@ -124,7 +126,8 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   },
   ...(row.zone === undefined ? {} : { zone: row.zone }),
   ...(row.user_name === undefined ? {} : { userName: row.user_name }),
-  ...(row.token === undefined ? {} : { token: row.token })
+  ...(row.token === undefined ? {} : { token: row.token }),
+  ...(row.outdated === true ? { outdated: true } : {})
 })
 
 export const subscriptionLine = (row: SubscriptionRow): Line => ({

@@ -8,7 +8,7 @@ const keptMillis = 2_000
 /** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 20_000
 
-export interface FormerOptions {
+export interface ReassignedIdsOptions {
   readonly table: DirectoryTable
   /** ms since 1970. */
   readonly now: () => number
@@ -17,8 +17,8 @@ export interface FormerOptions {
   readonly memberCount: () => number
 }
 
-export class Former {
-  private readonly options: FormerOptions
+export class ReassignedIds {
+  private readonly options: ReassignedIdsOptions
   /** Client ids that may be dropped from `until` on. */
   private marked = new Set<string>()
   private until = 0
@@ -26,7 +26,7 @@ export class Former {
   /** Client ids of the table that still have to be checked after a change of members. */
   private toLook: Iterator<string> | null = null
 
-  constructor(options: FormerOptions) {
+  constructor(options: ReassignedIdsOptions) {
     this.options = options
   }
 

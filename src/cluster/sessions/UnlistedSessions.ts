@@ -6,24 +6,24 @@
 /** How many client ids are checked in one tick. A million take less than a minute. */
 const lookedAtPerTick = 2_000
 /** How long a session has to be unknown, in ms. This is longer than any turn of the registry. */
-const unheldMillis = 2_000
+const unlistedMillis = 2_000
 
-export interface UnheldOptions {
+export interface UnlistedSessionsOptions {
   readonly clientIds: () => Iterable<string>
   /** Returns true if this node holds the client id, or if its session is moving. */
   readonly isKnown: (clientId: string) => boolean
   readonly hold: (clientId: string) => void
 }
 
-export class Unheld {
+export class UnlistedSessions {
   /** The number of sessions that were found and held again. */
   found = 0
-  private readonly options: UnheldOptions
+  private readonly options: UnlistedSessionsOptions
   private left: Iterator<string> | null = null
   /** The time at which each client id was found unknown, in ms. */
   private readonly since = new Map<string, number>()
 
-  constructor(options: UnheldOptions) {
+  constructor(options: UnlistedSessionsOptions) {
     this.options = options
   }
 
@@ -31,7 +31,7 @@ export class Unheld {
     const { clientIds, hold, isKnown } = this.options
     for (const [clientId, at] of this.since) {
       if (isKnown(clientId)) this.since.delete(clientId)
-      else if (now - at >= unheldMillis) {
+      else if (now - at >= unlistedMillis) {
         this.since.delete(clientId)
         this.found++
         hold(clientId)

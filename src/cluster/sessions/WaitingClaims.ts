@@ -3,11 +3,11 @@
 // limited time at the latest.
 
 /** How long a claim waits until all peers have announced their sessions, in ms. */
-const parkedMillis = 2_000
+const waitMillis = 2_000
 /** A node that has announced sessions within this time is still announcing, in ms. */
 const progressMillis = 1_000
 
-export interface ParkedOptions {
+export interface WaitingClaimsOptions {
   /** ms since 1970. */
   readonly now: () => number
   /** After this time the claimant continues without an answer. */
@@ -25,12 +25,12 @@ interface Waiting {
   readonly since: number
 }
 
-export class Parked {
-  private readonly options: ParkedOptions
+export class WaitingClaims {
+  private readonly options: WaitingClaimsOptions
   private waiting: Array<Waiting> = []
   private heardAt = -Infinity
 
-  constructor(options: ParkedOptions) {
+  constructor(options: WaitingClaimsOptions) {
     this.options = options
   }
 
@@ -54,7 +54,7 @@ export class Parked {
     const { claimMillis, isKnown, isTold, now } = this.options
     const at = now()
     // The answer has to arrive before the claimant stops waiting.
-    const most = at - this.heardAt < progressMillis ? Math.max(parkedMillis, claimMillis * 0.9) : parkedMillis
+    const most = at - this.heardAt < progressMillis ? Math.max(waitMillis, claimMillis * 0.9) : waitMillis
     const toldAll = isTold()
     const { waiting } = this
     this.waiting = []

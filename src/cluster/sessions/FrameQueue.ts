@@ -6,28 +6,28 @@ import type { Bus, FrameKind } from "../Bus.ts"
 
 const mostWaiting = 100_000
 
-interface Word {
+interface QueuedFrame {
   readonly kind: FrameKind
   readonly body: Uint8Array
 }
 
 /** Counts the frames that were dropped because too many waited. */
-export interface WordCounts {
+export interface FrameQueueCounts {
   cluster_words_dropped_total: number
 }
 
-export class Words {
+export class FrameQueue {
   private readonly bus: Bus
-  private readonly counts: WordCounts
-  private readonly waiting = new Map<string, Array<Word>>()
+  private readonly counts: FrameQueueCounts
+  private readonly waiting = new Map<string, Array<QueuedFrame>>()
 
-  constructor(bus: Bus, counts: WordCounts) {
+  constructor(bus: Bus, counts: FrameQueueCounts) {
     this.bus = bus
     this.counts = counts
   }
 
   /** Sends a frame, or keeps a copy of it until there is room. Returns false if there is no link to the peer. */
-  say(peer: string, kind: FrameKind, body: Uint8Array): boolean {
+  send(peer: string, kind: FrameKind, body: Uint8Array): boolean {
     const waiting = this.waiting.get(peer)
     if (waiting === undefined) {
       if (this.bus.send(peer, kind, body)) return true

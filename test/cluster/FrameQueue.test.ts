@@ -1,10 +1,10 @@
 // What a full queue refuses of a node's answers and orders is kept for it.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { Words } from "../../src/cluster/sessions/Words.ts"
+import { FrameQueue } from "../../src/cluster/sessions/FrameQueue.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
-describe("Words", () => {
+describe("FrameQueue", () => {
   it("wait up to a bound, what is beyond it is counted, and go in their order", () => {
     const network = new MemoryNetwork()
     const [a, b] = [network.node("a"), network.node("b")]
@@ -16,11 +16,11 @@ describe("Words", () => {
       receive: (_, __, body) => void heard.push(body.readUInt32BE(0))
     })
     const counts = { cluster_words_dropped_total: 0 }
-    const words = new Words(a, counts)
+    const frames = new FrameQueue(a, counts)
     const body = Buffer.alloc(4)
     const say = (word: number) => {
       body.writeUInt32BE(word, 0)
-      return words.say("b", FrameKind.Release, body)
+      return frames.send("b", FrameKind.Release, body)
     }
     assert.isFalse(say(0), "no link")
     network.connect("a", "b")
@@ -30,7 +30,7 @@ describe("Words", () => {
     network.congest("a", "b", false)
     assert.isTrue(say(200_000), "behind those that wait")
     assert.strictEqual(counts.cluster_words_dropped_total, 11)
-    words.tick()
+    frames.tick()
     say(200_001)
     network.advance(10)
     assert.strictEqual(heard.length, 100_001)

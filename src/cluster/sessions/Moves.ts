@@ -1,0 +1,61 @@
+// The records of the sessions that move in one direction. It applies `step` to them and runs the actions.
+// Invariant: a move has its new phase before its actions run, and it is removed when it is done.
+import { type Move, type MoveAction, type MoveEvent, type Phase, step } from "./step.ts"
+
+export interface MovesOptions {
+  /** ms since 1970. */
+  readonly now: () => number
+  /** The longest time between two steps of the other node. */
+  readonly moveMillis: number
+  /** Called after the actions of a step. */
+  readonly onStep: (move: Move, from: Phase, event: MoveEvent) => void
+}
+
+type Actions<M> = { readonly [Action in MoveAction]?: (move: M) => void }
+
+export class Moves<M extends Move> {
+  readonly all = new Set<M>()
+  /** A client id can have several moves, because several nodes can have a session for it. */
+  private readonly byClientId = new Map<string, ReadonlyArray<M>>()
+  private readonly options: MovesOptions
+  private readonly actions: Actions<M>
+
+  constructor(options: MovesOptions, actions: Actions<M>) {
+    this.options = options
+    this.actions = actions
+  }
+
+  of(clientId: string): ReadonlyArray<M> {
+    return this.byClientId.get(clientId) ?? []
+  }
+
+  add(move: M): M {
+    this.all.add(move)
+    this.byClientId.set(move.clientId, [...this.of(move.clientId), move])
+    this.progressed(move)
+    return move
+  }
+
+  /** The time for the next step begins again. */
+  progressed(move: M): void {
+    move.deadline = this.options.now() + this.options.moveMillis
+  }
+
+  fire(move: M, event: MoveEvent): void {
+    const next = step(move, event)
+    if (next === undefined) return
+    const from = move.phase
+    move.phase = next.phase
+    this.progressed(move)
+    if (next.phase === "done") this.remove(move)
+    for (const action of next.actions) this.actions[action]?.(move)
+    this.options.onStep(move, from, event)
+  }
+
+  private remove(move: M): void {
+    this.all.delete(move)
+    const others = this.of(move.clientId).filter((other) => other !== move)
+    if (others.length === 0) this.byClientId.delete(move.clientId)
+    else this.byClientId.set(move.clientId, others)
+  }
+}

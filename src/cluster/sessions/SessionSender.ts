@@ -1,0 +1,84 @@
+// Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
+// Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
+import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
+import type { StoredDelivery } from "../../store/Engine.ts"
+import { type Bus, FrameKind, reconciles } from "../Bus.ts"
+import { forProtocol1, sessionFrame, type SessionPart } from "./sessionFrames.ts"
+import type { Move } from "./step.ts"
+
+export interface SessionSenderOptions {
+  readonly bus: Bus
+  readonly now: () => number
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
+}
+
+/** The answer of a node that has no session to move. */
+export const noSession = ({ clientId, token }: Move): SessionPart => (
+  { clientId, token, session: 0, none: true, late: false, last: true, head: null, subscriptions: [], deliveries: [] }
+)
+
+export class SessionSender {
+  /** True when the last frame of the round has been sent. */
+  isDone = false
+  private readonly options: SessionSenderOptions
+  private readonly move: Move
+  private readonly departure: SessionDeparture
+  private readonly onProgress: () => void
+  /** The part that is being sent. Its entries from `at` on are not sent yet. */
+  private part: SessionPart | null = null
+  private at = 0
+  private isStopped = false
+
+  constructor(options: SessionSenderOptions, move: Move, departure: SessionDeparture, onProgress: () => void) {
+    this.options = options
+    this.move = move
+    this.departure = departure
+    this.onProgress = onProgress
+  }
+
+  sendSession(): void {
+    const { head } = this.departure
+    this.begin({ head, subscriptions: head.subscriptions, last: false })
+  }
+
+  /** Sends the messages that have come since the last round. */
+  sendLate(): void {
+    this.isDone = false
+    this.departure.mark()
+    this.read(true)
+  }
+
+  stop(): void {
+    this.isStopped = true
+  }
+
+  /** Call this when the link has room again. */
+  goOn(): void {
+    const { move: { peer }, options: { bus, now }, part } = this
+    if (part === null || this.isStopped) return
+    do {
+      if (bus.isCongested(peer)) return
+      const { body, next } = sessionFrame(part, this.at, now())
+      if (!bus.send(peer, FrameKind.SessionPart, body)) return
+      this.at = next
+      this.onProgress()
+    } while (this.at < part.subscriptions.length + part.deliveries.length)
+    this.part = null
+    if (part.last) this.isDone = true
+    else this.read(part.late)
+  }
+
+  private read(late: boolean): void {
+    this.departure.read((deliveries: ReadonlyArray<StoredDelivery>, more) =>
+      this.options.post(() => this.begin({ deliveries, late, last: !more }))
+    )
+  }
+
+  private begin(content: Partial<SessionPart>): void {
+    const part = { ...noSession(this.move), none: false, session: this.departure.session, ...content }
+    this.part = reconciles(this.options.bus.peers.get(this.move.peer)) ? part : forProtocol1(part)
+    this.at = 0
+    this.goOn()
+  }
+}

@@ -1,0 +1,93 @@
+// Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. Only then can a client
+// have sessions on two nodes. So only then do nodes pay for facts about clients and for records of received messages.
+// Invariant: each peer knows whether this node has trouble, also if the peer itself sees all members.
+import { type Bus, type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+
+/** The cluster stays unsettled for this long after the last sign of trouble, in ms. */
+const settleMillis = 30_000
+/** A member that has just joined gets its links within this time, in ms. */
+const joinMillis = 2_000
+
+export interface AbsencesOptions {
+  readonly bus: Bus
+  readonly now: () => number
+  /** All other nodes that have not left and are not forgotten. */
+  readonly others: () => Iterable<string>
+  /** True if this node was started with addresses of other nodes. */
+  readonly expectsPeers: () => boolean
+}
+
+export class Absences implements BusPart, MembersListener {
+  readonly kinds = [FrameKind.Trouble]
+  private readonly options: AbsencesOptions
+  /** Undefined: it has to be worked out again. */
+  private known: ReadonlySet<string> | undefined
+  private hasHadLink = false
+  private completeAt: number
+  private troubledUntil = 0
+  /** What the peers were told. */
+  private hasTrouble = false
+  private readonly troubledPeers = new Set<string>()
+
+  constructor(options: AbsencesOptions) {
+    this.options = options
+    this.completeAt = options.now()
+  }
+
+  /** The members without a link to this node. */
+  get absent(): ReadonlySet<string> {
+    const { bus, others } = this.options
+    return this.known ??= new Set([...others()].filter((name) => !bus.peers.has(name)))
+  }
+
+  /** A node that has had no link yet does not know all members. */
+  get missesMembers(): boolean {
+    return this.absent.size > 0 || (!this.hasHadLink && this.options.expectsPeers())
+  }
+
+  get isUnsettled(): boolean {
+    return this.hasTrouble || this.troubledPeers.size > 0 || this.missesMembers
+  }
+
+  /** Something has happened that can leave a second session behind. */
+  trouble(): void {
+    this.troubledUntil = this.options.now() + settleMillis
+    this.tell(true)
+  }
+
+  linkUp({ name }: Peer): void {
+    this.known = undefined
+    this.hasHadLink = true
+    if (this.hasTrouble) this.options.bus.send(name, FrameKind.Trouble, Uint8Array.of(1))
+  }
+
+  linkDown({ name }: Peer): void {
+    this.known = undefined
+    this.troubledPeers.delete(name)
+    this.trouble()
+  }
+
+  memberChanged(): void {
+    this.known = undefined
+  }
+
+  receive({ name }: Peer, _: FrameKind, body: Buffer): void {
+    if (body.readUInt8(0) === 0) this.troubledPeers.delete(name)
+    else this.troubledPeers.add(name)
+  }
+
+  tick(now: number): void {
+    // Members from before the start are forgotten without a call.
+    if (this.known?.size !== 0) this.known = undefined
+    if (!this.missesMembers) this.completeAt = now
+    if (now - this.completeAt > joinMillis) this.trouble()
+    else if (now >= this.troubledUntil) this.tell(false)
+  }
+
+  private tell(hasTrouble: boolean): void {
+    if (hasTrouble === this.hasTrouble) return
+    this.hasTrouble = hasTrouble
+    const { bus } = this.options
+    for (const name of bus.peers.keys()) bus.send(name, FrameKind.Trouble, Uint8Array.of(hasTrouble ? 1 : 0))
+  }
+}

@@ -1,0 +1,152 @@
+// Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
+// Invariant: while the cluster is settled, a CONNECT costs nothing here but the copy of its will.
+import type { Message } from "../../../mqtt/Message.ts"
+import type { Place } from "../../../router/RemoteRoutes.ts"
+import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
+import type { ClientFact, Reconciler, WillCopy } from "../../../session/move/Reconciler.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import type { SessionServices } from "../../../session/SessionServices.ts"
+import { LastWill } from "../../../session/will/LastWill.ts"
+import type { BusPart, Members } from "../../Bus.ts"
+import type { HybridClock } from "../../HybridClock.ts"
+import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
+import { Absences, type AbsencesOptions } from "./Absences.ts"
+import { ClientFacts } from "./ClientFacts.ts"
+import { Consultation } from "./Consultation.ts"
+import { WillCopies } from "./WillCopies.ts"
+import { WillExecutor } from "./WillExecutor.ts"
+import { Receipts, type StoredReceipts } from "../../../session/move/Receipts.ts"
+
+export interface ClusterReconcilerOptions extends AbsencesOptions {
+  readonly members: Members
+  readonly clock: HybridClock
+  readonly services: SessionServices
+  readonly sessions: Sessions
+  readonly retained: () => RetainedReplica | undefined
+  readonly placeOf: (message: Message) => Place | undefined
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
+}
+
+export class ClusterReconciler implements Reconciler, BusPart {
+  readonly kinds = []
+  /** The cluster has to run these, before the directory. */
+  readonly parts: ReadonlyArray<BusPart>
+  readonly absences: Absences
+  readonly facts: ClientFacts
+  readonly consultation: Consultation
+  readonly receipts: ReceiptKeepers
+  readonly placeOf: Reconciler["placeOf"]
+  private readonly options: ClusterReconcilerOptions
+  private readonly copies: WillCopies
+
+  constructor(options: ClusterReconcilerOptions) {
+    this.options = options
+    this.placeOf = options.placeOf
+    const { services: { counters, journal, settings: { cluster } }, sessions } = options
+    const absences = this.absences = new Absences(options)
+    const facts = this.facts = new ClientFacts({
+      ...options,
+      journal,
+      counts: counters,
+      rememberMillis: cluster.forgetAfterMillis,
+      mostFacts: cluster.outboxMessages,
+      onNews: (clientId) => sessions.reconcile(clientId)
+    })
+    this.consultation = new Consultation({ ...options, absences, facts })
+    this.receipts = new ReceiptKeepers(options.now, cluster.outboxMessages, counters)
+    this.copies = new WillCopies({
+      ...options,
+      clientIds: () => sessions.clientIds(),
+      willOf: (clientId) => sessions.get(clientId)?.willCopy
+    })
+    const executor = new WillExecutor({
+      ...options,
+      absences,
+      publish: (clientId, will) => this.execute(clientId, will)
+    })
+    this.parts = [absences, facts, this.consultation, this.copies, executor, this]
+  }
+
+  /** Called when the store has been read, before the first link is up. */
+  restored({ states }: StoredReceipts): void {
+    const { services: { journal }, sessions } = this.options
+    for (const session of sessions.all()) {
+      const number = session.durable?.number ?? 0
+      if (states.has(number)) session.move.keepReceipts(states.get(number))
+      states.delete(number)
+    }
+    for (const [number, state] of states) new Receipts(state, number, journal, this.receipts).end()
+    if (sessions.size > 0) this.absences.trouble()
+  }
+
+  get isUnsettled(): boolean {
+    return this.absences.isUnsettled
+  }
+
+  get isConsulting(): boolean {
+    return this.consultation.isOpen
+  }
+
+  factOf(clientId: string): ClientFact {
+    return this.facts.get(clientId)
+  }
+
+  connected(clientId: string, token: number, cleanStart: boolean): void {
+    this.facts.record(clientId, { node: this.options.bus.self.name, token, endedBefore: cleanStart ? token : 0 })
+  }
+
+  ended(clientId: string, token: number): void {
+    this.facts.record(clientId, { endedBefore: token + 1 })
+  }
+
+  willChanged(clientId: string): void {
+    this.copies.willChanged(clientId)
+  }
+
+  passWill(will: Message, token: number, publish: () => void): void {
+    const hasWaited = this.isConsulting
+    this.consultation.afterwards(() => {
+      const { retained, services } = this.options
+      if (this.isOutdated(will, token, hasWaited)) return void services.counters.wills_outdated_total++
+      if (this.isUnsettled) this.facts.record(will.publisher, { willsBefore: token + 1 })
+      if (will.retain) retained()?.backdate(will, token)
+      publish()
+    })
+  }
+
+  linkUp(): void {}
+  linkDown(): void {}
+  receive(): void {}
+
+  tick(): void {
+    if (!this.isUnsettled) this.receipts.endOld()
+  }
+
+  private isOutdated(will: Message, token: number, hasWaited: boolean): boolean {
+    const { bus, members, retained, services: { retainer } } = this.options
+    const fact = this.facts.get(will.publisher)
+    // A take-over on this node publishes the former will at once, before the new connection can publish anything.
+    if (fact.token > token && (hasWaited || fact.node !== bus.self.name)) return true
+    const wasPublished = fact.willsBefore > token
+    const status = will.retain ? retainer.get(will.topic) : undefined
+    if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return wasPublished
+    // The client's own retained message is still in force. An executor may have missed it. Or it is from a later
+    // connection on a node whose facts do not get here, because retained messages also travel by way of third nodes.
+    const change = retained()?.stamps.get(will.topic)
+    if (change === undefined || change.stamp <= token || change.node === bus.self.name) return false
+    return this.absences.absent.has(change.node) && members.present.includes(change.node)
+  }
+
+  /** Publishes the will of a client whose node is lost. */
+  private execute(clientId: string, { by, packet, token }: WillCopy): void {
+    const { services } = this.options
+    const fact = this.facts.get(clientId)
+    if (fact.token > token || fact.willsBefore > token) return
+    this.absences.trouble()
+    LastWill.restore({ packet, by, delaySeconds: 0, dueAt: 0 }, { clientId, token }, services)?.publish(
+      services,
+      clientId
+    )
+  }
+}

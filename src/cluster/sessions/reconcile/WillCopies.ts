@@ -1,0 +1,100 @@
+// Copies the wills of this node's clients to one peer, its executor (WillExecutor.ts). One frame has all changes of a
+// turn, and no client waits for it. Invariant: a new executor gets all wills, and the former one is told to drop its copies.
+import type { WillCopy } from "../../../session/move/Reconciler.ts"
+import { BodyWriter } from "../../BodyWriter.ts"
+import { type Bus, type BusPart, FrameKind, reconciles } from "../../Bus.ts"
+import { rendezvous } from "../rendezvous.ts"
+import { writeWill } from "./willFrames.ts"
+
+export interface WillCopiesOptions {
+  readonly bus: Bus
+  readonly clientIds: () => Iterable<string>
+  readonly willOf: (clientId: string) => WillCopy | undefined
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
+}
+
+const frameBytes = 32 * 1024
+/** How many sessions one tick checks for a new executor. */
+const sessionsPerTick = 2_000
+/** If the link takes nothing and more changes wait, all wills are copied again later. */
+const mostChanged = 100_000
+
+const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
+
+export class WillCopies implements BusPart {
+  readonly kinds = []
+  private readonly options: WillCopiesOptions
+  /** "": there is no peer. */
+  private executor = ""
+  /** The sessions that the executor has not got yet. "all": it also has to drop what it has. */
+  private uncopied: Iterator<string> | "all" | null = null
+  private readonly changed = new Set<string>()
+  private readonly body = new BodyWriter()
+
+  constructor(options: WillCopiesOptions) {
+    this.options = options
+  }
+
+  willChanged(clientId: string): void {
+    if (this.executor === "" || this.uncopied === "all") return
+    if (this.changed.size === 0) this.options.post(() => this.flush())
+    if (this.changed.add(clientId).size > mostChanged) this.beginAgain()
+  }
+
+  linkUp(): void {
+    this.choose()
+  }
+
+  linkDown(): void {
+    this.choose()
+  }
+
+  receive(): void {}
+
+  tick(): void {
+    const { bus, clientIds, willOf } = this.options
+    if (this.executor === "" || bus.isCongested(this.executor)) return
+    if (this.uncopied === "all") {
+      if (!bus.send(this.executor, FrameKind.Wills, Uint8Array.of(1))) return
+      this.uncopied = clientIds()[Symbol.iterator]()
+    }
+    for (let left = sessionsPerTick; left > 0 && this.uncopied !== null; left--) {
+      const { done, value } = this.uncopied.next()
+      if (done === true) this.uncopied = null
+      else if (willOf(value) !== undefined) this.changed.add(value)
+    }
+    this.flush()
+  }
+
+  /** Prefers a node on another host, because the workers of one host are lost together. */
+  private choose(): void {
+    const { bus } = this.options
+    const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name)
+    const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
+    const executor = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
+    if (executor === this.executor) return
+    bus.send(this.executor, FrameKind.Wills, Uint8Array.of(1))
+    this.executor = executor
+    this.beginAgain()
+    this.tick()
+  }
+
+  private beginAgain(): void {
+    this.uncopied = "all"
+    this.changed.clear()
+  }
+
+  private flush(): void {
+    const { body, changed, executor, options: { bus, willOf } } = this
+    while (changed.size > 0 && !bus.isCongested(executor)) {
+      body.reset().uint8(0)
+      for (const clientId of changed) {
+        changed.delete(clientId)
+        writeWill(body, clientId, willOf(clientId))
+        if (body.length >= frameBytes) break
+      }
+      if (!bus.send(executor, FrameKind.Wills, body.written())) this.beginAgain()
+    }
+  }
+}

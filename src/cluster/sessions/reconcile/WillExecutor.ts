@@ -1,0 +1,110 @@
+// Keeps the wills that peers have copied to this node (WillCopies.ts), and publishes them if their node is lost. The
+// copies are in memory only, and the limits of their nodes bound them.
+// Invariant: a node that sees less than half of the members publishes none, because it may be the one that is cut off.
+import type { WillCopy } from "../../../session/move/Reconciler.ts"
+import { BodyReader } from "../../BodyReader.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../../Bus.ts"
+import type { Absences } from "./Absences.ts"
+import { readWill } from "./willFrames.ts"
+
+export interface WillExecutorOptions {
+  readonly bus: Bus
+  readonly members: Pick<Members, "status">
+  readonly absences: Pick<Absences, "absent">
+  readonly now: () => number
+  /** The caller drops the will if the facts say that its client has connected again. */
+  readonly publish: (clientId: string, will: WillCopy) => void
+}
+
+interface KeptCopy {
+  /** As Latin-1, because a text needs much less memory than a buffer. */
+  readonly bytes: string
+  readonly receivedAt: number
+}
+
+/** The wills of one run of a node whose link has broken. */
+interface Estate {
+  readonly peer: Peer
+  readonly wills: Map<string, KeptCopy>
+  readonly lostAt: number
+  /** The last tick at which the node did not count as lost. */
+  doubtedAt: number
+  unchecked: Iterator<[string, KeptCopy]>
+}
+
+/** The clients of a dead node have this long to connect to another one, in ms. */
+const graceMillis = 10_000
+/** A node that lives this long after its link broke has another executor, in ms. */
+const replacedMillis = 30_000
+const willsPerTick = 500
+
+export class WillExecutor implements BusPart {
+  readonly kinds = [FrameKind.Wills]
+  private readonly options: WillExecutorOptions
+  private readonly copies = new Map<string, Map<string, KeptCopy>>()
+  private readonly estates = new Set<Estate>()
+
+  constructor(options: WillExecutorOptions) {
+    this.options = options
+  }
+
+  /** After a restart the copies stay, because the node may have lost its store. If not, it publishes the wills first. */
+  linkUp({ epoch, name }: Peer): void {
+    for (const estate of this.estates) {
+      if (estate.peer.name !== name) continue
+      if (estate.peer.epoch === epoch) this.estates.delete(estate)
+      else estate.doubtedAt = this.options.now()
+    }
+  }
+
+  linkDown(peer: Peer): void {
+    const wills = this.copies.get(peer.name)
+    if (wills === undefined) return
+    this.copies.delete(peer.name)
+    const lostAt = this.options.now()
+    this.estates.add({ peer, wills, lostAt, doubtedAt: lostAt, unchecked: wills.entries() })
+  }
+
+  receive({ name }: Peer, _: FrameKind, body: Buffer): void {
+    const reader = new BodyReader(body)
+    const wills = (reader.uint8() === 1 ? undefined : this.copies.get(name)) ?? new Map<string, KeptCopy>()
+    this.copies.set(name, wills)
+    while (!reader.atEnd) {
+      const clientId = reader.text()
+      const bytes = reader.take(reader.uint32())
+      if (bytes.length === 0) wills.delete(clientId)
+      else {
+        // Invalid bytes have to close the link now.
+        readWill(bytes)
+        wills.set(clientId, { bytes: bytes.toString("latin1"), receivedAt: this.options.now() })
+      }
+    }
+  }
+
+  tick(now: number): void {
+    const { absences, bus, members } = this.options
+    for (const estate of this.estates) {
+      const { name } = estate.peer
+      const status = members.status(name)
+      const mayRun = !bus.peers.has(name) && (status === "alive" || status === "suspect")
+      if (mayRun || absences.absent.size > bus.peers.size + 1) estate.doubtedAt = now
+      if (now - estate.doubtedAt >= graceMillis) this.publishDue(estate, now)
+      const isReplaced = mayRun && status === "alive" && now - estate.lostAt >= replacedMillis
+      if (isReplaced || estate.wills.size === 0) this.estates.delete(estate)
+    }
+  }
+
+  private publishDue(estate: Estate, now: number): void {
+    // A node that has come back may have the will too. It gets the time to publish it first.
+    const margin = this.options.bus.peers.has(estate.peer.name) ? 2 * graceMillis : 0
+    for (let left = willsPerTick; left > 0; left--) {
+      const { done, value } = estate.unchecked.next()
+      if (done === true) return void (estate.unchecked = estate.wills.entries())
+      const [clientId, { bytes, receivedAt }] = value
+      const will = readWill(Buffer.from(bytes, "latin1"))
+      if (now < (will.isArmed ? receivedAt : estate.lostAt) + will.delayMillis + margin) continue
+      estate.wills.delete(clientId)
+      this.options.publish(clientId, will)
+    }
+  }
+}

@@ -1,0 +1,51 @@
+// The sessions of this node that record which messages they have received (Receipts.ts). It limits the memory of the
+// records and ends them when the cluster has settled. Invariant: a record is kept for `keptMillis` after its last move.
+
+const keptMillis = 30_000
+const endedAtOnce = 1_000
+/** With this number of blocks, the record of one session still fits into a frame. */
+const mostBlocksOfOne = 2_048
+
+export interface ReceiptKeeper {
+  endReceipts(): void
+}
+
+export class ReceiptKeepers {
+  /** The number of blocks in all records. */
+  blocks = 0
+  /** The time of each one's last move, the oldest first. */
+  private readonly keepers = new Map<ReceiptKeeper, number>()
+  private readonly now: () => number
+  private readonly mostBlocks: number
+  private readonly counts: { cluster_receipts_dropped_total: number }
+
+  constructor(now: () => number, mostBlocks: number, counts: { cluster_receipts_dropped_total: number }) {
+    this.now = now
+    this.mostBlocks = mostBlocks
+    this.counts = counts
+  }
+
+  add(keeper: ReceiptKeeper): void {
+    this.keepers.delete(keeper)
+    this.keepers.set(keeper, this.now())
+  }
+
+  remove(keeper: ReceiptKeeper): void {
+    this.keepers.delete(keeper)
+  }
+
+  /** Returns true, and counts it, if a record of this size has to drop a block before it gets another one. */
+  demandsDrop(blocks: number): boolean {
+    if (blocks === 0 || (blocks < mostBlocksOfOne && this.blocks < this.mostBlocks)) return false
+    this.counts.cluster_receipts_dropped_total++
+    return true
+  }
+
+  endOld(): void {
+    let left = endedAtOnce
+    for (const [keeper, at] of this.keepers) {
+      if (left-- === 0 || this.now() - at < keptMillis) return
+      keeper.endReceipts()
+    }
+  }
+}

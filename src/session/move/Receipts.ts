@@ -1,0 +1,164 @@
+// Records which messages a durable session has received, while they can reach it on several ways: from the publisher's
+// node, from a former node of the session, or in an older session. A message is known by its place, and one block has a
+// bit for each of 256 places. The record moves with its session.
+// Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
+import type { Place } from "../../router/RemoteRoutes.ts"
+import type { Journal } from "../../store/Journal.ts"
+import { RecordReader } from "../../store/records/RecordReader.ts"
+import { RecordWriter } from "../../store/records/RecordWriter.ts"
+import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
+
+/** The key is the number of the session. For a block, a line break and the name of the block follow. */
+export const receiptsKind = "session_receipts"
+
+const blockBytes = 32
+const blockPlaces = blockBytes * 8
+
+export interface ReceiptsState {
+  /** Before the record began, the session had received the messages of each node up to these places. */
+  readonly before: ReadonlyArray<Place>
+  readonly blocks: ReadonlyArray<readonly [name: string, bits: Uint8Array]>
+}
+
+const blockOf = ({ epoch, node, sequence }: Place): string => `${node} ${epoch} ${Math.floor(sequence / blockPlaces)}`
+const byteOf = ({ sequence }: Place): number => (sequence % blockPlaces) >> 3
+const bitOf = ({ sequence }: Place): number => 1 << (sequence % 8)
+
+type RecordStore = Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
+
+const covers = (places: ReadonlyArray<Place>, { epoch, node, sequence }: Place): boolean =>
+  places.some((last) =>
+    last.node === node && (epoch < last.epoch || (epoch === last.epoch && sequence <= last.sequence))
+  )
+
+export class Receipts {
+  private before: ReadonlyArray<Place>
+  /** The store and other records share the bits, so a change makes a copy. */
+  private readonly blocks: Map<string, Uint8Array>
+  private readonly session: number
+  private readonly journal: RecordStore
+  private readonly keepers: ReceiptKeepers
+
+  constructor({ before, blocks }: ReceiptsState, session: number, journal: RecordStore, keepers: ReceiptKeepers) {
+    this.before = before
+    this.blocks = new Map(blocks)
+    this.session = session
+    this.journal = journal
+    this.keepers = keepers
+    keepers.blocks += this.blocks.size
+  }
+
+  get state(): ReceiptsState {
+    return { before: this.before, blocks: [...this.blocks] }
+  }
+
+  /**
+   * True if the session had the message before the record began. If `other` offers it and had it before its own record
+   * too, then it may be older than this session. That cannot be if both records have the same beginning.
+   */
+  isEarlier(place: Place, other?: ReceiptsState): boolean {
+    if (!covers(this.before, place)) return false
+    if (other === undefined || !covers(other.before, place)) return true
+    return other.before.every((last) => covers(this.before, last)) &&
+      this.before.every((last) => covers(other.before, last))
+  }
+
+  /** Returns false if the message was recorded before. */
+  add(place: Place): boolean {
+    const name = blockOf(place)
+    const byte = this.blocks.get(name)?.[byteOf(place)] ?? 0
+    if ((byte & bitOf(place)) !== 0) return false
+    const bits = this.copyOf(name)
+    bits[byteOf(place)] = byte | bitOf(place)
+    this.put(name, bits)
+    return true
+  }
+
+  /**
+   * The session has taken all deliveries of another one. So the client gets or has got all messages in that record. The
+   * time before that record counts only if the other session had all subscriptions of this one.
+   */
+  include({ before, blocks }: ReceiptsState, hadAllSubscriptions: boolean): void {
+    for (const [name, bits] of blocks) this.put(name, this.copyOf(name).map((byte, at) => byte | (bits[at] ?? 0)))
+    if (!hadAllSubscriptions || this.before.length > 0) return
+    this.before = before
+    this.save()
+  }
+
+  save(): void {
+    const to = new RecordWriter(128)
+    writePlaces(to, this.before)
+    this.journal.putRecordLazily(receiptsKind, String(this.session), to.written().slice())
+    for (const [name, bits] of this.blocks) this.journal.putRecordLazily(receiptsKind, `${this.session}\n${name}`, bits)
+  }
+
+  end(): void {
+    for (const name of this.blocks.keys()) this.drop(name)
+    this.journal.deleteRecordLazily(receiptsKind, String(this.session))
+  }
+
+  private copyOf(name: string): Uint8Array {
+    const known = this.blocks.get(name)
+    return known === undefined ? new Uint8Array(blockBytes) : new Uint8Array(known)
+  }
+
+  private put(name: string, bits: Uint8Array): void {
+    if (!this.blocks.has(name)) {
+      if (this.keepers.demandsDrop(this.blocks.size)) this.drop(this.blocks.keys().next().value ?? "")
+      this.keepers.blocks++
+    }
+    this.blocks.set(name, bits)
+    this.journal.putRecordLazily(receiptsKind, `${this.session}\n${name}`, bits)
+  }
+
+  private drop(name: string): void {
+    this.blocks.delete(name)
+    this.keepers.blocks--
+    this.journal.deleteRecordLazily(receiptsKind, `${this.session}\n${name}`)
+  }
+}
+
+/** Collects the rows of the store by the numbers of their sessions. */
+export class StoredReceipts {
+  readonly states = new Map<number, { before: ReadonlyArray<Place>; blocks: Array<[string, Uint8Array]> }>()
+
+  /** Returns false if the row is damaged. */
+  restore(key: string, value: Uint8Array): boolean {
+    const [session, name] = key.split("\n")
+    const state = this.states.get(Number(session)) ?? { before: [], blocks: [] }
+    this.states.set(Number(session), state)
+    try {
+      if (name === undefined) state.before = readPlaces(new RecordReader(value))
+      else state.blocks.push([name, value])
+      return true
+    } catch {
+      return false
+    }
+  }
+}
+
+export const writePlaces = (to: RecordWriter, places: ReadonlyArray<Place>): void => {
+  to.uint16(places.length)
+  for (const { epoch, node, sequence } of places) {
+    to.text(node)
+    to.float64(epoch)
+    to.float64(sequence)
+  }
+}
+
+export const readPlaces = (from: RecordReader): ReadonlyArray<Place> =>
+  Array.from({ length: from.uint16() }, () => ({ node: from.text(), epoch: from.float64(), sequence: from.float64() }))
+
+export const writeReceipts = (to: RecordWriter, { before, blocks }: ReceiptsState): void => {
+  writePlaces(to, before)
+  to.uint16(blocks.length)
+  for (const [name, bits] of blocks) {
+    to.text(name)
+    to.data(bits)
+  }
+}
+
+export const readReceipts = (from: RecordReader): ReceiptsState => ({
+  before: readPlaces(from),
+  blocks: Array.from({ length: from.uint16() }, () => [from.text(), new Uint8Array(from.data())] as const)
+})

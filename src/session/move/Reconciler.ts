@@ -1,0 +1,44 @@
+// What sessions need from their cluster because a client can have sessions on two nodes that do not see each other.
+// Declared here and implemented in cluster/sessions/reconcile. A node without a cluster has `null` instead.
+// Invariant: each connection has a token, and the later connection of a client id has the greater one.
+import type { Message } from "../../mqtt/Message.ts"
+import type { Place } from "../../router/RemoteRoutes.ts"
+import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
+
+/** What the cluster knows about a client id. A token of 0 says nothing. */
+export interface ClientFact {
+  /** The node and the token of the client's latest connection. */
+  readonly node: string
+  readonly token: number
+  /** Sessions with a smaller token have ended. */
+  readonly endedBefore: number
+  /** The wills of connections with a smaller token have been published. */
+  readonly willsBefore: number
+}
+
+/** A will as another node keeps it. `packet` and `by` are as in the store. */
+export interface WillCopy {
+  readonly token: number
+  readonly packet: Uint8Array
+  readonly by: string
+  /** True if the connection has ended. Then the delay counts from now, and otherwise from the loss of the node. */
+  readonly isArmed: boolean
+  readonly delayMillis: number
+}
+
+export interface Reconciler {
+  /** True while a member is absent, and for a while afterwards. */
+  readonly isUnsettled: boolean
+  /** True while this node may have missed facts. */
+  readonly isConsulting: boolean
+  readonly receipts: ReceiptKeepers
+  factOf(clientId: string): ClientFact
+  /** Both record a fact for all nodes. */
+  connected(clientId: string, token: number, cleanStart: boolean): void
+  ended(clientId: string, token: number): void
+  willChanged(clientId: string): void
+  /** Calls `publish` now or after the consultation, unless the will is outdated. `token` is that of its connection. */
+  passWill(will: Message, token: number, publish: () => void): void
+  /** Identifies the message that the router is delivering. Undefined: it has no position, as with QoS 0. */
+  readonly placeOf: (message: Message) => Place | undefined
+}

@@ -1,0 +1,43 @@
+// Merges an older session of a client into its present one, in the turn of the present one. That session takes the
+// messages. If it has never subscribed, it also takes the subscriptions: the client has asked to resume them, and may
+// have missed the CONNACK that denied it.
+// Invariant: a connected client gets only subscriptions that the access rules allow at once. A client that connects
+// later is checked then.
+import { Permissions } from "../../access/rules/Permissions.ts"
+import { applyRules } from "../access/applyRules.ts"
+import { unmountedFilter } from "../mountpoint.ts"
+import type { Session } from "../Session.ts"
+import type { SessionState } from "./RemoteSessions.ts"
+
+/** More subscriptions cannot be checked within one turn. */
+const mostChecked = 1_000
+
+/** `done` gets the batch that has everything. */
+export const mergeInto = (session: Session, state: SessionState, done: (batch: number) => void): void => {
+  const { move, services: { journal } } = session
+  // The other session is younger than the clean start.
+  if (state.row.token !== undefined && state.row.token >= (session.cleanToken ?? Infinity)) session.cleanToken = null
+  if (!inherits(session, state)) return move.merge(state, done)
+  let open = 2
+  const partDone = () => {
+    if (--open === 0) done(journal.barrier())
+  }
+  session.takeSubscriptions(allowed(session, state.subscriptions), partDone)
+  move.merge(state, partDone)
+}
+
+const inherits = (session: Session, { from, row, subscriptions }: SessionState): boolean =>
+  session.subscriptions === null && subscriptions.length > 0 && session.isOfClient && !session.startedClean &&
+  row.userName === session.userName && !session.move.descendsFrom(from)
+
+const allowed = (session: Session, subscriptions: SessionState["subscriptions"]): SessionState["subscriptions"] => {
+  const { client } = session
+  if (client === null) return subscriptions
+  const permissions = new Permissions(client.services.rules, client.subject, 0)
+  // Some rules have to see each message.
+  applyRules(session, client, [], permissions)
+  return subscriptions.slice(0, mostChecked).filter(({ qos, topicFilter }) => {
+    const filter = unmountedFilter(client.mountpoint, topicFilter)
+    return filter !== undefined && permissions.subscribe(filter, qos).allowed
+  })
+}

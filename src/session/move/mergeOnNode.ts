@@ -1,0 +1,42 @@
+// Merges two sessions of one client that are both on this node, page by page. The registry uses it.
+// Invariant: the older session ends only when the store has all its deliveries with the newer one. If the newer one
+// leaves or ends before that, the older one goes back to the registry.
+import { whenCommitted } from "../../store/whenCommitted.ts"
+import type { Session } from "../Session.ts"
+import type { SessionDeparture, SessionState } from "./RemoteSessions.ts"
+
+export interface MergeOnNode {
+  readonly older: Session
+  readonly newer: Session
+  /** True while the registry has the newer session. */
+  readonly isCurrent: () => boolean
+  /** Gives a page to the newer session. `done` gets the batch that stores it. */
+  readonly merge: (state: SessionState, done: (batch: number) => void) => void
+}
+
+export const mergeOnNode = ({ isCurrent, merge, newer, older }: MergeOnNode): void => {
+  const { journal, settings } = older.services
+  const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
+
+  const mergePage = (departure: SessionDeparture, isFirst: boolean): void =>
+    departure.read((deliveries, more) => {
+      if (!isCurrent()) return departure.abort(() => {})
+      const from = { node: settings.node.name, session: departure.session }
+      merge({ ...departure.head, deliveries, from, isPartial: more }, (batch) =>
+        whenCommitted(journal, batch, () => {
+          // The newer session may have got its subscriptions only with the first page.
+          const readsAgain = isFirst && departure.head.received !== undefined
+          if (readsAgain) departure.mark()
+          if (more || readsAgain) return mergePage(departure, false)
+          inNewer(() => newer.move.release())
+          departure.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => newer.move.forgetTaken(from))))
+        }))
+    })
+
+  older.command({
+    _tag: "Depart",
+    reply: (departure) => {
+      if (departure !== null) mergePage(departure, true)
+    }
+  })
+}
