@@ -20,7 +20,7 @@ SUITE ?=
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-deno test-crash test-cluster test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-bridge bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-bridge bench-overload profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -52,6 +52,9 @@ test-crash: $(READY) ## 30 rounds of kill -9 under load, also beside a bridge; C
 
 test-cluster: $(READY) ## clusters of real processes under load, killed, restarted, split; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
+
+simulate: $(READY) ## simulated clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
+	@$(BUN) test/cluster/simulator/main.ts
 
 build: $(READY) ## the broker as one executable, dist/emqttd, and its papers
 	@$(BUN) scripts/release/compile.ts

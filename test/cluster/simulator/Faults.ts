@@ -1,0 +1,135 @@
+// The faults of a run. Each one begins at once and ends by itself.
+import type { Machine } from "./Machine.ts"
+import type { Network } from "./Network.ts"
+import type { RunHistory } from "./RunHistory.ts"
+
+export const passingFaults = [
+  "crash",
+  "crash after return",
+  "power failure",
+  "stop",
+  "freeze",
+  "split",
+  "one-way cut",
+  "slow disk",
+  "clock error"
+] as const
+
+/** The cluster has one node less after these. So a run has at most one of them, at its end. */
+export const finalFaults = ["lost machine", "leave", "return and leave"] as const
+
+export type Fault = (typeof passingFaults)[number] | (typeof finalFaults)[number]
+
+export class Faults {
+  /** The number of faults that have not ended. */
+  active = 0
+  private readonly network: Network
+  private readonly machines: ReadonlyArray<Machine>
+  private readonly history: RunHistory
+  /** Machines that are down, frozen or stopping. */
+  private readonly halted = new Set<Machine>()
+
+  constructor(network: Network, machines: ReadonlyArray<Machine>, history: RunHistory) {
+    this.network = network
+    this.machines = machines
+    this.history = history
+  }
+
+  begin(fault: Fault, machine: Machine): void {
+    const { world } = this.network
+    this.active++
+    const attempt = () => {
+      if (this.halted.has(machine)) return void world.after(world.spread(50, 1_000), attempt)
+      world.trace?.(`FAULT ${fault} of ${machine.name}`)
+      this.history.count("fault", fault)
+      this.cause(fault, machine, () => {
+        world.trace?.(`FAULT ${fault} of ${machine.name} is over`)
+        this.active--
+      })
+    }
+    attempt()
+  }
+
+  private cause(fault: Fault, machine: Machine, done: () => void): void {
+    const { history, network: { world } } = this
+    const { name } = machine
+    const others = this.machines.map((other) => other.name).filter((other) => other !== name)
+    const later = (run: () => void) => void world.after(world.spread(200, 30_000), run)
+    const restart = (then: () => void) => {
+      machine.kill()
+      later(() => machine.start(then))
+    }
+    const leave = () =>
+      machine.run(machine.broker.clusteredNode.leave([]), () => {
+        machine.kill()
+        done()
+      })
+    switch (fault) {
+      case "crash":
+        return restart(this.halt(machine, done))
+      case "crash after return": {
+        const back = this.halt(machine, done)
+        return restart(() => world.after(world.spread(20, 1_000), () => restart(back)))
+      }
+      case "power failure": {
+        const back = this.halt(machine, done)
+        machine.losePower()
+        return later(() => machine.start(back))
+      }
+      case "stop":
+        this.halted.add(machine)
+        return machine.run(machine.broker.shutdown, () => restart(this.halt(machine, done)))
+      case "freeze": {
+        const back = this.halt(machine, done)
+        machine.process.frozen = []
+        return later(() => {
+          world.thaw(machine.process)
+          back()
+        })
+      }
+      case "split": {
+        const side = others.length > 2 && world.chance(0.5) ? [name, others.pop()] : [name]
+        return later(this.cut(side.flatMap((one) => others.flatMap((other) => [[one, other], [other, one]])), done))
+      }
+      case "one-way cut":
+        return later(this.cut([[name, world.pick(others)]], done))
+      case "slow disk":
+        machine.disk.slowness = world.spread(20, 500)
+        return later(() => {
+          machine.disk.slowness = 0
+          done()
+        })
+      case "clock error":
+        machine.process.clockError = world.spread(100, 180_000) * world.pick([-1, 1])
+        history.clockChanges.push(world.now)
+        return done()
+      case "lost machine":
+        history.outage(name)
+        history.lost.set(name, world.now)
+        machine.losePower()
+        // The other nodes need this time to notice it and to publish the wills.
+        return void world.after(30_000, done)
+      case "leave":
+        return leave()
+      case "return and leave":
+        return restart(this.halt(machine, leave))
+    }
+  }
+
+  /** Returns the function to call when the machine runs again. */
+  private halt(machine: Machine, done: () => void): () => void {
+    const end = this.history.outage(machine.name)
+    this.halted.add(machine)
+    return () => {
+      this.halted.delete(machine)
+      end()
+      done()
+    }
+  }
+
+  /** Returns the function that heals the cuts. */
+  private cut(cuts: ReadonlyArray<[string, string]>, done: () => void): () => void {
+    const ends = [this.network.cut(cuts), ...cuts.map(([from, to]) => this.history.outage(from, to)), done]
+    return () => ends.forEach((end) => end())
+  }
+}

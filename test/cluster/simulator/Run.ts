@@ -1,0 +1,211 @@
+// One simulated run: nodes start, clients publish and roam while faults happen, everything heals, and the clients look at
+// the result. Messages and moves crowd around the faults, because that is where a cluster goes wrong.
+import { Client } from "./Client.ts"
+import { type Fault, Faults, finalFaults, passingFaults } from "./Faults.ts"
+import { Machine } from "./Machine.ts"
+import { Network } from "./Network.ts"
+import { simulated } from "./platform.ts"
+import { RunHistory } from "./RunHistory.ts"
+import { World } from "./World.ts"
+
+const leastMessages = 500
+/** After the last fault the cluster has this long to come to rest, in ms. */
+const patienceMillis = 90_000
+
+export class Run {
+  readonly world: World
+  readonly history: RunHistory
+  readonly machines: ReadonlyArray<Machine>
+  readonly publishers: ReadonlyArray<Client>
+  readonly subscribers: ReadonlyArray<Client>
+  /** They publish a retained "online", and have a retained will "offline". */
+  readonly devices: ReadonlyArray<Client>
+  /** They subscribe once, and later end their session with a clean start. */
+  readonly quitters: ReadonlyArray<Client>
+  /** One for each node. They read the retained messages at the end. */
+  readonly watchers: Array<Client> = []
+  readonly clients: ReadonlyArray<Client>
+  private readonly network: Network
+  private readonly faults: Faults
+  private published = 0
+
+  constructor(seed: number, print?: (line: string) => void) {
+    const world = this.world = new World(seed, print)
+    const network = this.network = simulated.network = new Network(world)
+    simulated.epochs.clear()
+    this.history = new RunHistory(world)
+    const names = ["a", "b", "c", "d"].slice(0, world.chance(0.25) ? 4 : 3)
+    this.machines = names.map((name) => new Machine(name, names, network, this.history))
+    this.faults = new Faults(network, this.machines, this.history)
+    const clients = (role: string, length: number) =>
+      Array.from({ length }, (_, index) => new Client(`${role}${index}`, network, names))
+    this.publishers = clients("pub", 6)
+    this.subscribers = clients("sub", 7)
+    this.devices = clients("dev", 5)
+    this.quitters = clients("quit", 2)
+    this.clients = [...this.publishers, ...this.subscribers, ...this.devices, ...this.quitters]
+    for (const client of [...this.subscribers, ...this.quitters]) {
+      client.topicFilter = `data/${world.pick(this.publishers).id}`
+    }
+    if (world.chance(0.3)) this.subscribers[0].topicFilter = "data/+"
+    for (const device of this.devices) {
+      const isDurable = world.chance(0.5)
+      device.terms = { cleanStart: !isDurable, isDurable, willTopic: `status/${device.id}` }
+      device.onAccepted = () => device.publish(`status/${device.id}`, "online", 1, true)
+    }
+  }
+
+  get running(): ReadonlyArray<Machine> {
+    return this.machines.filter(({ broker }) => broker !== undefined)
+  }
+
+  /** `kinds` limits the faults. */
+  async play(kinds: ReadonlyArray<Fault>): Promise<void> {
+    const { world } = this
+    for (const machine of this.machines) world.after(world.between(0, 100), () => machine.start())
+    await world.advance(1_000)
+    for (const client of this.clients) client.connect()
+    await this.rest()
+    const passing = passingFaults.filter((fault) => kinds.includes(fault))
+    const overlaps = world.chance(0.6)
+    for (let count = passing.length === 0 ? 0 : 3; count > 0; count--) {
+      await this.strike(world.pick(passing))
+      if (overlaps) await this.keepBusy(world.spread(50, 8_000))
+      else await this.heal()
+    }
+    await this.heal()
+    const final = finalFaults.filter((fault) => kinds.includes(fault))
+    if (final.length > 0 && (passing.length === 0 || world.chance(0.2))) {
+      await this.strike(world.pick(final))
+      await this.heal()
+    }
+    this.publishWithin(10, Math.max(12, leastMessages - this.published))
+    await this.rest()
+    await this.look()
+  }
+
+  /** Why the cluster is not at rest, or undefined. */
+  get unrest(): string | undefined {
+    const { running } = this
+    for (const { broker: { clusteredNode: { later, links, routes }, sessions }, name } of running) {
+      if (links.peers.size !== running.length - 1) return `${name} has ${links.peers.size} links`
+      if (later.takeover.moving > 0) return `sessions are moving on ${name}`
+      if (sessions.departingCount > 0) return `sessions are leaving ${name}`
+      for (const peer of links.peers.keys()) {
+        if (routes.forwarder.owedTo(peer).messages > 0) return `${name} has messages for ${peer}`
+      }
+    }
+    for (const { id, isConnected, isIdle, reconnects } of this.clients) {
+      const sessions = running.flatMap(({ broker }) => broker.sessions.get(id) ?? [])
+      if (sessions.length > 1) return `${id} has ${sessions.length} sessions`
+      if (reconnects && !(isConnected && isIdle)) return `${id} is not served`
+      if (isConnected !== (sessions[0]?.connected ?? false)) return `${id} has a half-open connection`
+      if (isConnected && sessions[0].owed + sessions[0].inbox.messageCount > 0) return `messages wait for ${id}`
+    }
+    return undefined
+  }
+
+  /** Clients move just before the fault and just after it. */
+  private async strike(fault: Fault): Promise<void> {
+    const { world } = this
+    const span = world.spread(4, 200)
+    this.stir(span, 5, 50)
+    await world.advance(world.between(0, span))
+    this.faults.begin(fault, world.pick(this.machines))
+  }
+
+  private async keepBusy(millis: number, goesOn = () => true): Promise<void> {
+    const { world } = this
+    for (const end = world.now + millis; world.now < end && goesOn();) {
+      const { active } = this.faults
+      await world.advance(50)
+      if (this.faults.active < active) this.stir(world.spread(100, 1_000), 4, 30)
+      else if (world.chance(0.03)) this.stir(world.spread(4, 200), 2, 12)
+    }
+  }
+
+  private async heal(): Promise<void> {
+    await this.keepBusy(300_000, () => this.faults.active > 0)
+    if (this.faults.active > 0) this.history.errors.push("a node does not finish its start, stop or leave")
+    await this.keepBusy(1_000)
+    await this.rest()
+  }
+
+  private async rest(): Promise<void> {
+    const { world } = this
+    for (let calm = 0, end = world.now + patienceMillis; calm < 3 && world.now < end;) {
+      await world.advance(250)
+      calm = this.unrest === undefined ? calm + 1 : 0
+    }
+    this.history.rests.push(world.now)
+  }
+
+  private stir(millis: number, moves: number, messages: number): void {
+    const { world } = this
+    this.publishWithin(millis, messages)
+    for (let count = 0; count < moves; count++) {
+      const client = world.pick(world.chance(0.3) ? this.subscribers : this.clients)
+      world.after(world.between(0, millis), () => this.move(client))
+    }
+  }
+
+  private publishWithin(millis: number, messages: number): void {
+    const { world } = this
+    for (let count = 0; count < messages; count += 3) {
+      world.after(world.between(0, millis), () => {
+        const client = world.pick(this.publishers)
+        for (let one = 0; one < 3; one++) {
+          client.publish(`data/${client.id}`, `${client.id}#${++this.published}`, world.pick([1, 2]))
+        }
+      })
+    }
+  }
+
+  private move(client: Client): void {
+    const { world } = this
+    if (!client.reconnects) return
+    const isDevice = this.devices.includes(client)
+    // The device stays away when its connection ends.
+    if (isDevice && client.isConnected && world.chance(0.2)) return void (client.reconnects = false)
+    client.leave(world.pick(isDevice ? ["close", "vanish"] : ["disconnect", "close", "vanish"]))
+    if (this.quitters.includes(client) && client.topicFilter !== undefined && world.chance(0.7)) this.quit(client)
+    client.connectAfter(world.chance(0.8) ? 0 : world.spread(10, 5_000))
+  }
+
+  private quit(client: Client): void {
+    const isDurable = this.world.chance(0.5)
+    client.topicFilter = undefined
+    client.terms = { cleanStart: true, isDurable }
+    client.onAccepted = () => {
+      client.terms = { cleanStart: false, isDurable: true }
+      client.onAccepted = () => {}
+      client.reconnects = isDurable
+      if (!isDurable) client.leave("disconnect")
+    }
+  }
+
+  /** The quitters come back, and the watchers read the status of the devices. */
+  private async look(): Promise<void> {
+    const { network, running, world } = this
+    // A node that has just started holds wills back for some seconds.
+    await world.advance(4_000)
+    for (const quitter of this.quitters) {
+      quitter.reconnects = true
+      quitter.connect(world.pick(running).name)
+    }
+    await this.rest()
+    for (const { name } of running) {
+      const watcher = new Client(`watcher-${name}`, network, [name])
+      watcher.topicFilter = "status/+"
+      watcher.connect()
+      this.watchers.push(watcher)
+    }
+    for (
+      let look = 0;
+      look < 50 && this.watchers.some(({ received }) => received.length < this.devices.length);
+      look++
+    ) {
+      await world.advance(100)
+    }
+  }
+}

@@ -1,0 +1,61 @@
+// What has happened in one run apart from the clients: faults, links and errors. The checker needs it to tell whether a
+// promise was in force.
+import type { World } from "./World.ts"
+
+/** A time in which a node could not talk to another one, or to any ("*"). */
+interface Outage {
+  readonly one: string
+  readonly other: string
+  readonly from: number
+  until: number
+}
+
+export class RunHistory {
+  /** Lines that a broker has logged as errors. */
+  readonly errors: Array<string> = []
+  /** By "group: name". */
+  readonly counts = new Map<string, number>()
+  /** The times at which a system clock was set. */
+  readonly clockChanges: Array<number> = []
+  /** The times at which all faults were over and the cluster had come to rest. */
+  readonly rests: Array<number> = []
+  /** Machines that never return, with the time of their end. */
+  readonly lost = new Map<string, number>()
+  private readonly world: World
+  private readonly outages: Array<Outage> = []
+  private readonly brokenLinks = new Map<string, () => void>()
+
+  constructor(world: World) {
+    this.world = world
+  }
+
+  count(group: string, name: string, more = 1): void {
+    const key = `${group}: ${name}`
+    this.counts.set(key, (this.counts.get(key) ?? 0) + more)
+  }
+
+  /** Returns the function that ends the outage. */
+  outage(one: string, other = "*"): () => void {
+    const outage = { one, other, from: this.world.now, until: Infinity }
+    this.outages.push(outage)
+    return () => (outage.until = Math.min(outage.until, this.world.now))
+  }
+
+  linkDown(node: string, peer: string): void {
+    this.linkUp(node, peer)
+    this.brokenLinks.set(`${node}>${peer}`, this.outage(node, peer))
+  }
+
+  linkUp(node: string, peer: string): void {
+    this.brokenLinks.get(`${node}>${peer}`)?.()
+  }
+
+  /** True if these nodes could not talk at some moment of this time. "*" stands for any node. */
+  wereApart(a: string, b: string, from: number, until: number): boolean {
+    const fits = (name: string, wanted: string) => name === wanted || name === "*" || wanted === "*"
+    return (a !== b || a === "*") && this.outages.some((outage) =>
+      outage.from <= until && outage.until >= from &&
+      ((fits(outage.one, a) && fits(outage.other, b)) || (fits(outage.one, b) && fits(outage.other, a)))
+    )
+  }
+}

@@ -1,0 +1,157 @@
+// Compares what the clients of a run have seen with what docs/cluster.md promises.
+// Invariant: a finding is excused only by a row of the table "What is not promised", and the report counts each excuse.
+import type { Client, Receipt, Sent, Visit } from "./Client.ts"
+import type { Run } from "./Run.ts"
+
+/** The first column of that table. */
+export const limits = ["new session", "older session", "moving publisher", "lost disk", "clock set"] as const
+type Limit = (typeof limits)[number]
+
+export interface Finding {
+  readonly kind: "lost" | "duplicate" | "order" | "session" | "revived" | "status" | "stuck" | "error"
+  readonly text: string
+  readonly excuse?: Limit | undefined
+}
+
+/** Nodes need this time to exchange what is new after their link has come up, in ms. */
+const catchUpMillis = 500
+/** The longest delay of a link, in ms. */
+const latencyMillis = 50
+
+export const check = (run: Run): ReadonlyArray<Finding> => [
+  ...run.history.errors.map((text) => ({ kind: "error", text }) as const),
+  ...run.unrest === undefined ? [] : [{ kind: "stuck", text: run.unrest } as const],
+  ...[...run.publishers, ...run.subscribers].flatMap((client) => checkSession(run, client)),
+  ...run.subscribers.flatMap((client) => checkMessages(run, client)),
+  ...run.quitters.flatMap((client) => checkEnd(run, client)),
+  ...run.devices.flatMap((client) => checkStatus(run, client))
+]
+
+const accepted = ({ visits }: Client) => visits.filter(({ acceptedAt }) => acceptedAt < Infinity)
+
+/** True if the node of this connection could not reach a node that may have had the client's latest session. */
+const isCutOff = ({ history }: Run, { visits }: Client, visit: Visit): boolean => {
+  const before = visits.slice(0, visits.indexOf(visit))
+  const last = before.findLastIndex(({ acceptedAt }) => acceptedAt < Infinity)
+  const until = Math.min(visit.acceptedAt, visit.endedAt + 10_000)
+  return last >= 0 &&
+    before.slice(last).some(({ node }) => history.wereApart(node, visit.node, visit.askedAt - catchUpMillis, until))
+}
+
+/** The connections on which the client may have got another session than it had before. */
+const breaksOf = (run: Run, client: Client) => {
+  const breaks: Array<{ visit: Visit; from: number; limit: Limit }> = []
+  let from = Infinity
+  for (const visit of client.visits) {
+    if (isCutOff(run, client, visit)) from = Math.min(from, visit.askedAt)
+    if (visit.acceptedAt === Infinity) continue
+    if (!visit.sessionPresent) breaks.push({ visit, from: Math.min(from, visit.askedAt), limit: "new session" })
+    else if (from < Infinity) breaks.push({ visit, from, limit: "older session" })
+    from = Infinity
+  }
+  return breaks
+}
+
+const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
+  accepted(client).flatMap((visit, index, all) => {
+    if (index === 0 || visit.sessionPresent) return []
+    const isExcused = run.history.wereApart("*", "*", all[index - 1].endedAt - catchUpMillis, visit.acceptedAt)
+    const text = `${client.id} has lost its session at ${visit.acceptedAt.toFixed()}`
+    return [{ kind: "session", text, excuse: isExcused ? "new session" : undefined }]
+  })
+
+const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
+  const { history } = run
+  const findings: Array<Finding> = []
+  const receipts = Map.groupBy(client.received, ({ payload }) => payload)
+  const places = new Map(client.received.map((receipt, place) => [receipt, place]))
+  const breaks = breaksOf(run, client)
+  const breakWithin = (among: typeof breaks, from: number, until: number) =>
+    among.find(({ visit }) => visit.acceptedAt >= from && visit.acceptedAt <= until)?.limit
+
+  const excuseLoss = (sent: Sent): Limit | undefined => {
+    for (const [node, at] of history.lost) {
+      const wasThere = (visit: Visit, index: number) =>
+        visit.node === node && !client.visits.slice(index + 1).some(({ acceptedAt }) => acceptedAt < at - catchUpMillis)
+      if (
+        sent.acknowledgedAt > at - 5_000 &&
+        (client.visits.some(wasThere) || sent.visits.some((visit) => visit.node === node))
+      ) {
+        return "lost disk"
+      }
+    }
+    for (const { from, limit, visit } of breaks) {
+      // The client takes another message for a repetition, because the other session has used its packet identifier.
+      if (
+        limit === "older session" && client.ignored.some(({ at, payload }) => payload === sent.payload && at >= from)
+      ) return limit
+      if (limit !== "new session") continue
+      const { subscribedAt } = client.visits.find((one) =>
+        one.askedAt >= visit.askedAt && one.subscribedAt < Infinity
+      ) ?? visit
+      if (sent.acknowledgedAt >= from && sent.at <= subscribedAt + latencyMillis) return limit
+    }
+    return undefined
+  }
+
+  /** `earlier` has arrived after `later`, with this receipt. */
+  const excuseOrder = (earlier: Sent, later: Sent, { at }: Receipt): Limit | undefined => {
+    // The messages of the other session come when its node can be reached again.
+    const broken = breaks.findLast(({ from }, index) =>
+      index > 0 && from <= at && !history.rests.some((rest) => rest > from && rest < earlier.at)
+    )
+    if (broken !== undefined) return broken.limit
+    const nodes = new Set([...earlier.visits, ...later.visits].map(({ node }) => node))
+    return nodes.size > 1 ? "moving publisher" : undefined
+  }
+
+  for (const publisher of run.publishers) {
+    if (client.topicFilter !== "data/+" && client.topicFilter !== `data/${publisher.id}`) continue
+    const publisherBreaks = breaksOf(run, publisher)
+    const latest = new Map<number, { sent: Sent; receipt: Receipt }>()
+    for (const sent of publisher.sent) {
+      const all = receipts.get(sent.payload) ?? []
+      const [receipt] = all
+      if (receipt === undefined) {
+        if (sent.acknowledgedAt === Infinity) continue
+        findings.push({ kind: "lost", text: `${client.id} lacks ${sent.payload}`, excuse: excuseLoss(sent) })
+        continue
+      }
+      for (let index = 1; sent.qos === 2 && index < all.length; index++) {
+        const excuse = breakWithin(breaks, all[index - 1].at + 0.001, all[index].at) ??
+          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt)
+        findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
+      }
+      const before = latest.get(sent.qos)
+      if (before === undefined || places.get(before.receipt) < places.get(receipt)) {
+        latest.set(sent.qos, { sent, receipt })
+        continue
+      }
+      const excuse = excuseOrder(before.sent, sent, before.receipt)
+      findings.push({ kind: "order", text: `${client.id} got ${sent.payload} before ${before.sent.payload}`, excuse })
+    }
+  }
+  return findings
+}
+
+/** A session that its client has ended must not come back. */
+const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
+  const end = accepted(client).find(({ terms }) => terms.cleanStart)
+  if (end === undefined) return []
+  const next = accepted(client).find(({ askedAt }) => askedAt > end.askedAt)
+  const receipt = client.received.find(({ visit }) => visit.askedAt >= end.askedAt)
+  if (receipt === undefined && (end.terms.isDurable || next?.sessionPresent !== true)) return []
+  const isOlder = breaksOf(run, client).some(({ from }) => from > end.askedAt)
+  const text = `${client.id} got ${receipt?.payload ?? "session present 1"} after the end of its session`
+  return [{ kind: "revived", text, excuse: isOlder ? "older session" : clockExcuse(run) }]
+}
+
+const checkStatus = (run: Run, device: Client): ReadonlyArray<Finding> =>
+  run.watchers.flatMap(({ received, visit }) => {
+    const status = received.findLast(({ topic }) => topic === device.terms.willTopic)?.payload
+    if (status === (device.isConnected ? "online" : "offline")) return []
+    return [{ kind: "status", text: `${device.id} is wrongly ${status} on ${visit.node}`, excuse: clockExcuse(run) }]
+  })
+
+const clockExcuse = ({ history }: Run): Limit | undefined =>
+  history.clockChanges.some((at) => history.wereApart("*", "*", at, at + catchUpMillis)) ? "clock set" : undefined

@@ -1,0 +1,66 @@
+// `make simulate`: plays runs of a simulated cluster, checks them and prints a report. docs/testing.md has the variables.
+// Exits with 1 if a promise was broken, and with 2 for a bad variable.
+import { finalFaults, passingFaults } from "./Faults.ts"
+import { realMillis, replacePlatform } from "./platform.ts"
+import { sabotages } from "./sabotages.ts"
+import { transitions } from "../../../src/cluster/sessions/step.ts"
+
+const refuse = (message: string): never => {
+  console.error(`simulate: ${message}`)
+  process.exit(2)
+}
+
+const numberIn = (name: string, usual: number): number => {
+  const value = Number(process.env[name] || usual)
+  return Number.isInteger(value) && value > 0 ? value : refuse(`${name} must be a whole number above 0`)
+}
+
+const { FAULTS, SABOTAGE, SEED, TRACE } = process.env
+const first = numberIn("SEED", 1)
+const seeds = numberIn("SEEDS", SEED ? 1 : 300)
+const allFaults = [...passingFaults, ...finalFaults]
+const faults = FAULTS ? FAULTS.split(",") : allFaults
+if (faults.some((fault) => !allFaults.includes(fault))) refuse(`FAULTS must be some of: ${allFaults.join(",")}`)
+if (SABOTAGE && !Object.hasOwn(sabotages, SABOTAGE)) {
+  refuse(`SABOTAGE must be one of: ${Object.keys(sabotages).join(", ")}`)
+}
+
+replacePlatform(sabotages[SABOTAGE])
+const { Run } = await import("./Run.ts")
+const { check } = await import("./check.ts")
+// A module may draw random numbers when it is loaded. So all are loaded before the first run.
+await import("../../../src/app/cluster/joinCluster.ts")
+
+const totals = new Map(faults.map((fault) => [`fault: ${fault}`, 0]))
+for (const [phase, event] of transitions) totals.set(`transition: ${phase}, ${event}`, 0)
+const began = realMillis()
+let played = 0
+let failed = 0
+// One violation is enough to show a deliberate fault.
+while (played < seeds && !(SABOTAGE && failed > 0)) {
+  const seed = first + played++
+  const run = new Run(seed, TRACE ? console.log : undefined)
+  const { history, publishers, subscribers, world } = run
+  await run.play(faults).catch((defect) => history.errors.push(String(defect.stack)))
+  const findings = check(run)
+  const violations = findings.filter(({ excuse }) => excuse === undefined)
+  for (const { excuse, kind, text } of findings) {
+    world.trace?.(`${kind}: ${text} (${excuse ?? "violation"})`)
+    if (excuse !== undefined) history.count("not promised", `${excuse}, ${kind}`)
+  }
+  for (const [kind, found] of Map.groupBy(violations, ({ kind }) => kind)) {
+    console.log(`seed ${seed}: ${kind} (${found.length}): ${found[0].text}`)
+    history.count("seeds with a violation", kind)
+  }
+  if (violations.length > 0) failed++
+  for (const { sent } of publishers) history.count("load", "messages published", sent.length)
+  for (const { received } of subscribers) history.count("load", "messages received", received.length)
+  for (const { visits } of run.clients) history.count("load", "connections", visits.length)
+  history.count("load", "events", world.events)
+  history.count("load", "simulated seconds", Math.round(world.now / 1_000))
+  for (const [key, count] of history.counts) totals.set(key, (totals.get(key) ?? 0) + count)
+}
+
+for (const key of [...totals.keys()].sort()) console.log(`${String(totals.get(key)).padStart(10)}  ${key}`)
+console.log(`${played} seeds, ${failed} with a violation, ${((realMillis() - began) / played).toFixed()} ms for each`)
+process.exit(failed > 0 ? 1 : 0)
