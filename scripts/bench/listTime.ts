@@ -144,15 +144,17 @@ const measure = async (clients: number, requests: number): Promise<void> => {
     const { filterCount, subscriptionCount } = broker.services.router
     console.log(`${broker.connections} clients, ${subscriptionCount} subscriptions to ${filterCount} filters`)
     console.log(`${broker.services.retainer.count} retained messages`)
-    console.log("longest pause of the event loop in ms, median and maximum:")
+    console.log("in ms: median and maximum of the longest pause of the event loop, and mean duration of a request")
     for (const path of lists) {
       // The first requests load code and compile it.
       for (let warm = 0; warm < 3; warm++) await ask(path)
       const pauses: Array<number> = []
+      const begun = performance.now()
       for (let number = 0; number < requests; number++) pauses.push(await longestPause(ask(path)))
+      const duration = (performance.now() - begun) / requests
       pauses.sort((a, b) => a - b)
       const median = pauses[pauses.length >> 1] ?? 0
-      console.log(`${median.toFixed(2).padStart(7)} ${(pauses.at(-1) ?? 0).toFixed(2).padStart(7)}  ${path}`)
+      console.log(...[median, pauses.at(-1) ?? 0, duration].map((value) => value.toFixed(2).padStart(7)), path)
       if (median > mostMillis) process.exitCode = 1
     }
     if (process.exitCode === 1) console.error(`above the limit of ${mostMillis} ms`)

@@ -105,11 +105,15 @@ const measure = async (clients: number, requests: number): Promise<void> => {
     // The first requests load code and compile it.
     for (let request = 0; request < 50; request++) await ask()
     const pauses: Array<number> = []
+    const begun = performance.now()
     const { system, user } = process.cpuUsage()
     for (let request = 0; request < requests; request++) pauses.push(await longestPause(ask()))
     const used = process.cpuUsage()
+    const duration = (performance.now() - begun) / requests
     const text = (value: number) => value.toFixed(2)
-    console.log(`${broker.connections} clients, ${requests} requests of ${await ask()} bytes`)
+    console.log(
+      `${broker.connections} clients, ${requests} requests of ${await ask()} bytes, ${text(duration)} ms each`
+    )
     console.log(
       `longest pause of the event loop in ms: median ${text(quantile(pauses, 0.5))}, ` +
         `99 % ${text(quantile(pauses, 0.99))}, longest ${text(quantile(pauses, 1))}`
