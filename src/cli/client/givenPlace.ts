@@ -50,6 +50,13 @@ export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
   }
 }
 
+/**
+ * PEM is ASCII, so the other bytes of UTF-16 and a byte order mark can go. `decodePem` would load Effect, and the clients
+ * would start later.
+ */
+const pemOf = (file: string): string =>
+  Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()
+
 const givenTls = (given: Given<PlaceName>, isSecure: boolean): PlaceTls | undefined => {
   const [caFile, certificate, key] = [given.text("caFile"), given.text("certificate"), given.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
@@ -57,7 +64,7 @@ const givenTls = (given: Given<PlaceName>, isSecure: boolean): PlaceTls | undefi
     if (certificate === undefined && !given.has("insecure")) return undefined
     throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
   }
-  const read = (file: string | undefined) => file === undefined ? undefined : contentOf(file).toString()
+  const read = (file: string | undefined) => file === undefined ? undefined : pemOf(file)
   return { ca: read(caFile), certificate: read(certificate), key: read(key), isAnyHost: given.has("insecure") }
 }
 

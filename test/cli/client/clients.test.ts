@@ -1,6 +1,6 @@
 // `emqttd pub`, `sub` and `bench` as processes: every way to connect, what they say when it fails, and what they do when the connection is lost.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { mkdtempSync, rmSync } from "node:fs"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import * as net from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -68,6 +68,9 @@ describe("a connection", () => {
     const ca = ["--cafile", certificates().file("ca.crt")]
     await roundTrip("tls", "-h", "localhost", "-p", port(2), ...ca)
     await roundTrip("insecure", "-h", "localhost", "-p", port(3), ...ca, "--insecure")
+    const utf16 = join(folder, "utf16.crt")
+    writeFileSync(utf16, `\ufeff${certificates().text("ca.crt").replaceAll("\n", "\r\n")}`, "utf16le")
+    await roundTrip("utf16", "-h", "localhost", "-p", port(2), "--cafile", utf16)
     const own = ["--cert", certificates().file("client.crt"), "--key", certificates().file("client.key")]
     await roundTrip("mutual", "-h", "localhost", "-p", port(4), ...ca, ...own)
 
