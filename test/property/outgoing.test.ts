@@ -5,6 +5,8 @@ import { describe, it } from "@effect/vitest"
 import type { Packet } from "mqtt-packet"
 import { Random } from "../mqtt/generators.ts"
 import { receivingClient } from "../session/receivingClient.ts"
+import { checkOutgoing, checkQueuedMemory } from "../support/invariants/outgoing.ts"
+import { checkAt } from "../support/invariants/rule.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const runs = 100
@@ -119,6 +121,7 @@ describe("Outgoing against a client", () => {
           else client.connect()
           if (action === 17) checker.connected()
         } else if (action > 17) client.setCongested(action === 18)
+        checkAt(why, () => checkQueuedMemory(client.memory, checkOutgoing(outgoing)))
         // Several things may happen between two turns of a session.
         if (r.chance(3)) continue
         for (const packet of client.turn()) checker.take(packet, why)

@@ -4,6 +4,8 @@ import { matches } from "../../src/mqtt/Topic.ts"
 import type { RetainedCursor } from "../../src/retain/RetainedCursor.ts"
 import { RetainedTree } from "../../src/retain/RetainedTree.ts"
 import { holds, messageOn, randomOf } from "../router/recorder.ts"
+import { checkRetainedTree } from "../support/invariants/retained.ts"
+import { checkAt } from "../support/invariants/rule.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const levels = ["", "a", "b", "c", "$d", "ä"]
@@ -101,6 +103,7 @@ describe("RetainedTree against a map of topics", () => {
             for (const one of open) if (one.cursor.done) check(one, label())
             open = open.filter(({ cursor }) => !cursor.done)
         }
+        if (step % 40 === 39) checkAt(label(), () => checkRetainedTree(tree))
         holds(tree.get(topic) === model.get(topic), label)
       }
       for (const one of open) {

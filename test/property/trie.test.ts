@@ -2,6 +2,8 @@ import { describe, it } from "@effect/vitest"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { TopicTrie } from "../../src/router/TopicTrie.ts"
 import { holds, randomOf } from "../router/recorder.ts"
+import { checkTrie } from "../support/invariants/routes.ts"
+import { checkAt } from "../support/invariants/rule.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const levels = ["", "a", "b", "ab", "$SYS", "$", "ä", "0"]
@@ -48,6 +50,7 @@ describe("TopicTrie against the plain statement of section 4.7", () => {
           () => `seed ${seed}: ${topic} found ${found.map((one) => one.filter).join(" ")}`
         )
       }
+      checkAt(`seed ${seed}`, () => checkTrie(trie))
       assert.deepStrictEqual([...trie.filters()].sort(), [...model.keys()].sort(), `seed ${seed}`)
       for (const filter of model.keys()) holds(trie.delete(filter), () => `seed ${seed}: ${filter}`)
       assert.strictEqual(trie.size, 0, `seed ${seed}`)
@@ -70,6 +73,7 @@ describe("TopicTrie against the plain statement of section 4.7", () => {
           holds(trie.delete(filter) === model.delete(filter), () => `seed ${seed}: ${filter}`)
         }
       }
+      checkAt(`seed ${seed}`, () => checkTrie(trie))
       for (let n = 0; n < range; n++) {
         const found: Array<Named> = []
         trie.match(`${n}/x`, found)

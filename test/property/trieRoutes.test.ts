@@ -4,6 +4,8 @@ import { TopicName } from "../../src/mqtt/TopicTable.ts"
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import type { Subscription } from "../../src/router/Subscription.ts"
 import { holds, randomOf, Recorder, subscription } from "../router/recorder.ts"
+import { checkRouteTable } from "../support/invariants/routes.ts"
+import { checkAt } from "../support/invariants/rule.ts"
 import { assert } from "../support/quickAssert.ts"
 
 const topics = ["a", "a/b", "a/b/c", "b", "/", "/a", "a/", "$SYS/a", "b/b/b"]
@@ -106,6 +108,7 @@ describe("RouteTable against a list of subscriptions", () => {
           for (const [ownKey] of own) model.delete(ownKey)
         }
         holds(table.size === model.size, () => `seed ${seed}`)
+        if (step % 20 === 19) checkAt(`seed ${seed}, step ${step}`, () => checkRouteTable(table))
         // Sometimes under another TopicName with the same text, as after an eviction from the topic table.
         const known = pick(names)
         const name = random(4) === 0 ? new TopicName(known.text, known.levels) : known

@@ -1,0 +1,27 @@
+// Checks the invariants of src/retain: the shape of the tree, its sums and the limits.
+import { rule, same, sum } from "./rule.ts"
+
+export const checkRetainedTree = (tree): void => {
+  const nodes = []
+  const childrenOf = (node) => node.only === undefined ? [...node.children?.values() ?? []] : [node.only]
+  const visit = (node, topic) => {
+    nodes.push(node)
+    const children = childrenOf(node)
+    if (node.message === undefined) rule(children.length > 0, "a retained node has a message or one below it")
+    else same(node.message.topic, topic, "the topic of a retained message")
+    for (const child of children) visit(child, `${topic}/${child.level}`)
+  }
+  for (const child of childrenOf(tree.root)) visit(child, child.level)
+  const full = nodes.filter(({ message }) => message !== undefined)
+  same(tree.nodes, nodes.length, "the number of retained nodes")
+  same(tree.size, full.length, "the number of retained messages")
+  same(tree.payloadBytes, sum(full, ({ message }) => message.payloadLength), "the size of retained payloads")
+  same(tree.packetBytes, sum(full, ({ message }) => message.end - message.start), "the size of retained packets")
+  same(tree.expiring, full.filter(({ expiresAt }) => expiresAt !== 0).length, "the number of expiring messages")
+}
+
+export const checkRetainer = ({ settings, system, tree }): void => {
+  checkRetainedTree(tree)
+  checkRetainedTree(system)
+  rule(tree.size <= (settings.maxMessages || Infinity), "retain.max_messages holds")
+}
