@@ -3,6 +3,7 @@
 // not deliver. Invariant: a message goes to one member, and each session is a member once.
 import type { SharedStrategy } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { invariant } from "../otp/invariant.ts"
 import type { GroupElsewhere } from "./GroupElsewhere.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
 import type { Subscription } from "./Subscription.ts"
@@ -69,12 +70,13 @@ export class SharedGroup implements Share {
     if (position === undefined) return false
     this.positions.delete(subscriber)
     const gone = this.members[position]
+    invariant(gone?.subscriber === subscriber, "a shared group knows the position of each member")
     const last = this.members.pop()
     if (last !== undefined && last !== gone) {
       this.members[position] = last
       this.positions.set(last.subscriber, position)
     }
-    gone?.release()
+    gone.release()
     if (this.favourite === subscriber) this.favourite = undefined
     return true
   }

@@ -2,6 +2,7 @@
 // stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a trie of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
 // filters, even if filters have many levels.
+import { invariant } from "../otp/invariant.ts"
 import { TopicLevels } from "./TopicLevels.ts"
 import { sharedLevels, TrieNode } from "./TrieNode.ts"
 
@@ -63,6 +64,7 @@ export class TopicTrie<V extends object> {
     }
     this.wildcards--
     this.prune(node, path)
+    invariant(this.nodes <= 2 * this.wildcards, "the trie has at most two nodes for each filter")
     return true
   }
 
