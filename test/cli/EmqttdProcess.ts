@@ -1,5 +1,5 @@
-// The real program as a child process, on the runtime that runs the tests or compiled. Waits on output and on the exit, never on
-// time.
+// Runs the real program as a child process, from source on the runtime of the tests or as an executable. It waits for
+// output or for the exit, and never sleeps.
 import { type ChildProcess, spawn } from "node:child_process"
 import { brokerProgram, projectRoot, sourceProgram } from "../support/brokerCommand.ts"
 
@@ -12,15 +12,15 @@ export interface Ended {
 export interface SpawnOptions {
   readonly environment?: { readonly [name: string]: string }
   readonly cwd?: string
-  /** Another program than the broker's door, from the project's root. */
+  /** A source file to run instead of the broker. The path is relative to the project's root. */
   readonly program?: string
   /** Another build of the broker. */
   readonly executable?: string
-  /** Root's right to read and write whatever it likes is taken away. */
+  /** Runs without root's right to read and write all files. */
   readonly unprivileged?: boolean
-  /** A command that runs it and gives its process to it, with its arguments. */
+  /** A wrapper command with its arguments. The wrapper must replace itself with the program. */
   readonly within?: ReadonlyArray<string>
-  /** Standard input; without it there is none. */
+  /** The text for standard input. By default there is no input. */
   readonly input?: string
 }
 
@@ -45,7 +45,7 @@ export class EmqttdProcess {
     const [command = run.command, ...all] = [...within, ...limited, run.command, ...run.args, ...args]
     this.#child = spawn(command, all, {
       cwd: cwd ?? projectRoot,
-      // All brokers would want the default port of the HTTP API.
+      // Otherwise all brokers would compete for the default port of the HTTP API.
       env: { ...Object.fromEntries(own), EMQTTD_HTTP__ENABLED: "false", ...environment },
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"]
     })
@@ -67,12 +67,12 @@ export class EmqttdProcess {
     )
   }
 
-  /** The first match in what it has written to stderr, as soon as it is there. */
+  /** Waits until stderr matches the pattern, and returns the first match. */
   told(pattern: RegExp): Promise<RegExpExecArray> {
     return this.until(String(pattern), (stderr) => pattern.exec(stderr))
   }
 
-  /** As soon as there is something in what it has written to stderr. */
+  /** Waits until `find` finds something in stderr, and returns it. */
   until<A>(what: string, find: (stderr: string) => A | null): Promise<A> {
     return new Promise((resolve, reject) => {
       const watch = () => {
@@ -95,17 +95,17 @@ export class EmqttdProcess {
     return this.#child.pid ?? 0
   }
 
-  /** Not by child.kill: on Deno that one reports the signal, whatever the exit code. */
+  /** Avoids `child.kill`, after which Deno reports the signal instead of the exit code. */
   signal(name: NodeJS.Signals): void {
     if (this.#child.pid !== undefined && !this.#isOver) process.kill(this.#child.pid, name)
   }
 
-  /** For finally: nothing stays behind. */
+  /** Call this in `finally`, so that no process stays behind. */
   kill(): void {
     if (!this.#isOver) this.#child.kill("SIGKILL")
   }
 }
 
-/** Runs to its end. */
+/** Runs the program and waits for its exit. */
 export const run = (args: ReadonlyArray<string>, options?: SpawnOptions): Promise<Ended> =>
   new EmqttdProcess(args, options).ended

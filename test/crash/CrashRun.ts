@@ -1,5 +1,6 @@
-// One run of the crash test: a broker process on one folder, killed and started again under load, and the books that are kept of what
-// it has acknowledged. Invariant: the seed decides everything that this side decides.
+// One run of the crash test. It kills a broker process under load, starts it again on the same folder, and records what
+// the broker has acknowledged.
+// Invariant: all random choices of the test follow from the seed.
 import { spawn } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
@@ -27,7 +28,7 @@ export class CrashRun {
   readonly offline = [new Subscriber("offline-1"), new Subscriber("offline-2")]
   readonly churn = new Subscriber("churn")
   readonly updater: RetainedUpdater
-  /** Of each filter that comes and goes; undefined: its last request was not answered. */
+  /** Says for each changing filter whether it is subscribed. Undefined: its last request was not answered. */
   readonly filters = new Map<string, boolean | undefined>()
   kills = 0
   private readonly random: (below: number) => number
@@ -40,7 +41,10 @@ export class CrashRun {
   private printed = ""
   private round = 0
 
-  /** `store`: the table of the settings; `careless`: nothing is expected to survive, so nothing is left to chance and little waited for. */
+  /**
+   * `store` is the `[store]` table of the settings. With `careless` the test expects losses: it makes sure that there
+   * is something to lose, and waits only briefly.
+   */
   constructor(seed: number, store: string, careless = false) {
     this.random = seeded(seed)
     this.careless = careless
@@ -61,7 +65,7 @@ export class CrashRun {
     for (const publisher of this.publishers) await publisher.connect(this.port)
   }
 
-  /** Load, until it is killed at some moment, and started again. */
+  /** Puts the broker under load, kills it at a random moment and starts it again. */
   async crash(): Promise<void> {
     this.round++
     this.updater.running = true
@@ -73,19 +77,19 @@ export class CrashRun {
     const churning = { on: true }
     void this.churnOn(churning)
     await new Promise((resolve) => setTimeout(resolve, 20 + this.random(700)))
-    while (this.careless && !this.hasSomethingOfAll) await new Promise((resolve) => setTimeout(resolve, 5)) // until it has
+    while (this.careless && !this.hasSomethingOfAll) await new Promise((resolve) => setTimeout(resolve, 5)) // A careless run waits until the broker has something to lose.
     churning.on = false
     this.updater.running = false
     for (const publisher of this.publishers) publisher.running = false
     await this.kill()
     this.kills++
-    // What was on its way to a client counts; nothing comes after this.
+    // Packets that were on their way to a client still count. None arrives after this wait.
     const everyone = [...this.publishers, ...this.online, this.churn, this.updater]
     await Promise.all(everyone.map(({ client }) => client?.ended))
     await this.startBroker()
   }
 
-  /** What should not be, after all that was owed has been delivered. */
+  /** Waits until all queued messages are delivered, and returns the faults that it finds. */
   async check(): Promise<Findings> {
     for (const subscriber of [...this.online, ...this.offline, this.churn]) await subscriber.connect(this.port)
     for (const publisher of this.publishers) await publisher.connect(this.port)
@@ -140,7 +144,10 @@ export class CrashRun {
     }
   }
 
-  /** All that was accepted before it has been delivered when it comes: QoS 1 and QoS 2 each in their order. */
+  /**
+   * Publishes markers and waits for them. QoS 1 and QoS 2 each keep their order, so all earlier messages have arrived
+   * by then.
+   */
   private async mark(subscribers: ReadonlyArray<Subscriber>): Promise<ReadonlyArray<string>> {
     const marks = [1, 2].map((qos) => ({ qos: qos as 1 | 2, payload: `mark ${this.round} ${qos}` }))
     await this.send(marks.map(({ payload, qos }) => ({ topic: "load/mark", payload, qos })))
@@ -210,7 +217,7 @@ export class CrashRun {
       const { topic } = one
       const payload = found.get(topic)
       const wrong = this.updater.judge(topic, payload)
-      // From now on it is known.
+      // From now on the test knows which update the broker has.
       if (wrong === undefined) one.acknowledged = one.sent = this.settled(one, payload)
       return wrong ?? []
     })
@@ -243,7 +250,7 @@ export class CrashRun {
     const deadline = Date.now() + 100_000
     while (!(await answers(this.port))) {
       if (over || Date.now() > deadline) throw new Error(`the broker does not listen\n${this.printed}`)
-      await new Promise((resolve) => setTimeout(resolve, 20)) // between two attempts to connect
+      await new Promise((resolve) => setTimeout(resolve, 20)) // A pause between two attempts to connect.
     }
   }
 }

@@ -1,18 +1,18 @@
-// An MQTT 5 client of the crash test: one connection, packets in and out as they are. What an exchange has come to is kept by whoever
-// uses it, as a device would keep it on its own disk.
+// An MQTT 5 client for the crash test. It sends and receives packets over one connection. The caller keeps the state of
+// the exchanges, as a device would on its disk.
 import { generate, type Packet, parser } from "mqtt-packet"
 import { connect, type Socket } from "node:net"
 
-/** Where a broker is reached: a port of this machine, or the path of a socket. */
+/** The address of a broker: a port on this machine, or the path of a socket. */
 export type Door = number | string
 
 export interface MiniOptions {
   readonly clientId: string
-  /** Seconds; 0: a clean session. */
+  /** The session expiry in seconds. 0 asks for a clean session. */
   readonly expiry: number
-  /** Called in the order in which they come, the first ones before `connect` has resolved. */
+  /** Called for each packet in order. The first calls may come before `connect` has resolved. */
   readonly onPacket: (packet: Packet, client: MiniClient) => void
-  /** Of CONNACK, before any other packet is looked at. */
+  /** Called with Session Present of CONNACK, before any other packet is handled. */
   readonly onSession?: (present: boolean) => void
 }
 

@@ -1,19 +1,19 @@
-// The clients of the crash test: what they know has been acknowledged, and what they have received, across all lives of the broker.
+// The clients of the crash test. They remember acknowledgements and received messages across restarts of the broker.
 import type { Packet } from "mqtt-packet"
 import { type Door, MiniClient } from "./MiniClient.ts"
 
 const day = 86_400
-/** Messages in flight. */
+/** The limit of messages in flight. */
 const window = 20
 
-/** QoS 1 and 2, each payload once. */
+/** Publishes with QoS 1 or 2, and uses each payload once. */
 export class Publisher {
   readonly name: string
   readonly qos: 1 | 2
   readonly acknowledged = new Set<string>()
   readonly refused: Array<string> = []
   sessionLost = false
-  /** No new message while false. */
+  /** While this is false, the publisher sends no new message. */
   running = false
   client: MiniClient | undefined
   private readonly inFlight = new Map<number, { readonly payload: string; released: boolean }>()
@@ -26,7 +26,7 @@ export class Publisher {
     this.qos = qos
   }
 
-  /** QoS 2: goes on with what was in flight. QoS 1: what was in flight may have been delivered or not, and is forgotten. */
+  /** Continues open QoS 2 exchanges. Forgets open QoS 1 messages, which may or may not have been delivered. */
   async connect(door: Door): Promise<void> {
     const expected = this.client !== undefined && this.qos === 2
     const client = await MiniClient.connect(door, {
@@ -37,7 +37,7 @@ export class Publisher {
     this.client = client
     const lost = expected && !client.sessionPresent
     if (lost) this.sessionLost = true
-    // Without its session nobody knows what its packet identifiers stood for.
+    // If the session is lost, the broker no longer knows these packet identifiers.
     if (this.qos === 1 || lost) this.inFlight.clear()
     for (const [messageId, { payload, released }] of this.inFlight) {
       if (released) client.send({ cmd: "pubrel", messageId })
@@ -50,7 +50,7 @@ export class Publisher {
     while (this.running && this.inFlight.size < window) this.one()
   }
 
-  /** One more message. */
+  /** Publishes one more message. */
   one(): void {
     do this.identifier = this.identifier % 65_535 + 1
     while (this.inFlight.has(this.identifier))
@@ -59,7 +59,7 @@ export class Publisher {
     this.publish(this.identifier, payload, false)
   }
 
-  /** Exchanges that are not over. */
+  /** The number of unfinished exchanges. */
   get open(): number {
     return this.inFlight.size
   }
@@ -86,7 +86,7 @@ export class Publisher {
     const { messageId = 0 } = packet
     const exchange = this.inFlight.get(messageId)
     if (exchange === undefined) return
-    // PUBCOMP 0x92: the PUBREL came again after a crash, its release had been committed.
+    // PUBCOMP may have 0x92: the client repeated a PUBREL that the broker had committed before the crash.
     if (packet.cmd !== "pubcomp" && (packet.reasonCode ?? 0) >= 0x80) {
       this.refused.push(`${exchange.payload}: ${packet.cmd} ${packet.reasonCode}`)
     } else if (packet.cmd !== "pubcomp") this.acknowledged.add(exchange.payload)
@@ -102,21 +102,24 @@ export class Publisher {
   }
 }
 
-/** A durable subscriber; QoS 2 exactly once on its side of the wire. */
+/** A subscriber with a durable session. It accepts each QoS 2 message exactly once. */
 export class Subscriber {
   readonly name: string
   readonly received = new Map<string, number>()
-  /** As they came, repetitions too. */
+  /** The payloads in the order of arrival, including duplicates. */
   readonly order: Array<string> = []
   sessionLost = false
   client: MiniClient | undefined
-  /** Sessions that were not there any more, or not yet, when it came. */
+  /** How often the subscriber connected and found no session. */
   losses = 0
-  /** QoS 2 exchanges that a lost session has left open: whoever had them may have to send the message again. Once for each time. */
+  /**
+   * The payloads of QoS 2 exchanges that were open when a session was lost. The broker may send them again. A payload
+   * is here once for each loss.
+   */
   readonly unsure: Array<string> = []
-  /** What is subscribed to anew in a new session. */
+  /** The filters to subscribe to again in a new session. */
   private readonly filters = new Map<string, 1 | 2>()
-  /** QoS 2 whose PUBREL has not come: payloads by identifier. */
+  /** The payloads of QoS 2 messages that wait for PUBREL, by packet identifier. */
   private readonly pending = new Map<number, string>()
   private answers = new Map<number, (packet: Packet) => void>()
   private identifier = 0
@@ -144,7 +147,7 @@ export class Subscriber {
     this.pending.clear()
   }
 
-  /** After its session was lost. */
+  /** Subscribes again after the session was lost. */
   async subscribeAnew(): Promise<void> {
     for (const [topic, qos] of this.filters) await this.subscribe(topic, qos)
   }
@@ -159,7 +162,7 @@ export class Subscriber {
     return this.ask((messageId) => ({ cmd: "unsubscribe", messageId, unsubscriptions: [topic] }))
   }
 
-  /** Resolves with true once all of these have come; with false when nothing at all has come for `patienceMillis`. */
+  /** Returns true when all these payloads have arrived, or false if no message arrives for `patienceMillis`. */
   seen(payloads: ReadonlyArray<string>, patienceMillis: number): Promise<boolean> {
     return new Promise((resolve) => {
       const wanted = new Set(payloads.filter((payload) => !this.received.has(payload)))
@@ -177,7 +180,7 @@ export class Subscriber {
     })
   }
 
-  /** Never answered when the broker dies meanwhile. */
+  /** Sends a request. It gets no answer if the broker dies in the meantime. */
   private ask(make: (messageId: number) => Packet): Promise<Packet> {
     this.identifier = this.identifier % 65_535 + 1
     const { identifier } = this
@@ -212,7 +215,7 @@ export class Subscriber {
   }
 }
 
-/** Retained topics and what has been said of them: each update a number, every fifth one a deletion. */
+/** Updates retained topics and records the acknowledgements. Updates are numbered, and every fifth one deletes. */
 export class RetainedUpdater {
   readonly topics = Array.from({ length: 10 }, (_, at) => ({
     topic: `retained/${at}`,
@@ -246,7 +249,7 @@ export class RetainedUpdater {
     for (let at = 0; at < this.topics.length; at++) this.update(at)
   }
 
-  /** Why what is retained now cannot be so; undefined: it can. */
+  /** Returns why this retained payload is wrong, or undefined if it is possible. */
   judge(topic: string, payload: string | undefined): string | undefined {
     const found = this.topics.find((one) => one.topic === topic)
     if (found === undefined) return `${topic} was never retained`

@@ -1,5 +1,5 @@
-// kill -9 at any moment: nothing that was acknowledged is lost, nothing of QoS 2 comes twice. CRASH_ROUNDS (5) rounds with CRASH_SEED,
-// which is printed; `make test-crash` has 30.
+// After kill -9 at any moment, no acknowledged message is lost and no QoS 2 message arrives twice. CRASH_ROUNDS sets
+// the number of rounds: 5 by default, 30 in `make test-crash`. CRASH_SEED repeats a run with its printed seed.
 import { randomInt } from "node:crypto"
 import { describe, expect, it } from "vitest"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
@@ -10,7 +10,7 @@ const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 30_000 + rounds * 20_000
 
 const nothing: Findings = { lost: [], duplicates: [], sessions: [], subscriptions: [], retained: [], refused: [] }
-/** The first few of each tell enough. */
+/** Keeps only the first few findings of each kind. */
 const shown = (findings: Findings): object =>
   Object.fromEntries(Object.entries(findings).map(([kind, all]) => [kind, all.slice(0, 5)]))
 

@@ -1,5 +1,5 @@
-// What the tests of a long outage share: they store many messages, and watch the memory of the broker meanwhile. With the
-// 30 rounds of `make test-crash` these are 1,000,000 messages. STORED sets another number.
+// Shared by the tests of a long outage. They store many messages, and watch the memory of the broker meanwhile. With
+// the 30 rounds of `make test-crash` these are 1,000,000 messages. STORED sets another number.
 import { readFileSync } from "node:fs"
 import { setTimeout as delay } from "node:timers/promises"
 import type { Publisher } from "./clients.ts"
@@ -7,7 +7,10 @@ import type { Publisher } from "./clients.ts"
 export const rounds = Number(process.env["CRASH_ROUNDS"] ?? 3)
 export const stored = Number(process.env["STORED"] ?? (rounds >= 30 ? 1_000_000 : 3_000))
 
-/** From a quarter of the messages to all of them. Kept in memory, 750,000 messages need more than 400 MB. */
+/**
+ * The allowed growth of memory after the first quarter of the messages. Kept in memory, 750,000 messages need more than
+ * 400 MB.
+ */
 export const mostGrowthMegabytes = 150
 
 /** The highest memory of a process so far. 0 on systems without /proc. */

@@ -1,5 +1,6 @@
-// A broker process with a rule that writes to PostgreSQL: the table has every acknowledged message in the order of its
-// publisher, when either side is killed under load, and after a long outage. CRASH_SEED repeats a run.
+// Runs a broker process with a rule that writes to PostgreSQL. The table must have every acknowledged message, in the
+// order of its publisher. This holds if either side is killed under load, and after a long outage. CRASH_SEED repeats a
+// run.
 import { randomInt } from "node:crypto"
 import { setTimeout as delay } from "node:timers/promises"
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest"
@@ -42,7 +43,7 @@ describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL
   const connect = () => Promise.all(publishers.map((publisher) => publisher.connect(broker.port)))
   const status = () => JSON.parse(broker.ctl("message-rules", "show", "r", "--json"))
 
-  /** Waits until the rule has written all. Thanks to the ids, QoS 2 has one row for each message. */
+  /** Waits until the rule has written all messages. Their ids ensure that each QoS 2 message has one row. */
   const findings = async () => {
     while (status().stored > 0) await delay(200)
     const last = Number(database.query("SELECT max(at) FROM public.t"))

@@ -1,4 +1,4 @@
-// The other packets: what was written is what is read, and mqtt-packet reads what we write.
+// Random control packets are read back as they were written, and mqtt-packet can read those that we write.
 import { describe, it } from "@effect/vitest"
 import { type Packet, parser } from "mqtt-packet"
 import { type Connack, encodeConnack, encodeSuback, encodeUnsuback } from "../../src/mqtt/encodeControl.ts"

@@ -1,4 +1,4 @@
-// Chunks are an accident of the network: however bytes are cut, the same packets come out, and memory stays within its bound.
+// The network may cut bytes anywhere. The reader must find the same packets, and keep its memory limit.
 import { describe, it } from "@effect/vitest"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"

@@ -1,4 +1,5 @@
-// Whatever comes in is a packet or a ProtocolError: no other exception, no endless loop; and what is accepted can be sent on.
+// Any input gives a packet or a ProtocolError, never another exception or an endless loop. An accepted packet can be
+// forwarded.
 import { describe, it } from "@effect/vitest"
 import { parser } from "mqtt-packet"
 import { writePublish } from "../../src/mqtt/encodePublish.ts"

@@ -1,4 +1,4 @@
-// Our own PUBLISH and acknowledgements against mqtt-packet, both ways, in all versions: what one writes the other reads.
+// Our codec and mqtt-packet must read each other's PUBLISH packets and acknowledgements, in all versions.
 import { describe, it } from "@effect/vitest"
 import { generate, type IPublishPacket, type Packet, parser } from "mqtt-packet"
 import { writeAcknowledgement } from "../../src/mqtt/acknowledgement.ts"

@@ -1,4 +1,5 @@
-// Our own parsers take about eight times as long for eight times the input, whatever is in it. A text that is quadratic would take 64 times.
+// Our parsers take about eight times as long for eight times the input, whatever it contains. A quadratic parser would
+// take 64 times as long.
 import { describe, it } from "@effect/vitest"
 import { parseCommandTemplate } from "../../src/access/backends/parseCommandTemplate.ts"
 import { parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"

@@ -1,4 +1,4 @@
-// The PROXY header against a plain writer of it, cut at every place, and against bytes that are none.
+// Tests the parser of PROXY headers with headers from a simple writer, cut at every place, and with invalid bytes.
 import { describe, it } from "@effect/vitest"
 import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
 import type { PrefaceRead } from "../../src/platform/Tcp.ts"

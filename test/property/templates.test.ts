@@ -1,4 +1,4 @@
-// Names of clients in queries, commands, LDAP names and requests: whatever is in them, they stay one value. Seeded.
+// A client's name stays one value in queries, commands, LDAP names and requests, whatever it contains. Seeded.
 import { describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { HttpClientRequest } from "effect/http"

@@ -1,5 +1,4 @@
-// The request with which a WebSocket begins, as seeded texts: whatever a plain writer writes is read back, however it is cut, and no
-// request costs more than its length.
+// Seeded requests that open a WebSocket. The parser reads them back however they are cut, and its cost is linear.
 import { describe, it } from "@effect/vitest"
 import { parseRequest } from "../../src/http/parseRequest.ts"
 import { GrowingBytes } from "../../src/platform/GrowingBytes.ts"

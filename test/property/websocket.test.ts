@@ -1,5 +1,5 @@
-// Our frames against those of the package `ws`: what it sends we read, however it is cut; what we send it reads; and where it finds a
-// fault in a stream, so do we, with the same code.
+// Compares our frames with those of the package `ws`. Each side reads the other's frames, however they are cut. Both
+// find the same faults in a stream, with the same code.
 import { describe, it } from "@effect/vitest"
 import { createHash } from "node:crypto"
 import {

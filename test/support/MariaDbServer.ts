@@ -1,5 +1,5 @@
-// A MariaDB of Debian's binaries for tests, on a socket in a folder of its own and, where it has certificates, on a free port of loopback;
-// nothing is left behind.
+// Runs Debian's MariaDB for tests. It listens on a socket in a temporary folder, and with certificates also on a free
+// loopback port. It leaves no files behind.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -12,7 +12,7 @@ const install = programAt("mariadb-install-db")
 const client = programAt("mariadb")
 const isRoot = process.getuid?.() === 0
 
-/** Why there is none. */
+/** The reason to skip the tests, if MariaDB is not installed. */
 export const missingMariaDb = server === undefined || install === undefined || client === undefined
   ? "MariaDB is missing: apt-get install mariadb-server"
   : undefined
@@ -21,7 +21,7 @@ export class MariaDbServer {
   readonly socket: string
   private readonly directory: string
   private readonly network: ReadonlyArray<string>
-  /** Of TLS. */
+  /** The port for TLS. */
   readonly port: number
   private process: ChildProcess | undefined
 
@@ -72,7 +72,7 @@ export class MariaDbServer {
     await untilSocket(this.process, this.socket)
   }
 
-  /** As if its machine had lost power. */
+  /** Ends the server at once, like a power failure. */
   async kill(): Promise<void> {
     await ended(this.process, "SIGKILL")
   }

@@ -40,7 +40,7 @@ export class Mosquitto {
     writeFileSync(
       file,
       [
-        // Otherwise it changes to a user who cannot read the files when root starts it.
+        // Without this line, a Mosquitto started by root changes to a user who cannot read the files.
         "user root",
         "persistence false",
         "allow_anonymous true",

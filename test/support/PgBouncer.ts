@@ -1,4 +1,4 @@
-// A PgBouncer in transaction mode before a PostgresServer, for tests, on a socket in a folder of its own.
+// Runs PgBouncer in transaction mode in front of a PostgresServer. It listens on a socket in a temporary folder.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -7,7 +7,7 @@ import { ended, programAt, untilSocket } from "./serverProcess.ts"
 
 const program = programAt("pgbouncer")
 
-/** Why there is none. */
+/** The reason to skip the tests, if PgBouncer is not installed. */
 export const missingPgBouncer = program === undefined ? "PgBouncer is missing: apt-get install pgbouncer" : undefined
 
 export class PgBouncer {
@@ -19,7 +19,7 @@ export class PgBouncer {
     this.process = child
   }
 
-  /** `url`: of a PostgresServer. */
+  /** `url` is the address of a PostgresServer. */
   static async start(url: string): Promise<PgBouncer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pgbouncer-"))
     const serverFolder = new URL(url).searchParams.get("host") ?? ""
@@ -39,7 +39,7 @@ pool_mode = transaction
 default_pool_size = 4
 `
     )
-    // It refuses to be run by root, and the server's socket is for the server's user alone.
+    // PgBouncer refuses to run as root, and only the server's user may use the server's socket.
     const { gid, uid } = fs.statSync(serverFolder)
     const isRoot = process.getuid?.() === 0
     for (const name of isRoot ? ["", "pgbouncer.ini", "users"] : []) fs.chownSync(path.join(directory, name), uid, gid)

@@ -1,5 +1,5 @@
-// A PostgreSQL of Debian's binaries for tests, on a socket in a folder of its own and, where it has certificates, on a port of loopback;
-// nothing is left behind.
+// Runs Debian's PostgreSQL for tests. It listens on a socket in a temporary folder, and with certificates also on a
+// loopback port. It leaves no files behind.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -11,11 +11,11 @@ const versions = fs.existsSync(installed) ? fs.readdirSync(installed).sort((a, b
 const binaries = versions.map((version) => path.join(installed, version, "bin"))
   .find((folder) => fs.existsSync(path.join(folder, "initdb")))
 const isRoot = process.getuid?.() === 0
-/** It refuses to be run by root. */
+/** PostgreSQL refuses to run as root. */
 const unprivileged = isRoot ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"] : []
 const hasUser = !isRoot || spawnSync("id", ["postgres"]).status === 0
 
-/** Why there is none. */
+/** The reason to skip the tests, if PostgreSQL cannot be run. */
 export const missingPostgres = binaries === undefined || !hasUser
   ? "PostgreSQL is missing: apt-get install postgresql"
   : undefined
@@ -30,7 +30,7 @@ export class PostgresServer {
     this.data = path.join(directory, "data")
   }
 
-  /** `tls`: on this port as well. */
+  /** With `tls`, the server also listens on the given port. */
   static start(tls?: ServerCertificates & { readonly port: number }): PostgresServer {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-pg-"))
     if (isRoot) {
@@ -41,7 +41,7 @@ export class PostgresServer {
     server.run("initdb", ["-D", server.data, "-U", "emqttd", "-A", "trust", "-E", "UTF8", "--no-sync"])
     if (tls !== undefined) {
       const { gid, uid } = fs.statSync(directory)
-      // It takes no key that others could read.
+      // PostgreSQL rejects a key that other users can read.
       const [key = "", cert = ""] = [tls.key, tls.cert].map((file) => {
         const copy = path.join(directory, path.basename(file))
         fs.copyFileSync(file, copy)
@@ -56,12 +56,12 @@ export class PostgresServer {
     return server
   }
 
-  /** `schema`: a store of its own. */
+  /** Each schema is a separate store. */
   url(schema: string): string {
     return `postgres://emqttd@localhost/postgres?host=${encodeURIComponent(this.directory)}&schema=${schema}`
   }
 
-  /** Started again after `pause`, with what it had. */
+  /** Starts the server again after `pause`. It keeps its data. */
   resume(): void {
     const options = `-k ${this.directory} ${this.network} -c fsync=off -c max_connections=50`
     this.run("pg_ctl", [
@@ -78,7 +78,7 @@ export class PostgresServer {
     ])
   }
 
-  /** As if its machine had lost power. */
+  /** Ends the server at once, like a power failure. */
   pause(): void {
     this.run("pg_ctl", ["stop", "-w", "-m", "immediate", "-D", this.data])
   }
@@ -94,7 +94,7 @@ export class PostgresServer {
 
   private run(program: string, args: ReadonlyArray<string>): string {
     const [command = "", ...before] = [...unprivileged, path.join(binaries ?? "", program)]
-    // Inherited output would be held open by the server that pg_ctl leaves running.
+    // pg_ctl leaves the server running, and the server would keep inherited output open.
     const detached = program === "pg_ctl"
     const { status, stderr, stdout } = spawnSync(command, [...before, ...args], {
       cwd: this.directory,

@@ -1,5 +1,5 @@
-// A Redis for tests, on a socket in a folder of its own and, where it has certificates, on a free port of loopback; nothing is
-// kept, nothing is left behind.
+// Runs Redis for tests. It listens on a socket in a temporary folder, and with certificates also on a free loopback
+// port. It stores nothing and leaves no files behind.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -10,7 +10,7 @@ import { freePort } from "./freePort.ts"
 const server = programAt("redis-server")
 const client = programAt("redis-cli")
 
-/** Why there is none. */
+/** The reason to skip the tests, if Redis is not installed. */
 export const missingRedis = server === undefined || client === undefined
   ? "Redis is missing: apt-get install redis-server"
   : undefined
@@ -19,7 +19,7 @@ export class RedisServer {
   readonly socket: string
   private readonly directory: string
   private readonly tls: ReadonlyArray<string>
-  /** Of TLS. */
+  /** The port for TLS. */
   readonly port: number
   private process: ChildProcess | undefined
 
@@ -45,7 +45,7 @@ export class RedisServer {
     return `redis://${user === "" ? "" : `${user}@`}localhost/0?socket=${encodeURIComponent(this.socket)}`
   }
 
-  /** Empty, as after each start. */
+  /** Starts the server. It has no data after a start. */
   async resume(): Promise<void> {
     this.process = spawn(server ?? "", [
       "--port",
@@ -63,7 +63,7 @@ export class RedisServer {
     await untilSocket(this.process, this.socket)
   }
 
-  /** Stopped and gone on with: no answer meanwhile. */
+  /** Suspends the process. It does not answer until it continues. */
   freeze(): void {
     this.signal("SIGSTOP")
   }
@@ -72,7 +72,7 @@ export class RedisServer {
     this.signal("SIGCONT")
   }
 
-  /** Deno's ChildProcess takes one signal alone. */
+  /** Deno's ChildProcess can send only one signal. */
   private signal(signal: NodeJS.Signals): void {
     const pid = this.process?.pid
     if (pid !== undefined) process.kill(pid, signal)

@@ -1,4 +1,5 @@
-// An OpenLDAP server for tests, on a socket in a folder of its own and on a free port of loopback for TLS; nothing is left behind.
+// Runs OpenLDAP for tests. It listens on a socket in a temporary folder, and for TLS on a free loopback port. It leaves
+// no files behind.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -9,7 +10,7 @@ import { freePort } from "./freePort.ts"
 const server = programAt("slapd")
 const schemas = "/etc/ldap/schema"
 
-/** Why there is none. */
+/** The reason to skip the tests, if OpenLDAP is not installed. */
 export const missingSlapd = server === undefined || !fs.existsSync(schemas)
   ? "OpenLDAP's server is missing: apt-get install slapd"
   : undefined
@@ -30,7 +31,7 @@ export class SlapdServer {
     this.port = port
   }
 
-  /** `entries`: LDIF, below `suffix`. */
+  /** `entries` is an LDIF text with entries below `suffix`. */
   static async start(entries: string, certificates?: ServerCertificates): Promise<SlapdServer> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ldap-"))
     const running = new SlapdServer(directory, await freePort())

@@ -1,6 +1,6 @@
-// A byte-level MQTT client: it sends what a test says, right or wrong, and hands back every packet whole, in order, never answering by
-// itself. Packets are awaited one by one, so an unexpected one fails the test at once with what came instead.
-// Invariant: nothing is dropped; a packet that no test asked for is found by expectNothing or expectClosed.
+// An MQTT client that sends exactly what a test says, valid or not. It returns whole packets in order and never answers
+// by itself. A test awaits packets one by one, so an unexpected packet fails it at once and appears in the error.
+// Invariant: the client drops nothing. `expectNothing` and `expectClosed` find packets that the test did not ask for.
 
 import { generate, type IConnackPacket, type IConnectPacket, type Packet, parser } from "mqtt-packet"
 import { bytes, shown } from "./bytes.ts"
@@ -11,10 +11,13 @@ export type Command = Packet["cmd"]
 export type PacketOf<C extends Command> = Extract<Packet, { cmd: C }>
 export type ConnectOptions = Partial<Omit<IConnectPacket, "cmd" | "protocolVersion">>
 
-/** Another broker is tried (see broker.ts): it may close without saying why, or say it with another code, as the standard allows. */
+/**
+ * True if the tests run against another broker (see broker.ts). The standard allows that broker to close without a
+ * reason, or with another reason code.
+ */
 const lenient = process.env["EMQTTD_TEST_PORT"] !== undefined
 
-/** The generous bound of every wait; a test that hits it fails with what the client has seen. */
+/** The time limit of every wait, in ms. After it the test fails and shows the last packets of the client. */
 const patience = lenient ? 4_500 : 60_000
 
 interface Waiter {
@@ -46,7 +49,7 @@ const parsed = (frame: Buffer, version: Version): Packet => {
   return result
 }
 
-/** What a test compares: buffers that hold text become text. */
+/** Turns buffers into text, so that tests can compare them with strings. */
 const view = (value: unknown): unknown => {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("latin1")
   if (Array.isArray(value)) return value.map(view)
@@ -87,12 +90,12 @@ export class TestClient {
     this.version = version
   }
 
-  /** A connection, over what the run is over (Wire.ts); nothing of MQTT sent yet. */
+  /** Opens a connection over the transport of this run (Wire.ts). Sends no MQTT packet. */
   static open(port: number, version: Version, type: WireType = wireType): Promise<TestClient> {
     return TestClient.over((events) => openWire(port, events, type), version)
   }
 
-  /** Over a wire of the test's own. */
+  /** Opens a connection over a wire that the test provides. */
   static async over(open: (events: WireEvents) => Wire | Promise<Wire>, version: Version): Promise<TestClient> {
     const client = new TestClient(version)
     client.#socket = await open({
@@ -137,7 +140,7 @@ export class TestClient {
     )
   }
 
-  /** The next packet, whatever it is, as it came. */
+  /** Returns the bytes of the next packet, of any type. */
   async nextFrame(what = "a packet"): Promise<Buffer> {
     await this.#until(() => this.#frames.length > 0 || this.#closed, what)
     const frame = this.#frames.shift()
@@ -155,7 +158,7 @@ export class TestClient {
     return parsed(await this.nextFrame(what), this.version)
   }
 
-  /** The next packet must be this one; `expected` names the fields that matter, buffers written as text. */
+  /** Expects this packet next. `expected` has the fields to compare, with buffers written as text. */
   async receive<C extends Command>(cmd: C, expected: object = {}): Promise<PacketOf<C>> {
     const what = `${cmd} ${JSON.stringify(expected)}`
     const packet = await this.next(what)
@@ -167,14 +170,14 @@ export class TestClient {
     return packet as PacketOf<C>
   }
 
-  /** The next packets in any order; each must be a PUBLISH. */
+  /** Returns the next packets without checking their order. Each must be a PUBLISH. */
   async receivePublishes(count: number): Promise<Array<PacketOf<"publish">>> {
     const found: Array<PacketOf<"publish">> = []
     while (found.length < count) found.push(await this.receive("publish"))
     return found
   }
 
-  /** The next packets are exactly these bytes. */
+  /** Expects the next packets to be exactly these bytes. */
   async receiveBytes(...expected: ReadonlyArray<string | Uint8Array>): Promise<void> {
     let left = bytes(...expected)
     while (left.length > 0) {
@@ -186,7 +189,7 @@ export class TestClient {
     }
   }
 
-  /** The broker closes, and sends nothing before it does. */
+  /** Expects the broker to close the connection without another packet. */
   async expectClosed(): Promise<void> {
     await this.#until(() => this.#frames.length > 0 || this.#closed, "the broker to close the connection")
     const frame = this.#frames[0]
@@ -194,25 +197,31 @@ export class TestClient {
     this.#socket?.destroy()
   }
 
-  /** A refusal on an accepted connection: DISCONNECT with (one of) the reason codes for MQTT 5, then closed; closed at once for 3.x. */
+  /**
+   * Expects the broker to close an accepted connection. An MQTT 5 client must first get a DISCONNECT with one of the
+   * reason codes.
+   */
   async expectRefused(...reasonCodes: ReadonlyArray<number>): Promise<void> {
     if (this.version === 5) await this.#receiveRefusal("disconnect", reasonCodes)
     await this.expectClosed()
   }
 
-  /** A refused CONNECT: CONNACK with the reason code for MQTT 5, with the return code for 3.x (closed at once if undefined), then closed. */
+  /**
+   * Expects a CONNACK that refuses, and then the end of the connection. MQTT 5 gets one of `reasonCodes`, and MQTT 3.x
+   * gets `returnCode`. Without `returnCode`, MQTT 3.x must get no CONNACK.
+   */
   async expectConnectRefused(reasonCodes: number | ReadonlyArray<number>, returnCode?: number): Promise<void> {
     if (this.version === 5) await this.#receiveRefusal("connack", [reasonCodes].flat())
     else if (returnCode !== undefined) await this.receiveBytes(Buffer.of(0x20, 2, 0, returnCode))
     await this.expectClosed()
   }
 
-  /** Nothing is on its way: the answer to a PINGREQ is the next packet. */
+  /** Expects that no packet is on its way: sends PINGREQ, and PINGRESP must come next. */
   async expectNothing(): Promise<void> {
     await this.ping()
   }
 
-  /** Also a barrier: all that was sent before has been processed. */
+  /** When this resolves, the broker has processed all earlier packets of this client. */
   async ping(): Promise<void> {
     this.send("c0 00")
     await this.receiveBytes("d0 00")
@@ -223,7 +232,7 @@ export class TestClient {
     return this.#packetIdentifier
   }
 
-  /** SUBSCRIBE to one filter; resolves with its reason code. */
+  /** Subscribes to one filter and returns the reason code. */
   async subscribe(
     topic: string,
     qos: 0 | 1 | 2 = 0,
@@ -241,7 +250,7 @@ export class TestClient {
     return Number(suback.granted[0])
   }
 
-  /** PUBLISH and the whole handshake of its QoS; QoS 0 is followed by a ping, so that it has been processed. */
+  /** Publishes and completes the exchange. After QoS 0 it pings, to be sure that the broker has processed it. */
   async publish(
     topic: string,
     payload: string | Buffer = "",
@@ -269,7 +278,7 @@ export class TestClient {
     await this.receive("pubcomp", { messageId })
   }
 
-  /** Answers a PUBLISH that came in, with the whole handshake of its QoS. */
+  /** Acknowledges a received PUBLISH and completes its exchange. */
   async acknowledge(packet: PacketOf<"publish">): Promise<void> {
     const { messageId } = packet
     if (messageId === undefined) return
@@ -279,18 +288,18 @@ export class TestClient {
     this.send({ cmd: "pubcomp", messageId })
   }
 
-  /** DISCONNECT, and the broker has closed when this resolves: what it does with the session and the will is decided. */
+  /** Sends DISCONNECT and waits until the broker closes. By then it has decided about the session and the will. */
   async disconnect(packet: Partial<PacketOf<"disconnect">> = {}): Promise<void> {
     this.send({ cmd: "disconnect", ...packet })
     await this.expectClosed()
   }
 
-  /** No more bytes from this side; the other direction stays open. */
+  /** Stops sending. The client can still receive. */
   end(): void {
     this.#socket?.end()
   }
 
-  /** The network fails: no DISCONNECT, the TCP connection is gone. */
+  /** Closes the socket without a DISCONNECT, like a network failure. */
   drop(): void {
     this.#socket?.destroy()
   }

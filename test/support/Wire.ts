@@ -1,5 +1,6 @@
-// What carries the bytes of a TestClient: TCP, or with EMQTTD_TEST_TRANSPORT=tls TLS, with ws WebSocket frames in which packets are cut
-// and joined oddly, with wss both. Invariant: the bytes that come out are those of MQTT, in order, whatever the frames.
+// The transport of a TestClient. It is TCP unless EMQTTD_TEST_TRANSPORT is tls, ws or wss. Over WebSocket, packets are
+// cut and joined at odd places on purpose.
+// Invariant: the client gets only MQTT bytes, in order, however the frames are cut.
 import { connect, type Socket } from "node:net"
 import { connect as connectTls } from "node:tls"
 import type { ListenerSettings } from "../../src/config/Settings.ts"
@@ -12,12 +13,12 @@ const given = process.env["EMQTTD_TEST_TRANSPORT"] ?? "tcp"
 if (given !== "tcp" && given !== "tls" && given !== "ws" && given !== "wss") {
   throw new Error(`EMQTTD_TEST_TRANSPORT=${given}: there are tcp, tls, ws and wss`)
 }
-/** What the tests of this run go over. */
+/** The transport of this test run. */
 export const wireType: WireType = given
 
 const isEncrypted = (type: WireType): boolean => type === "tls" || type === "wss"
 
-/** What a listener of this run needs beside the defaults. */
+/** Returns the listener settings that the transport needs in addition to the defaults. */
 export const wireSettings = (type: WireType = wireType): Partial<ListenerSettings> => ({
   type,
   ...(isEncrypted(type)
@@ -27,13 +28,13 @@ export const wireSettings = (type: WireType = wireType): Partial<ListenerSetting
 
 export interface WireEvents {
   readonly data: (bytes: Buffer) => void
-  /** The other side has ended, in order or not; may come more than once. */
+  /** The other side has closed or the connection has failed. This may be called more than once. */
   readonly closed: () => void
 }
 
 export interface Wire {
   write(bytes: Uint8Array): void
-  /** No more bytes from this side. */
+  /** Stops sending. */
   end(): void
   destroy(): void
 }
@@ -68,7 +69,7 @@ export const upgradeRequest = (path = "/mqtt", headers: ReadonlyArray<string> = 
     ""
   ].join("\r\n")
 
-/** A frame of the server at the beginning of the bytes, if it is whole. */
+/** Returns the server's frame at the beginning of the bytes, or undefined if it is incomplete. */
 export const serverFrame = (bytes: Buffer): { opcode: number; payload: Buffer; size: number } | undefined => {
   const [first = 0, second = 0] = bytes
   const start = second === 126 ? 4 : second === 127 ? 10 : 2
@@ -76,12 +77,12 @@ export const serverFrame = (bytes: Buffer): { opcode: number; payload: Buffer; s
   const length = second === 126 ? bytes.readUInt16BE(2) : second === 127 ? Number(bytes.readBigUInt64BE(2)) : second
   const size = start + length
   if (bytes.length < size) return undefined
-  // Never masked, never in fragments, no reserved bits.
+  // The server must not mask or fragment frames, or set reserved bits.
   if (second >= 0x80 || (first & 0xf0) !== 0x80) throw new Error(`a frame that begins with ${first} ${second}`)
   return { opcode: first & 0xf, payload: bytes.subarray(start, size), size }
 }
 
-/** Fragments of a few odd lengths, with a Ping among them, in pieces that have nothing to do with either. */
+/** Cuts the bytes into fragments of odd lengths and adds a Ping. Returns pieces that ignore the ends of frames. */
 const oddly = (bytes: Uint8Array, turn: number): ReadonlyArray<Buffer> => {
   const cuts = [[bytes.length], [1, 1, 2], [3, 0, 7, 1], [5], [2, 90]][turn % 5] ?? []
   const frames: Array<Buffer> = []
@@ -98,14 +99,14 @@ const oddly = (bytes: Uint8Array, turn: number): ReadonlyArray<Buffer> => {
   return turn % 3 === 0 ? [all] : [all.subarray(0, middle), all.subarray(middle)]
 }
 
-/** A socket of whatever kind that is connected. */
+/** Makes a wire of any connected socket. */
 export const socketWire = (socket: Socket, events: WireEvents): Wire => {
   for (const event of ["error", "end", "close"]) socket.on(event, events.closed)
   socket.on("data", (chunk) => events.data(Buffer.from(chunk)))
   return socket
 }
 
-/** Resolves when bytes can be sent: over ws, once the upgrade is answered. */
+/** Resolves when bytes can be sent. Over WebSocket, that is after the answer to the upgrade. */
 export const openWire = async (port: number, events: WireEvents, type: WireType = wireType): Promise<Wire> => {
   const socket = await (isEncrypted(type) ? openTls(port) : openTcp(port))
   if (type === "tcp" || type === "tls") return socketWire(socket, events)

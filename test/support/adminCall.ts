@@ -4,7 +4,7 @@ import * as path from "node:path"
 import { requestHttpSocket } from "../../src/platform/HttpSocket.ts"
 import type { InnerBroker } from "./innerBroker.ts"
 
-/** `body`: as JSON. */
+/** `body` is sent as JSON. */
 export const adminCall = async ({ broker }: InnerBroker, method: string, url: string, body?: unknown) => {
   const socket = path.join(broker.services.settings.node.dataDir, "emqttd.sock")
   const sent = body === undefined

@@ -1,4 +1,4 @@
-// What an authenticator of the authentication chain is given, for tests of links: counters and a log that nobody reads unless asked for.
+// The parts that a test needs to make one authenticator. They include counters and a log, which the test may ignore.
 import type { AuthenticatorParts } from "../../src/access/authentication/AuthenticatorFactory.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"

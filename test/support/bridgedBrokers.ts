@@ -1,5 +1,5 @@
-// Several brokers of this process with bridges between them. `settle` waits until no message is on its way any more: they share one
-// thread, so a single look at all sessions is exact for QoS 1 and 2.
+// Runs several brokers in this process, with bridges between them. `settle` waits until no message is on its way. The
+// brokers share one thread, so one look at all sessions gives an exact answer for QoS 1 and 2.
 import { Effect } from "effect"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import type { BridgeSettings, BridgeTopic, Settings } from "../../src/config/Settings.ts"
@@ -9,7 +9,7 @@ import { type InnerBroker, startInnerBroker } from "./innerBroker.ts"
 import type { PacketOf, TestClient } from "./TestClient.ts"
 
 export interface Link {
-  /** The broker that has the bridge in its settings, and its peer: numbers from 0, or the address of another broker. */
+  /** The bridge is in the settings of broker `from`. Brokers are numbered from 0; the peer may also be an address. */
   readonly from: number
   readonly to: number | string
   readonly topics: ReadonlyArray<Partial<BridgeTopic>>
@@ -35,12 +35,12 @@ export class BridgedBrokers {
   readonly brokers: Array<InnerBroker> = []
   readonly ports: Array<number> = []
 
-  /** The next broker listens on this port, for others that have to know it before. */
+  /** Sets the port of the next broker, for programs that need the port before that broker starts. */
   reserve(port: number): void {
     this.ports.push(port)
   }
 
-  /** `before` runs when all brokers are there, and none has a bridge yet. */
+  /** `before` runs after all brokers have started and before they get their bridges. */
   async start(
     count: number,
     links: ReadonlyArray<Link>,
@@ -62,7 +62,7 @@ export class BridgedBrokers {
     await this.connect(links)
   }
 
-  /** Gives the brokers these bridges instead of those that they had. */
+  /** Replaces the bridges of all brokers. */
   async connect(links: ReadonlyArray<Link>): Promise<void> {
     for (const [from, { broker }] of this.brokers.entries()) {
       const bridges = links.flatMap(({ from: its, more = {}, to, topics }, index) => {
@@ -102,7 +102,7 @@ export class BridgedBrokers {
   }
 }
 
-/** What the client has got until the answer to a PINGREQ. */
+/** Sends PINGREQ and returns the messages that arrive before the answer. */
 export const publishesOf = async (client: TestClient): Promise<ReadonlyArray<PacketOf<"publish">>> => {
   const found: Array<PacketOf<"publish">> = []
   client.send("c0 00")

@@ -1,5 +1,6 @@
-// A real broker in this process for a test file, on a port that the system chooses; or, with EMQTTD_TEST_PORT, the broker that already
-// runs there (to try the tests against another one). One broker a file; client ids and topics are made unique, so tests do not meet.
+// Runs one real broker for a test file, in this process and on a free port. With EMQTTD_TEST_PORT, the tests use the
+// broker that already runs on that port, which may be another product. Client ids and topics are unique, so tests do
+// not disturb each other.
 
 import { Effect, Exit, Scope } from "effect"
 import { randomBytes } from "node:crypto"
@@ -16,10 +17,10 @@ export type Overrides = { readonly [K in keyof Settings]?: Partial<Settings[K]> 
 
 const externalPort = process.env["EMQTTD_TEST_PORT"]
 
-/** The suite runs against a broker that is not ours: tests of our own settings are skipped. */
+/** True if the tests run against an external broker. Tests that need our settings are then skipped. */
 export const isExternal = externalPort !== undefined
 
-/** Two files that run at once against one broker do not meet either. */
+/** Keeps names unique even if two test files use one broker at the same time. */
 const file = randomBytes(4).toString("hex")
 let counter = 0
 
@@ -45,7 +46,7 @@ export class TestBroker {
     this.#shutdown = broker.shutdown
   }
 
-  /** As SIGTERM does: clients are told, then the connections end. */
+  /** Stops like SIGTERM: the broker tells its clients, then closes their connections. */
   shutdown(): Promise<void> {
     return Effect.runPromise(this.#shutdown)
   }
@@ -69,7 +70,7 @@ export class TestBroker {
     return client.connect({ clientId: this.id(), ...options })
   }
 
-  /** Resolves once so many seconds have passed on the broker's own clock: as a will with that delay, not as a sleep here. */
+  /** Waits for this number of seconds on the broker's clock. It uses a delayed will and does not sleep. */
   async passed(seconds: number): Promise<void> {
     const topic = this.topic("/clock")
     const watcher = await this.connect(5)
@@ -83,7 +84,7 @@ export class TestBroker {
     await watcher.disconnect()
   }
 
-  /** A client id that no other test has; at most 23 characters of the set that every server must allow. */
+  /** Returns a unique client id. It has at most 23 characters, all of which every server must allow. */
   id(): string {
     return `c${file}x${(++counter).toString(36)}`
   }
@@ -110,7 +111,7 @@ const settingsWith = (overrides: Overrides, dataDir: string): Settings => {
   ) as unknown as Settings
 }
 
-/** The broker of a test file: started before its tests, stopped after them. */
+/** Starts a broker before the tests of a file, and stops it after them. */
 export const useBroker = (overrides: Overrides = {}): TestBroker => {
   const broker = new TestBroker()
   beforeAll(() => broker.start(overrides))

@@ -1,12 +1,12 @@
-// How the broker is run as a process: from source on the runtime of the tests, or the compiled file that EMQTTD_BINARY names
-// (`make test-binary`), by its path from the project's root.
+// The command that runs the broker as a process. It runs the source on the runtime of the tests, unless EMQTTD_BINARY
+// names an executable (`make test-binary`). That path is relative to the project's root.
 import * as path from "node:path"
 
 export const projectRoot = path.resolve(import.meta.dirname, "../..")
 
 const given = process.env["EMQTTD_BINARY"] ?? ""
 
-/** The compiled broker under test, if it is one that is tested. */
+/** The executable under test. Undefined: the tests run the source. */
 export const brokerBinary: string | undefined = given === "" ? undefined : path.resolve(projectRoot, given)
 
 export interface Program {
@@ -14,7 +14,7 @@ export interface Program {
   readonly args: ReadonlyArray<string>
 }
 
-/** A program of ours, by its path from the project's root, on the runtime that runs the tests. */
+/** Returns the command that runs `file` on the runtime of the tests. The path is relative to the project's root. */
 export const sourceProgram = (file: string): Program => ({
   command: process.execPath,
   args: [

@@ -1,5 +1,5 @@
-// A small notation for exact bytes, so that a test shows what is on the wire: hex digits, 'text' as raw ASCII, "text" as an MQTT
-// string with its two length bytes, and frame() to put the fixed header with its remaining length in front.
+// A notation for exact bytes, so that a test shows what is on the wire. Hex digits are bytes, 'text' is raw ASCII, and
+// "text" is an MQTT string with its two length bytes. `frame` adds the fixed header with the remaining length.
 
 const token = /\s+|"([^"]*)"|'([^']*)'|((?:[0-9a-fA-F]{2})+)/y
 
@@ -36,7 +36,7 @@ export const variableByteInteger = (value: number): Buffer => {
   return Buffer.from(out)
 }
 
-/** A whole packet: the header byte, the remaining length as it should be, the body. */
+/** Makes a packet of the header byte, the correct remaining length and the body. */
 export const frame = (header: number, ...body: ReadonlyArray<string | number | Uint8Array>): Buffer => {
   const content = bytes(...body)
   return Buffer.concat([Buffer.of(header), variableByteInteger(content.length), content])

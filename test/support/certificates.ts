@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join, resolve } from "node:path"
 
-/** The reason to skip; undefined: openssl is there. */
+/** The reason to skip the tests, if openssl is not installed. */
 export const opensslMissing: string | undefined = spawnSync("openssl", ["version"]).error === undefined
   ? undefined
   : "openssl not found"
@@ -14,7 +14,7 @@ export type CertificateName = "ca" | "server" | "other" | "client" | "revoked" |
 export class Certificates {
   readonly folder = mkdtempSync(join(tmpdir(), "emqttd-ca-"))
 
-  /** `name`: of the authority. */
+  /** `name` is the name of the certificate authority. */
   constructor(name = "Test CA") {
     const script = resolve(import.meta.dirname, "../../scripts/test-ca.sh")
     const made = spawnSync("sh", [script, this.folder, name])
@@ -30,7 +30,7 @@ export class Certificates {
     return readFileSync(this.file(name), "utf8")
   }
 
-  /** For localhost, by the same authority. It has expired. */
+  /** Returns an expired certificate for localhost from the same authority. */
   expired(): { readonly certificate: string; readonly key: string } {
     const openssl = (...args: ReadonlyArray<string>): void => {
       const { status, stderr } = spawnSync("openssl", args, { cwd: this.folder, encoding: "utf8" })

@@ -1,7 +1,7 @@
 // How the cost of some code grows with its input. Both sizes run in turn in the same process, and the cheapest of several runs counts, so a
 // busy machine changes little. Callers leave a wide margin.
 
-/** Microseconds of the processor. Time on the clock would count the other processes too. */
+/** Returns CPU time in microseconds. Elapsed time would include other processes. */
 const costOf = (run: () => void): number => {
   const before = process.cpuUsage()
   run()
@@ -11,7 +11,7 @@ const costOf = (run: () => void): number => {
 
 const rounds = 7
 
-/** How many times as much `large` costs as `small`. */
+/** Returns the cost of `large` divided by the cost of `small`. */
 export const costRatio = (small: () => void, large: () => void): number => {
   let [least, most] = [Infinity, Infinity]
   for (let round = 0; round < rounds; round++) {

@@ -1,10 +1,10 @@
-// Bytes that count how often they are looked at, so that a test can hold a parser to a cost that grows with its input and no faster.
-// Invariant: each byte that is read by its index or lies in a range that a method of Buffer goes over is one step.
+// Counts how often a parser reads bytes, so that a test can check that its cost is linear.
+// Invariant: reading a byte by its index is one step. A method of Buffer takes one step for each byte of its range.
 
 export class Steps {
   taken = 0
 
-  /** A view of the bytes for the parser. Buffers that it cuts out of them count too. */
+  /** Returns a view that counts reads. Parts that the parser cuts out of it count too. */
   of(bytes: Buffer): Buffer {
     return new Proxy(bytes, {
       get: (target, key) => {
@@ -32,7 +32,7 @@ export class Steps {
   }
 }
 
-/** Fails unless twice the input costs at most 2.2 times the steps. `steps`: what an input of this size costs. */
+/** Fails if twice the input takes more than 2.2 times the steps. `steps` returns the cost for a given size. */
 export const growsNoFaster = (size: number, steps: (size: number) => number): void => {
   const [once, twice] = [steps(size), steps(2 * size)]
   if (once < size) throw new Error(`${once} steps for an input of ${size}: they are not counted`)

@@ -1,5 +1,5 @@
-// A broker that is stopped and started again on what it has stored, in this process. `crash` starts the next one on a copy of the files
-// as they are at that moment, which is what a kill -9 leaves; `restart` stops in order first. Clients of the one before are dropped.
+// Runs a broker in this process and starts it again on its stored data. `restart` shuts it down first. `crash` uses a
+// copy of the files at that moment, as kill -9 would leave them. Both drop the clients of the old broker.
 import { Effect, Exit, Logger, Scope } from "effect"
 import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -45,7 +45,7 @@ export class DurableBroker {
     return this
   }
 
-  /** The store as it is now is what the next broker begins with. */
+  /** Starts a new broker on a copy of the store as it is now. */
   async crash(): Promise<void> {
     const old = this.#folder
     const copy = this.#newFolder()
@@ -72,7 +72,7 @@ export class DurableBroker {
     return client.connect(options)
   }
 
-  /** A session that outlives its connection. */
+  /** Connects a client whose session outlives its connection. */
   durable(version: Version, clientId: string, options: ConnectOptions = {}): Promise<TestClient> {
     const properties = version === 5 ? { properties: { sessionExpiryInterval: 1000, ...options.properties } } : {}
     return this.connect(version, { clientId, clean: false, ...options, ...properties })

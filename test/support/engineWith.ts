@@ -1,4 +1,4 @@
-// An engine of which a test answers some questions itself.
+// Wraps a store engine, so that a test can replace some of its methods.
 import type { Engine } from "../../src/store/Engine.ts"
 
 export const engineWith = (engine: Engine, own: Partial<Engine>): Engine => {

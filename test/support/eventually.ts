@@ -1,4 +1,4 @@
-// Waits until something holds that no event tells, such as a figure of a broker that changes once a second.
+// Polls a condition for which there is no event, such as a figure that the broker updates once a second.
 
 const patienceMillis = 60_000
 

@@ -1,14 +1,13 @@
-// Ports for programs that cannot say which port the system chose for them. The system gives ports above `highest` to
-// outgoing connections and to servers that ask for any port, so it never takes one of these. Until the tests end, a UDP
-// socket on the same number keeps the port for this process. Nobody else uses UDP there, and tests in other processes
-// see it. A broker can therefore stop and start again on its port.
+// Finds free ports for programs that cannot report a port chosen by the system. The system itself only chooses ports
+// above `highest`, so it never takes one of these. A UDP socket with the same number reserves each port until the tests
+// end, and other test processes respect that. So a broker can stop and start again on its port.
 import { createSocket, type Socket } from "node:dgram"
 import { createServer } from "node:net"
 
 const lowest = 10_000
 const highest = 32_000
 
-/** Returns null if another process of tests has the port. */
+/** Returns null if another test process has reserved the port. */
 const reserve = (port: number): Promise<Socket | null> =>
   new Promise((resolve) => {
     const socket = createSocket("udp4")
@@ -29,7 +28,7 @@ const isUnused = (port: number): Promise<boolean> =>
     tried.listen(port, "127.0.0.1", () => tried.close(() => resolve(true)))
   })
 
-/** The first of `count` free ports that follow each other. */
+/** Returns the first of `count` consecutive free ports. */
 export const freePort = async (count = 1): Promise<number> => {
   for (;;) {
     const first = lowest + Math.floor(Math.random() * (highest - lowest - count))

@@ -1,4 +1,5 @@
-// A broker whose inside a test may look at and break: for defects, counters and the tree. Tests of what clients see use broker.ts.
+// Runs a broker whose internals a test may read and break: for tests of defects, counters and the supervision tree.
+// Tests of what clients see use broker.ts.
 import { Effect, Exit, Logger, References, Scope } from "effect"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -12,13 +13,13 @@ import { wireSettings } from "./Wire.ts"
 
 export interface InnerBroker {
   readonly broker: Broker
-  /** What the operator reads: the message and its fields as JSON. */
+  /** The log. Each line has the message, then its fields as JSON. */
   readonly lines: ReadonlyArray<string>
   readonly connect: (version: Version, options?: ConnectOptions) => Promise<TestClient>
   readonly open: (version?: Version) => Promise<TestClient>
   readonly session: (clientId: string) => Session
   readonly connection: (clientId: string) => Connection
-  /** Ends the broker and leaves its data directory. */
+  /** Stops the broker but keeps its data directory. */
   readonly end: () => Promise<void>
   readonly stop: () => Promise<void>
 }
@@ -31,7 +32,7 @@ export const startInnerBroker = async (
   const settings = change({
     ...defaultSettings,
     http: { ...defaultSettings.http, enabled: false },
-    log: { ...defaultSettings.log, level: "trace" }, // to where the test listens
+    log: { ...defaultSettings.log, level: "trace" }, // `lines` gets all levels
     node: { ...defaultSettings.node, dataDir },
     listeners: [{ ...defaultListener, ...wireSettings(), address: "127.0.0.1", port: 0 }]
   })

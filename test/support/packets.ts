@@ -1,4 +1,4 @@
-// Packets byte by byte, right unless a test says otherwise, for what mqtt-packet would refuse to write.
+// Builds packets byte by byte, including those that mqtt-packet refuses to write. They are valid by default.
 
 import { bytes, frame, properties, text } from "./bytes.ts"
 import type { Version } from "./TestClient.ts"
@@ -7,7 +7,7 @@ type Part = string | number | Uint8Array
 
 const uint16 = (value: number): Buffer => Buffer.of(value >> 8, value & 0xff)
 
-/** Properties where the version has them, else nothing. */
+/** Returns the properties for MQTT 5, and no bytes for older versions. */
 export const props = (version: Version, ...parts: ReadonlyArray<Part>): Buffer =>
   version === 5 ? properties(...parts) : Buffer.alloc(0)
 
@@ -19,7 +19,7 @@ export const connectBytes = (version: Version, options: {
   readonly keepAlive?: number
   readonly properties?: ReadonlyArray<Part>
   readonly clientId?: string | Uint8Array
-  /** what follows the client identifier */
+  /** The bytes after the client id. */
   readonly rest?: ReadonlyArray<Part>
 } = {}): Buffer =>
   frame(
@@ -33,7 +33,7 @@ export const connectBytes = (version: Version, options: {
     ...options.rest ?? []
   )
 
-/** `header` 0x30 to 0x3f; the packet identifier is left out when undefined. */
+/** `header` is 0x30 to 0x3f. Without `messageId` the packet has no packet identifier. */
 export const publishBytes = (version: Version, header: number, topic: string | Uint8Array, options: {
   readonly messageId?: number
   readonly properties?: ReadonlyArray<Part>
@@ -53,7 +53,7 @@ export const subscribeBytes = (version: Version, filter: string | Uint8Array, op
   readonly messageId?: number
   readonly properties?: ReadonlyArray<Part>
   readonly qos?: 0 | 1 | 2
-  /** the whole byte of the subscription options, in place of `qos` */
+  /** The whole byte of the subscription options. It replaces `qos`. */
   readonly option?: number
 } = {}): Buffer =>
   frame(

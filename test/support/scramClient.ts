@@ -1,4 +1,4 @@
-// The client's end of SCRAM (RFC 5802), written apart from the server's: what a test sends, right or wrong.
+// The client side of SCRAM (RFC 5802), independent of the server's code. Tests use it for valid and invalid messages.
 import { createHash, createHmac, pbkdf2Sync } from "node:crypto"
 
 const hashes = {
@@ -9,7 +9,7 @@ const hashes = {
 
 export type Mechanism = keyof typeof hashes
 
-/** The last message, over the bare first one and the server's. */
+/** Computes the client's final message from its bare first message and the server's first message. */
 export const clientFinal = (
   mechanism: Mechanism,
   password: string,

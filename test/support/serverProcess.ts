@@ -1,11 +1,11 @@
-// The processes of servers that tests start: where a program is, when its socket takes connections, when it has ended.
+// For tests that start servers: finds the program, waits until its socket accepts connections, and waits for its end.
 import type { ChildProcess } from "node:child_process"
 import * as fs from "node:fs"
 import * as net from "node:net"
 import * as path from "node:path"
 import { setTimeout as delay } from "node:timers/promises"
 
-/** Of PATH, and where Debian keeps servers. */
+/** Searches PATH and the directories in which Debian installs servers. */
 export const programAt = (name: string): string | undefined =>
   [...(process.env["PATH"] ?? "").split(path.delimiter), "/usr/sbin", "/sbin"]
     .map((folder) => path.join(folder, name))
@@ -21,7 +21,7 @@ const connects = (socket: string): Promise<boolean> =>
     tried.once("error", () => resolve(false))
   })
 
-/** Rejects when the process ends before. */
+/** Waits until the socket accepts connections. Rejects if the process ends first. */
 export const untilSocket = async (server: ChildProcess, socket: string): Promise<void> => {
   while (!await connects(socket)) {
     if (server.exitCode !== null || server.signalCode !== null) {
@@ -38,7 +38,7 @@ export const ended = async (server: ChildProcess | undefined, signal: NodeJS.Sig
   await exit
 }
 
-/** What a server shows, and whose it is. */
+/** The certificate of a server, its key and its authority. */
 export interface ServerCertificates {
   readonly ca: string
   readonly cert: string

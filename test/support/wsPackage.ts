@@ -1,5 +1,5 @@
-// The parts of the npm package `ws` (it comes with MQTT.js) that tests use as an oracle. By their files: on Bun the name alone is a
-// built-in of its own.
+// The parts of the npm package `ws` that tests compare our code with. The package comes with MQTT.js. They are loaded
+// by file name, because on Bun "ws" names a built-in module.
 import { createRequire } from "node:module"
 import type { Writable } from "node:stream"
 
