@@ -1,5 +1,5 @@
-// For clients that are bridges of other brokers: their packets have the mark of the message, by which brokers recognise
-// copies (publish/BridgeMarks.ts). Below a mount point, the topics are shortened as for any client.
+// Prepares packets for clients that are bridges of other brokers. Each packet has the mark of its message, by which
+// brokers recognise copies (publish/BridgeMarks.ts). A mount point is removed from topics, as for any client.
 import type { Message } from "../mqtt/Message.ts"
 import type { Translation } from "../session/Translation.ts"
 

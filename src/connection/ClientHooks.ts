@@ -1,5 +1,5 @@
-// What a connection asks before it lets a client in, or gives it subscriptions: the plugins of this node
-// (plugin/ClientJudge.ts).
+// A connection calls these hooks before it accepts a client or grants subscriptions. The plugins of this node implement
+// them (plugin/ClientJudge.ts).
 import type { Subject } from "../access/rules/Rule.ts"
 import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import type { Refusal } from "./Refusal.ts"

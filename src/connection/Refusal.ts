@@ -1,8 +1,8 @@
-// Why a client is turned away.
+// The reason why the broker refuses a client.
 
 export interface Refusal {
   readonly reasonCode: number
-  /** For the log. MQTT 5 clients are told the same, unless `told` is there. */
+  /** For the log. MQTT 5 clients get the same text, unless `told` is set. */
   readonly reason: string
   readonly told?: string
 }

@@ -1,6 +1,6 @@
 // Limits a rate but allows bursts. The bucket fills evenly up to its capacity, and each action takes tokens from it.
-// Plain numbers without a timer. Invariant: in any period, at most the capacity plus the new tokens of that period are
-// taken, plus the debt of one call.
+// Plain numbers without a timer.
+// Invariant: the tokens taken in a period never exceed this sum: the capacity, the refill, and the debt of one call.
 
 /**
  * The longest clock tick, in seconds. A waiting client is woken at a tick, so the bucket must have room for the tokens

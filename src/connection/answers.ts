@@ -1,5 +1,5 @@
-// The answers to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts where they
-// would be larger than the client takes. Plain functions.
+// The answers to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts if they
+// would exceed the client's Maximum Packet Size. Plain functions.
 import type { Settings } from "../config/Settings.ts"
 import { connectVersion } from "../mqtt/decodeConnect.ts"
 import { type Connack, encodeConnack, encodeDisconnect, encodeSuback, encodeUnsuback } from "../mqtt/encodeControl.ts"
@@ -21,7 +21,7 @@ interface Accepted {
   readonly enhanced: Pick<EnhancedAuth, "method" | "lastData"> | null
 }
 
-/** The CONNACK that accepts a client. It says what differs from what the client has asked for or would assume. */
+/** The CONNACK that accepts a client. It has only values that differ from the client's request or from the defaults. */
 export const acceptance = (
   { connection }: Settings,
   { clientId, connect, enhanced, expiryMillis, keepAliveSeconds }: Accepted,
@@ -105,8 +105,8 @@ export const fittingDisconnect = (
 }
 
 /**
- * `connection.server_reference` for a client that this server has no room or time for. Undefined: the client is told no
- * other server.
+ * Returns `connection.server_reference` if this server is busy, unavailable or stopping. Undefined: the client is not
+ * redirected.
  */
 export const serverReferenceOf = ({ connection }: Settings, reasonCode: number): string | undefined =>
   sentElsewhere.has(reasonCode) && connection.serverReference !== "" ? connection.serverReference : undefined

@@ -33,7 +33,7 @@ export interface ListenerOptions {
   readonly closedBecause: () => Refusal | undefined
 }
 
-/** The broker closes the socket of a disconnected client if the client has not done so after this time, in ms. */
+/** A disconnected client has this time to close its socket, in ms. Then the broker closes it. */
 const closingMillis = 500
 
 export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle<Connection> {

@@ -10,7 +10,7 @@ const day = 86_400_000
 /** The warnings begin this number of days before the expiry. */
 export const warningDays = 7
 
-/** The end of a certificate or revocation list. */
+/** The expiry of a certificate or revocation list. */
 export interface Expiry {
   /** The key of its setting. */
   readonly setting: "certificate" | "sni_certificates" | "crl"
@@ -20,7 +20,7 @@ export interface Expiry {
   readonly at: number
 }
 
-/** With the table of the settings, such as "listeners.tls". */
+/** Also names the table of the settings, such as "listeners.tls". */
 export interface TableExpiry extends Expiry {
   readonly table: string
 }

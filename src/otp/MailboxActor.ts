@@ -107,8 +107,8 @@ export abstract class MailboxActor<M> extends Actor {
   }
 
   /**
-   * After a crash, calls whose message was taken get no answer and fail. The next life can still answer messages in the
-   * mailbox.
+   * After a crash, calls fail if the actor had already taken their message. The restarted actor can still answer
+   * messages in the mailbox.
    */
   override crash(defect: unknown): void {
     this.failCalls(new Set(this.mailbox.peekAll()))

@@ -215,7 +215,7 @@ export const requestHttpSocket = (
     return Effect.sync(() => outgoing.destroy())
   })
 
-/** The body of an answer that goes on. If its reader cancels it, the connection closes. */
+/** The body of a streamed answer. If its reader cancels it, the connection closes. */
 const partsOf = (incoming: IncomingMessage): ReadableStream<Uint8Array> => {
   const parts = incoming[Symbol.asyncIterator]()
   return new ReadableStream<Uint8Array>({

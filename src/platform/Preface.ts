@@ -57,8 +57,8 @@ const isLoopback = (address: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/i.
 
 /**
  * Returns the client address to use, or undefined to use the address of the socket. A loopback address must only stand
- * for a client on this machine. So it is not used if a local proxy does not know its client, or if the client is on the
- * machine of a remote proxy.
+ * for a client on this machine. So two kinds of clients get no loopback address: unknown clients of a local proxy, and
+ * clients on the machine of a remote proxy.
  */
 const clientOf = ({ client }: PrefaceRead, proxyAddress: string): NamedClient | undefined => {
   if (client === "unknown") return isLoopback(proxyAddress) ? { address: unknownAddress, port: 0 } : undefined

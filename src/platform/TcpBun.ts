@@ -168,8 +168,8 @@ const bunSocketBelow = <S>(socket: NodeSocket): Socket<BunSocket<S> | undefined>
 }
 
 /**
- * Connects an open socket of node:net or node:tls to the handlers, as `accept` in TcpNode.ts does, but without its
- * streams: a read and a write then cost half as much. Returns false, and changes nothing, if this is not Bun.
+ * Connects an open socket of node:net or node:tls to the handlers, like `accept` in TcpNode.ts. It bypasses the
+ * streams, which halves the cost of a read and a write. Returns false, and changes nothing, if this is not Bun.
  */
 export const acceptOnBun = <S>(
   socket: NodeSocket,

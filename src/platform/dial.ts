@@ -23,7 +23,7 @@ export interface PeerPlace {
   readonly address: string
   readonly timeoutMillis: number
   /**
-   * PEM texts. `ca` undefined = the authorities of the system. A place that uses the same object again connects faster.
+   * PEM texts. `ca` undefined = the authorities of the system. Passing the same object again makes connecting faster.
    */
   readonly tls: DialTls
 }

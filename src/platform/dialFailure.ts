@@ -31,7 +31,7 @@ export const certificateRequired = "the peer requires a client certificate"
 
 const rejectsCertificate = "the peer rejects the client certificate"
 
-/** By the name of the alert or error in OpenSSL, without the version in front of it. */
+/** The key is OpenSSL's name of the alert or error, without the version prefix. */
 const tlsReasons: ReadonlyMap<string, string> = new Map([
   ["CERTIFICATE_REQUIRED", certificateRequired],
   ["HANDSHAKE_FAILURE", "the peer refuses the TLS handshake. Perhaps it requires a client certificate"],
@@ -53,8 +53,8 @@ const tlsReasons: ReadonlyMap<string, string> = new Map([
 export const codeOf = (error: Error): string => "code" in error && typeof error.code === "string" ? error.code : ""
 
 /**
- * The name of a TLS error, such as CERTIFICATE_REQUIRED. The runtime has it in the code (ERR_SSL_TLSV13_ALERT_…), or, on
- * an open connection of Bun, in a line of OpenSSL.
+ * Returns the name of a TLS error, such as CERTIFICATE_REQUIRED. It is usually part of the code
+ * (ERR_SSL_TLSV13_ALERT_…). For an open connection, Bun has it in an error line of OpenSSL.
  */
 const tlsNameOf = (error: Error): string | undefined => {
   const name = /^ERR_SSL_(\w+)$/.exec(codeOf(error))?.[1] ??
@@ -62,7 +62,7 @@ const tlsNameOf = (error: Error): string | undefined => {
   return name?.replace(/^(?:TLSV1|TLSV13|SSLV3)_ALERT_/, "")
 }
 
-/** Why an open connection ended, or an attempt to open one. */
+/** Returns why a connection ended or could not be opened. */
 export const connectionReason = (error: Error): string => {
   const name = tlsNameOf(error)
   if (name !== undefined) return tlsReasons.get(name) ?? `TLS: ${name.toLowerCase().replaceAll("_", " ")}`

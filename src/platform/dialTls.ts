@@ -1,6 +1,5 @@
 /**
- * The side of TLS that connects to the peer of a bridge: what it sends, whom it trusts, and what it says about a
- * certificate that it does not accept.
+ * The TLS client of a bridge. It sends its certificate, checks that of the peer, and explains a rejection.
  * Invariant: no byte of MQTT is sent before `untrusted` has accepted the peer.
  */
 import { Effect, Result } from "effect"
@@ -22,7 +21,7 @@ export interface DialTls {
   readonly verifyName: boolean
 }
 
-/** The certificate of a peer, for people. */
+/** The certificate of a peer in readable form. */
 export interface SeenCertificate {
   /** The DNS names and IP addresses that it is for. */
   readonly names: ReadonlyArray<string>
@@ -86,7 +85,7 @@ export const connectTls = (host: string, port: number, options: DialTls): tls.TL
     // An IP address is no server name (RFC 6066).
     ...(isIP(name) === 0 ? { servername: name } : {}),
     ...(options.alpn.length === 0 ? {} : { ALPNProtocols: [...options.alpn] }),
-    // `untrusted` rejects the certificate, because only then it can still be read for the reason.
+    // `untrusted` rejects a bad certificate later. If the runtime did it, we could not read the certificate to say why.
     rejectUnauthorized: false,
     checkServerIdentity: (_, certificate) => options.verifyName ? tls.checkServerIdentity(name, certificate) : undefined
   })
@@ -107,7 +106,7 @@ export const seenCertificate = (socket: tls.TLSSocket): SeenCertificate | undefi
 }
 
 const shownNames = 5
-/** For people. */
+/** Formats the names for a message. */
 export const listedNames = (names: ReadonlyArray<string>): string => {
   const more = names.length - shownNames
   return names.length === 0 ? "no host" : names.slice(0, shownNames).join(", ") + (more > 0 ? ` and ${more} more` : "")
@@ -162,7 +161,7 @@ export const untrusted = (socket: tls.TLSSocket, name: string): DialFailure | un
   if (socket.authorized) return undefined
   const seen = seenCertificate(socket)
   if (seen === undefined) return { step: "tls", code: "", reason: "the peer has no certificate" }
-  // The types say that the error is an Error. It is the code.
+  // The types declare an Error, but the value is the error code.
   const code = faultCode(socket.authorizationError, seen)
   return { step: "tls", code, reason: certificateReason(code, seen, name) }
 }

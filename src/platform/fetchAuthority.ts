@@ -20,7 +20,7 @@ interface DenoHttp {
 
 const denoOf = (world: object): DenoHttp | undefined =>
   "Deno" in world && typeof world.Deno === "object" && world.Deno !== null && "createHttpClient" in world.Deno
-    ? world.Deno as DenoHttp // Deno's own, of which the types are not loaded here
+    ? world.Deno as DenoHttp // Deno's types are not loaded here.
     : undefined
 
 export interface Trusting {
@@ -45,7 +45,7 @@ const withoutProxy = <A>({ env }: DenoHttp, make: () => A): A => {
   }
 }
 
-/** What the server gets to see, in PEM. */
+/** The client certificate and its key, in PEM. */
 export interface OwnCertificate {
   readonly cert: string
   readonly key: string

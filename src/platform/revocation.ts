@@ -76,7 +76,7 @@ export const listExpiries = (
     return Number.isNaN(at) ? [] : [{ authority: nameOf(der, issuer), at }]
   })
 
-/** Takes some milliseconds. Then other work runs, because a list may have a million entries. */
+/** Reading this many entries takes some milliseconds. Then other work runs, because a list may have a million. */
 const entriesAtATime = 5_000
 
 /** The marks of all certificates in the lists of `pem`. */

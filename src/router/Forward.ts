@@ -9,10 +9,7 @@ export interface ForwardWaiter {
 export class Forward {
   /** How many nodes have not answered yet. */
   open = 0
-  /**
-   * This node has stored the message for a node that did not answer. The value is the batch of the journal that has it;
-   * 0: none has.
-   */
+  /** The batch of the journal that stores the message for a node that did not answer. 0: there is none. */
   batch = 0
   private waiter: ForwardWaiter | undefined
 

@@ -48,8 +48,8 @@ export interface Marks {
   /** Called before a message without a mark goes to a bridge. */
   mark(message: Message): void
   /**
-   * A message has come with a mark, and nothing refuses it any more. Returns false if it was in this broker before.
-   * `batch` is the batch of the journal that will have the message.
+   * Called for a message with a mark, after it has passed all other checks. Returns false if it was in this broker
+   * before. `batch` is the batch of the journal that will have the message.
    */
   enter(message: Message, batch: number): boolean
   /**
@@ -58,8 +58,8 @@ export interface Marks {
    */
   enterFromNode(message: Message): boolean
   /**
-   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that copies over two of them
-   * have the same mark. Null: there are not two bridges.
+   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that copies over two of
+   * them have the same mark. Null: there are fewer than two bridges.
    */
   concernsOthers: ((topic: string) => boolean) | null
   /** The acknowledgement of a copy waits for this batch, because the first instance may not be stored yet. */
@@ -109,8 +109,8 @@ export class Router extends MailboxActor<Request> {
   private table: RouteTable
   private readonly options: RouterOptions
   /**
-   * Subscribers that are no sessions, such as event streams. They add themselves before they subscribe, because the
-   * router makes a new table of them after a crash.
+   * Subscribers other than sessions, such as event streams. They add themselves here before they subscribe, so that the
+   * router can rebuild its table after a crash.
    */
   readonly others = new Map<Subscriber, ReadonlyArray<Subscription>>()
   /** The subscribers on other nodes. */
@@ -165,8 +165,9 @@ export class Router extends MailboxActor<Request> {
   }
 
   /**
-   * Returns the subscribers of a topic. If the table throws, the router makes a new one at once. If that one throws
-   * too, or is only a short while old, so does this method: then the error reaches only the publisher on this topic.
+   * Returns the subscribers of a topic. If the table throws, the router makes a new one at once. This method throws if
+   * the new table fails too, or if the last rebuild was only a moment ago. The error then reaches only the publisher on
+   * this topic.
    */
   match(topicName: TopicName): Matches {
     try {

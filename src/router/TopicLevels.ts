@@ -3,7 +3,7 @@
 
 export const slash = 47
 
-/** Clients choose the filters. The secret seed prevents that they choose many levels with the same hash. */
+/** The seed is secret, so clients cannot choose filters with many levels of the same hash. */
 const seed = (Math.random() * 0x40000000) | 0
 
 /** The hash has 30 bits, so that both JavaScript engines keep it as a small integer. */

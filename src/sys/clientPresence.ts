@@ -56,7 +56,7 @@ export class ClientPresence implements Presence {
     const { prefix, publish, qos, router } = this.options
     const topic = presenceTopic(prefix, clientId, event)
     if (topic === undefined) return
-    // The table of known topics is for topics that are used more than once.
+    // This topic is rarely used again, so it stays out of the table of known topics.
     const name = new TopicName(topic, levelsOf(topic))
     if (!router.concerns(name) && publish.hooks.messages?.wants(name) !== true) return
     this.queue.push(Message.make({

@@ -1,7 +1,7 @@
 // The authentication chain: asks its authenticators in their order who a client is, until one allows or denies. A
 // reload makes a new chain that replaces this one.
 // Invariants: if no authenticator needs time, the answer is returned at once. A client that no authenticator allows is
-// refused. An authenticator that fails, throws or takes too long has allowed nobody.
+// refused. A failure, an exception or a time-out never counts as an allow.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -41,7 +41,7 @@ export interface AuthenticationOptions extends
     | "refusalTtlMillis"
     | "failuresRemembered"
   > {
-  /** Says why a client that no authenticator knows is refused. Names the settings to look at. */
+  /** Explains why an unknown client is refused, and names the settings to check. */
   readonly unknownClientReason: (credentials: Credentials) => string
   readonly counters: Counters
   readonly log: EventLog

@@ -1,6 +1,5 @@
 // An authenticator is one step of the authentication chain. It is asked who a client is, and answers allow, deny or
-// ignore. The folder `authenticators` has a file for each type. An authenticator that fails or does not answer in time
-// has allowed nobody.
+// ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
 import type { RuleFile } from "../rules/Rule.ts"
 
@@ -97,8 +96,8 @@ export interface Authenticator {
   /** Answers at once, or with an Effect if it takes time. Never throws. */
   check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure>
   /**
-   * Asked after a reload: says at once, without the password, whether a client that this type of authenticator let in
-   * may stay with the same rights. An authenticator that cannot tell leaves it out, and its clients stay.
+   * Called after a reload for each client that this type of authenticator has allowed. Returns true if the client may
+   * stay with the same rights. It must answer at once, without the password. Without this method, all clients stay.
    */
   stillAllows?(who: AdmittedClient): boolean
 }

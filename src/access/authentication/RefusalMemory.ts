@@ -1,6 +1,7 @@
-// Remembers for a short time refusals that needed a hash or a request. If a client repeats the same wrong password, it
-// is refused without them. Each Authentication has its own, so a reload starts with none. Invariants: a repetition does
-// not prolong a refusal, so corrected settings work soon. The number of entries is bounded, and the oldest goes first.
+// Briefly remembers refusals that needed a hash or a request. If a client repeats the same wrong password, the broker
+// refuses it without that work. Each Authentication has its own, so a reload starts with none.
+// Invariants: a repetition does not prolong a refusal, so corrected settings work soon. The number of entries is
+// bounded, and the oldest goes first.
 import type { Verdict } from "./Authenticator.ts"
 
 export class RefusalMemory {

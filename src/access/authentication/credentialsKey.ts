@@ -1,6 +1,6 @@
-// Makes one short key from everything that a client says about itself and the listener knows about it, including the
-// password, so an answer can be found again.
-// Invariant: nobody can get the password from the key, not even by guessing, because it is keyed with a secret of this
+// Makes a short key under which the answer for a client can be cached. The key covers all that the client claims,
+// including the password, and all that the listener knows about it.
+// Invariant: the key does not reveal the password, not even by guessing, because it depends on a secret of this
 // process.
 import { createHmac, randomBytes } from "node:crypto"
 import type { Credentials } from "./Authenticator.ts"

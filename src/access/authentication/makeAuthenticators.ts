@@ -99,7 +99,7 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
   }
 )
 
-/** Makes those of `authentication.links`. */
+/** Makes the authenticators of `authentication.links`. */
 export const makeAuthenticators = (settings: Settings, parts: AuthenticatorParts) =>
   Effect.map(makeAllAuthenticators(settings, parts), ({ common }) => common)
 
@@ -120,8 +120,8 @@ export const checkAuthenticators = (settings: Settings) => {
 }
 
 /**
- * Says for the operator why a client was refused that no authenticator knew. `listener` is given if it has
- * authenticators of its own.
+ * Explains to the operator why an unknown client was refused. `listener` is set if the listener has its own
+ * authenticators.
  */
 export const unknownClientReason = ({ access, authentication, listeners }: Settings, listener?: string) => {
   const setting = listener === undefined ? "authentication.links" : `listeners.${listener}.authentication`

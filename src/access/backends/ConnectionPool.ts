@@ -1,8 +1,8 @@
 // The connections to one database, with limits for their number, for the requests that wait and for the time of an
 // answer, and with a breaker.
 // Invariants: a connection that failed is never used again. Requests change nothing in the database, so a request that
-// met a closed connection is repeated once on a new one. A database that is away causes one log line, and one when it
-// is back.
+// met a closed connection is repeated once on a new one. The log gets one line when a database becomes unreachable, and
+// one when it is back.
 import { Effect, Exit, Fiber, Scope, Semaphore } from "effect"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { Breaker } from "../http/Breaker.ts"

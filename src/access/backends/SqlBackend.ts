@@ -88,8 +88,8 @@ export class SqlBackend implements Backend {
       this.pool.use((connection) => connection.query(template.sql, given, this.maxRules + 1))
     return Effect.mapError(
       Effect.catchIf(query(parameters), ({ isBadValue }) => isBadValue === true, (failure) =>
-        // A client id that is no number cannot be in a column of numbers, so the query is repeated without it. The
-        // server names the bad value only in its message, so each value is left out in turn.
+        // A numeric column cannot match a client id that is not a number. So the query is repeated without that value.
+        // The server names the bad value only in its message, so each value is left out in turn.
         Effect.firstSuccessOf([
           ...parameters.flatMap((value, index) => value === null ? [] : [query(parameters.with(index, null))]),
           Effect.fail(failure)
@@ -114,7 +114,7 @@ const isTrue = (value: unknown): boolean =>
   value === true || value === 1 || value === 1n || value === "1" || value === "true" || value === "t" ||
   (value instanceof Uint8Array && value.length === 1 && (value[0] === 1 || value[0] === 0x31))
 
-/** The query of the original's manual, with an order. */
+/** The query from the manual of the original emqttd, with a sort order added. */
 const originalAclQuery = "select allow, ipaddr, username, clientid, access, topic from mqtt_acl " +
   "where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id"
 

@@ -75,7 +75,10 @@ export const openMysql = (
     }
   })
 
-/** A value that does not fit its column or a CHECK. MySQL gives them the SQLSTATE of all other errors, MariaDB does not. */
+/**
+ * The errors for a value that does not fit its column or a CHECK. Unlike MariaDB, MySQL gives them only the general
+ * SQLSTATE.
+ */
 const badValues: ReadonlySet<number> = new Set([1366, 3819])
 
 const isFatal = (error: { readonly fatal?: unknown; readonly code?: unknown; readonly errno?: unknown }): boolean =>

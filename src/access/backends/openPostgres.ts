@@ -80,7 +80,7 @@ const stateOf = ({ reason: { cause } }: SqlError): string | undefined =>
 /** indeterminate_datatype, ambiguous_function, datatype_mismatch */
 const needsType: ReadonlySet<string> = new Set(["42P18", "42725", "42804"])
 
-/** A value that does not fit its column's type: text for an integer, out of range, no uuid, no date. */
+/** The codes for a value that does not fit its column's type: an invalid integer, uuid or date, or one out of range. */
 const badValue: ReadonlySet<string> = new Set(["22P02", "22003", "22007", "22008", "22021"])
 
 /**

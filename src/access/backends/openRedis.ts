@@ -1,5 +1,5 @@
-// One connection to Redis or Valkey. Loaded only if one is asked.
-// Invariant: after an error that Redis reports, the connection is still usable. All other failures are "away".
+// One connection to Redis or Valkey. This file is loaded only if such a server is used.
+// Invariant: after an error that Redis reports, the connection is still usable. All other failures count as "away".
 import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
 import { type BackendFailure, backendFailure } from "./Backend.ts"

@@ -92,7 +92,7 @@ export class BanList {
   }
 }
 
-/** Returns undefined if the ban is about no address. */
+/** Returns undefined unless the ban is for an address. */
 const placeOf = ({ kind, value }: Ban): readonly [size: number, network: string] | undefined => {
   const range = kind === "address" ? AddressRange.parse(value) : undefined
   return range === undefined ? undefined : [range.bytes.length << 8 | range.bits, networkText(range.bytes, range.bits)]

@@ -101,8 +101,8 @@ export class Bans {
   }
 
   /**
-   * Takes a ban from another node. Null means that it was removed there. Returns false if the value is no ban, or one
-   * too many.
+   * Takes a ban from another node. Null means that it was removed there. Returns false if the value is not a ban or the
+   * limit is reached.
    */
   take(key: string, value: Uint8Array | null): boolean {
     if (value === null) {
@@ -153,7 +153,7 @@ export class Bans {
     this.changedIn = this.parts.journal.putRecord(banRecords, banKey(ban), encodeBan(ban))
     const { by, kind, reason, until, value } = ban
     const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
-    // Clients can cause any number of bans for flapping. Those of administrators have a line each.
+    // Clients can cause any number of bans for flapping, so only bans by administrators each get their own log line.
     if (by === "flapping") this.parts.log.warning("banned", fields)
     else this.parts.log.answer("warning", "banned", fields)
   }

@@ -133,7 +133,7 @@ export class HttpBackend {
     )
   }
 
-  /** A status that says that the service cannot answer is a failure, not an answer. */
+  /** Some statuses mean that the service cannot answer. They count as failures. */
   private exchange(
     request: HttpClientRequest.HttpClientRequest,
     change: RequestInit

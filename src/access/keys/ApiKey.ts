@@ -40,7 +40,7 @@ export const storedKey = ({ expiresAt, role, secretHash, since, topics }: ApiKey
     expires_at: expiresAt
   }))
 
-/** Returns undefined if `storedKey` has not written the value. */
+/** Returns undefined if the value does not have the format of `storedKey`. */
 export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined

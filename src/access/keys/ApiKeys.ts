@@ -4,7 +4,7 @@
 import type { Journal } from "../../store/Journal.ts"
 import { type ApiKey, hashSecret, hasSecret, keyKind, keyOf, storedKey } from "./ApiKey.ts"
 
-/** Limit of keys in the store. Programs have keys, not devices. */
+/** Limit of keys in the store. Keys are for programs and not for devices, so few are needed. */
 const maximumKeys = 10_000
 
 /** An unknown name takes as long as a wrong secret. */

@@ -1,7 +1,7 @@
 // The rules of one client that a service decides. The service is asked for each action and topic, and its answers are
 // kept for a while. The Permissions of a connection own this.
-// Invariants: an answer is never older than its time. The number of kept answers is bounded. An answer that the
-// connection waits for is kept until it was used, whatever the limit.
+// Invariants: an expired answer is never used. The number of kept answers is bounded. An answer that the connection
+// waits for is kept until it was used, whatever the limit.
 import type { Action, Decision, Subject } from "./Rule.ts"
 
 export interface RuleQuestion {

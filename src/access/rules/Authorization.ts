@@ -16,7 +16,7 @@ export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
  */
 export const ownRules = { file: "jwt", isOwn: true } as const
 
-/** Rules in a file, or a source that is asked or that rules are fetched from. */
+/** A source is a set of rules, a service that decides, or a database from which rules are fetched. */
 export type RuleSourceInForce = RuleFile | RuleSet | AskedSource | FetchedSource | typeof ownRules
 /** The rules for one client. */
 export type RulesInForce = ClientRules | AskedRules | FetchedRules

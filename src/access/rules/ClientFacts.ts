@@ -37,7 +37,7 @@ export class ClientFacts {
   }
 }
 
-/** Is cleared when it is full. */
+/** A cache that is cleared when it is full. */
 class Bounded<K, V extends boolean | string | null> {
   private known: Map<K, V> | undefined
 

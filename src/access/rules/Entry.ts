@@ -6,7 +6,7 @@ export interface Entry {
   readonly decision: Decision
   /** Undefined means every topic. */
   readonly topic: TopicSpec | undefined
-  /** The condition that the client has to meet. Undefined means none, or that the entry was found by it. */
+  /** The condition that the client has to meet. Undefined: there is none, or the look-up has already checked it. */
   readonly who: Who | undefined
   /** The packets that the entry is about, one bit each: see publishBit and subscribeBit. */
   readonly packets: number

@@ -184,8 +184,8 @@ class TermReader {
       if (c === "%") {
         while (this.at < this.text.length && this.peek !== "\n") this.at++
       } else if (c === `"`) {
-        // A string that ends on its line is skipped. One that does not end was the fault itself, and no later one on
-        // that line ends either.
+        // Skips a string that ends on its line. An unclosed string was the fault itself, and later strings on that line
+        // are unclosed too.
         if (this.line === unclosedIn || this.match(/"(?:\\.|[^"\\\n])*"/y) === undefined) {
           unclosedIn = this.line
           this.advance()

@@ -1,8 +1,8 @@
-// The rules of one client in a database. They are fetched when the client first needs one, kept while it is connected,
-// and fetched again after a reload and, if `acl_refresh` says so, after some time. All clients share one FetchedSource,
-// and each connection has its own FetchedRules.
-// Invariants: no decision is made before the rules are there. If they cannot be fetched, the former ones stay, and
-// without any `acl_on_failure` decides. A client has one fetch at a time.
+// The rules of one client in a database. They are fetched when the client first needs one, and kept while it is
+// connected. They are fetched again after a reload and after `acl_refresh`, if that is set. All clients share one
+// FetchedSource, and each connection has its own FetchedRules.
+// Invariants: no decision is made before the rules arrive. If a fetch fails, the former rules stay. If there are none,
+// `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect, Semaphore } from "effect"
 import type { ClientRules } from "./ClientRules.ts"
 import { awaited } from "./AskedRules.ts"

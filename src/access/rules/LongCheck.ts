@@ -5,8 +5,8 @@ import type { Authorization } from "./Authorization.ts"
 import type { Steps } from "./steps.ts"
 
 /**
- * Most filters take microseconds, and one with wildcards takes up to 2 ms among 10,000 denials. The run queue looks at
- * its clock once in 16 tasks.
+ * Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. The run
+ * queue checks the time only after every 16 tasks.
  */
 const filtersATurn = 128
 const millisATurn = 1

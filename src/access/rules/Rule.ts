@@ -53,8 +53,8 @@ export interface RuleFile {
   readonly rules: ReadonlyArray<Rule>
   /**
    * Says what happens if no rule matches. With "first_match" the next source is asked. With "mosquitto" the action is
-   * denied. In that dialect a client whose name contains a wildcard is denied where a pattern would apply, and a denied
-   * topic always denies wider filters (Mosquitto checks each message instead).
+   * denied. That dialect has two more rules. A pattern denies a client whose name contains a wildcard. A denied topic
+   * always denies wider filters too, whereas Mosquitto checks each message.
    */
   readonly dialect: "first_match" | "mosquitto"
 }
@@ -119,8 +119,8 @@ export interface Decision {
 }
 
 /**
- * `ifUnknown` is the result for a condition that cannot be checked, such as a regular expression and a name that is too
- * long.
+ * `ifUnknown` is the result if a condition cannot be checked. For example, a name may be too long for a regular
+ * expression.
  */
 export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolean => {
   switch (who._tag) {

@@ -122,8 +122,8 @@ export class RuleDatabase {
   }
 
   /**
-   * Takes a rule from another node. Null means that it was removed there. Returns false if the value is no rule, or one
-   * too many.
+   * Takes a rule from another node. Null means that it was removed there. Returns false if the value is not a rule or
+   * the limit is reached.
    */
   take(key: string, value: Uint8Array | null): boolean {
     const before = this.rules

@@ -31,7 +31,7 @@ class Level {
       !this.personal?.size
   }
 
-  /** `level` is the one below with this text. */
+  /** `level` is the child level with this text. */
   forget(text: string, level: Level | undefined): void {
     if (this.plus === level) this.plus = undefined
     else if (this.levels?.get(text) === level) this.levels?.delete(text)
@@ -213,7 +213,7 @@ export class TopicIndex implements RuleTable {
         // For `{eq, "#"}`: "+/#" is as wide as "#", and "/+/#" is as wide as "/#".
         const asWide = at === this.root || at === this.root.levels?.get("")
         if (asWide && this.asked.length === depth + 2 && this.asked[depth + 1] === "#") this.take(next.ends, kinds)
-      } else if (text === "" && this.asked.length === 1) this.take(next.ends, kinds) // "+" has nothing of "/#": no name is empty
+      } else if (text === "" && this.asked.length === 1) this.take(next.ends, kinds) // "+" and "/#" share no topic, because no topic name is empty.
       else this.filter(next, depth + 1, kinds)
     })
   }
@@ -251,7 +251,7 @@ export class TopicIndex implements RuleTable {
   }
 }
 
-/** Returns false if the template cannot become the text with any names. This is cheaper than to insert the names. */
+/** Returns false if no names can turn the template into the text. This is cheaper than inserting the names. */
 const beginsAlike = (template: string, text: string): boolean => {
   for (let i = 0; i < template.length; i++) {
     const c = template.charCodeAt(i)
@@ -274,7 +274,7 @@ const below = (levels: Map<string, Level>, text: string): Level => {
 /** The number of topics whose answer is remembered for all clients, besides what each connection remembers. */
 const rememberedTopics = 2_048
 
-/** It has two halves. When the younger one is full, the older one is dropped. */
+/** A cache of two halves. When the younger half is full, the older half is dropped. */
 class TopicAnswers {
   private young = new Map<string, Entry | undefined>()
   private old = this.young

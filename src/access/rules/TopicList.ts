@@ -1,4 +1,4 @@
-// Finds rules by topic among a few, one after the other.
+// Finds rules by topic in a short list, by checking each rule in turn.
 // Invariant: it finds the same as TopicIndex among the same entries.
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, isConditional } from "./Entry.ts"

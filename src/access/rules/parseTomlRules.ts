@@ -1,5 +1,5 @@
 // Parses the broker's own form of rules: TOML with a list of tables `[[rules]]`. All conditions of a table have to
-// hold, and one value of each list.
+// hold. If a condition is a list, one of its values has to match.
 // Invariant: every fault is found, with its line. An unknown key is a fault, because a misspelled condition would
 // otherwise be ignored.
 import { Predicate, Result } from "effect"
@@ -24,8 +24,8 @@ export function* parseTomlRules(file: string, text: string): Steps<ParsedRules> 
   for (const part of partsOf(text)) {
     yield
     const read = readPart(part)
-    // The line [[rules]] may be inside a text of several lines, and `rules = […]` before it is a fault. Only the whole
-    // file shows either.
+    // Two cases need the whole file: a line [[rules]] inside a multi-line string, and a faulty `rules = […]` before the
+    // first table.
     const isDoubtful = read.syntaxFault === undefined ? isFirst && read.rules.length > 0 : /"""|'''/.test(part.text)
     if (isDoubtful && part.text.length < text.length) {
       const whole = readPart({ text, linesBefore: 0 })

@@ -20,7 +20,7 @@ const lists: ReadonlyMap<string, Rule["action"]> = new Map<string, Rule["action"
   ["pubsub", "pubsub"]
 ])
 
-/** `file` is the name in decisions ("jwt claim acl"). Returns a text that says what is wrong, if there is a fault. */
+/** `file` is the name in decisions ("jwt claim acl"). If the value has a fault, returns its description. */
 export const rulesFromJson = (file: string, value: unknown): RuleFile | string => {
   if (Array.isArray(value)) return fromRules(file, value)
   if (Predicate.isObject(value)) return fromLists(file, value)

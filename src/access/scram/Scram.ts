@@ -7,18 +7,15 @@ import { ScramExchange } from "./ScramExchange.ts"
 import { keysOfNobody, newNonce, type ScramMechanism } from "./ScramKeys.ts"
 
 export interface ScramSettings {
-  /** The mechanisms that are offered, and whose keys are made when a password is set. */
+  /** The offered mechanisms. Setting a password makes keys for each of them. */
   readonly mechanisms: ReadonlyArray<ScramMechanism>
   readonly iterations: number
 }
 
-/** The kind of the store's record with the secret. */
+/** The kind of the store record that holds the secret. */
 export const scramKind = "scram"
 
-/**
- * SCRAM authenticates the users of [auth_users], so a listener with authenticators of its own has to name "users" among
- * them.
- */
+/** SCRAM authenticates the users of [auth_users]. So if a listener lists its authenticators, it needs "users". */
 export const offersScram = ({ listeners }: Pick<Settings, "listeners">, listener: string): boolean => {
   const own = listeners.find(({ name }) => name === listener)?.authentication ?? []
   return own.length === 0 || own.includes("users")

@@ -49,7 +49,7 @@ export const storedUser = ({ passwordHash, scram, superuser }: User): Uint8Array
     )
   }))
 
-/** Returns undefined if `storedUser` has not written the value. */
+/** Returns undefined if the value does not have the format of `storedUser`. */
 export const userOf = (name: string, value: Uint8Array): User | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found)) return undefined

@@ -45,7 +45,7 @@ export class UserDatabase {
   }
 
   /**
-   * Returns users in the order of their names, after the name `after` and the next `skip` names. "" starts at the
+   * Returns users sorted by name. It starts after the name `after` and then skips `skip` users. "" starts at the
    * beginning.
    */
   page(after: string, limit: number, skip = 0): ReadonlyArray<User> {
@@ -72,8 +72,8 @@ export class UserDatabase {
   }
 
   /**
-   * Takes a user from another node. Null means that it was removed there. Returns false if the value is no user, or one
-   * too many.
+   * Takes a user from another node. Null means that it was removed there. Returns false if the value is not a user or
+   * the limit is reached.
    */
   take(name: string, value: Uint8Array | null): boolean {
     if (value === null) {

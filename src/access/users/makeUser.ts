@@ -8,8 +8,7 @@ import { makeScramKeys } from "../scram/ScramKeys.ts"
 import type { User } from "./User.ts"
 
 /**
- * OWASP recommends more for PBKDF2-SHA256. A node can check this many for thousands of clients that connect again at
- * once.
+ * OWASP recommends more iterations for PBKDF2-SHA256. This number still lets thousands of clients reconnect at once.
  */
 export const iterations = 100_000
 
@@ -17,7 +16,7 @@ export const iterations = 100_000
 const longestName = 65_535
 const longestPassword = 1_024
 
-/** Returns what is wrong with them, or undefined. */
+/** Returns the fault of the name or the password, or undefined if both are valid. */
 export const userFault = (name: string, password: string): string | undefined => {
   if (name === "") return "an empty name"
   if (Buffer.byteLength(name) > longestName) return "a name has at most 65,535 bytes"

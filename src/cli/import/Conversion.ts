@@ -34,7 +34,7 @@ export class Conversion {
     if (source !== undefined) this.source(path, source)
   }
 
-  /** Remembers the line from which a setting comes, or an entry of a list, such as "bridges.cloud.topics.0". */
+  /** Remembers the source line of a setting or of a list entry, such as "bridges.cloud.topics.0". */
   source(path: string, line: ForeignLine): void {
     this.#sources.set(path, line)
   }

@@ -37,7 +37,7 @@ const settings: ReadonlyMap<string, readonly [key: string, convert: Convert]> = 
   ["bridge_session_expiry_interval", ["session_expiry", sessionExpiry]]
 ])
 
-/** Options with values that ask for what emqttd does anyway. */
+/** With these values, the options ask for what emqttd does anyway. */
 const needless: ReadonlyMap<string, RegExp> = new Map([
   ["start_type", /^automatic$/],
   ["notifications", /^(?:false|0)$/],

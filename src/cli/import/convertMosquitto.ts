@@ -199,7 +199,7 @@ class Converter {
     security.set("plugin", line)
   }
 
-  /** Returns a line without which this listener would give clients more rights than before. */
+  /** Returns a line whose protection is lost in the conversion, so that clients would get more rights than before. */
   #lostProtection(listener: Listener, links: ReadonlyArray<string>): MosquittoLine | undefined {
     const find = (option: string) => listener.security.get(option) ?? this.#security.get(option)
     return find("plugin") ?? find("psk_hint") ??

@@ -66,7 +66,7 @@ export class WorkerProcess {
 
   /** Tells the worker that all workers have started. */
   tellAllReady(): void {
-    // Without a function, an error would look like the end of the worker, which follows anyway.
+    // Without a callback, a failed send would be reported as the worker's end. That end is reported later anyway.
     if (!this.isOver) this.child.send(allReadyMessage, () => {})
   }
 

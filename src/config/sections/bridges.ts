@@ -20,7 +20,7 @@ export interface BridgeTopic {
   readonly qos: 0 | 1 | 2
   readonly localPrefix: string
   readonly remotePrefix: string
-  /** Behind the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
+  /** A suffix of the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
   readonly remoteSuffix?: string
   /** A message that has waited longer than this is dropped. `Infinity` = it never gets too old. */
   readonly maxAgeMillis: number
@@ -71,7 +71,7 @@ export interface BridgeSettings {
   readonly lazyIdleMillis: number
   /** The local user whose access rules apply to the bridge; "" = its topics are the only rule. */
   readonly user: string
-  /** The topics of the mappings are spread over so many connections, by publisher. */
+  /** The number of connections. Messages are spread over them by publisher. */
   readonly connections: number
   /** How many bridges a message may cross. */
   readonly maxHops: number

@@ -18,7 +18,7 @@ type SharedKey =
   | "ciphers"
 
 export interface HttpListenerSettings extends Pick<ListenerSettings, SharedKey> {
-  /** The path before all others, for proxies that pass it on, such as "/emqttd"; "" = none. */
+  /** A prefix of all paths, such as "/emqttd", for proxies that do not remove it. "" = none. */
   readonly path: string
 }
 
@@ -29,7 +29,7 @@ export interface NamedHttpListener extends HttpListenerSettings {
 export interface HttpSettings extends HttpListenerSettings {
   /** Origins of web pages that may use the API (CORS), such as "https://example.com"; "*" = all. */
   readonly origins: ReadonlyArray<string>
-  /** Host names by which pages of the API may use it over plain HTTP, besides IP addresses and localhost. */
+  /** The API's own pages may use it over plain HTTP under these host names, besides IP addresses and localhost. */
   readonly hosts: ReadonlyArray<string>
   /** A file with API keys, a line each: key:secret[:role]. Read at the start; "" = none. */
   readonly keysFile: string
@@ -112,8 +112,8 @@ export const httpDefaults: HttpSettings = {
 }
 
 /**
- * True if the settings say at most on which address the API is, as the container image does. Then an MQTT listener on
- * the same port takes precedence.
+ * True if the settings configure nothing of the API except perhaps its address, as in the container image. Then an MQTT
+ * listener on the same port takes precedence.
  */
 export const givesWay = (http: HttpSettings): boolean =>
   JSON.stringify({ ...http, address: "" }) === JSON.stringify({ ...httpDefaults, address: "" })

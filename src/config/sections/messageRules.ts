@@ -18,7 +18,7 @@ export interface MessageRuleSettings {
   readonly publishTopic: string
   readonly publishQoS: 0 | 1 | 2
   readonly publishRetain: boolean
-  /** True = what matches is on disk before its publisher gets the acknowledgement, and stays until it is written. */
+  /** If true, a matching message is stored before it is acknowledged. It stays on disk until its result is written. */
   readonly keep: boolean
   /** Only results that differ from the last one of the same topic. */
   readonly onChange: boolean

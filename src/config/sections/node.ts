@@ -11,7 +11,7 @@ export interface NodeSettings {
   readonly dataDir: string
   /** How long a stopping broker waits for clients and the store, 0 s to 10 min. After that the process ends anyway. */
   readonly shutdownTimeoutMillis: number
-  /** Time between the signal to stop and the end of the listeners, 0 s to 10 min. /readyz fails in it. */
+  /** Time between the signal to stop and the end of the listeners, 0 s to 10 min. /readyz fails meanwhile. */
   readonly shutdownDelayMillis: number
   /** The process is killed if its event loop hangs for this time, 1 s to 1 h. Infinity = never. */
   readonly watchdogMillis: number

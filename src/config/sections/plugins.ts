@@ -14,7 +14,7 @@ export interface PluginsSettings {
   readonly timeLimitMillis: number
   readonly onTimeout: PluginPolicy
   readonly onFailure: PluginPolicy
-  /** A plugin that fails so often in a row is switched off. */
+  /** A plugin is switched off after this number of failures in a row. */
   readonly maxFailures: number
   /** The limit for `context.state` of one plugin. */
   readonly maxStateBytes: number

@@ -19,7 +19,9 @@ export interface SinkSettings {
   /** "name: value". For HTTP and InfluxDB. Secret. */
   readonly headers: ReadonlyArray<Secret>
   readonly method: "post" | "put"
-  /** For HTTP: a request for each result, one with a JSON list of them, or one with a line for each. */
+  /**
+   * For HTTP. "single" sends a request for each result. "list" sends a JSON list, and "lines" a line for each result.
+   */
   readonly body: "single" | "list" | "lines"
   readonly tls: boolean
   readonly tlsVerify: boolean

@@ -1,6 +1,6 @@
-// One CONNECT until its CONNACK: what the checks (checks.ts) have found out about the client, and the question to
-// authentication. The connection drops it with CONNACK, so passwords and wills do not stay in memory. Invariant:
-// authentication is asked once, and no longer than the client stays.
+// The state of one CONNECT until its CONNACK: the results of the checks (checks.ts), and the request to authentication.
+// The connection drops it with CONNACK, so passwords and wills do not stay in memory.
+// Invariant: authentication is asked once, and the request is cancelled if the client leaves.
 import {
   type Authentication,
   type Awaited,
@@ -45,7 +45,7 @@ interface AskedPlugins {
 export class ConnectAttempt {
   readonly connection: Connecting
   readonly listener: ListenerSettings
-  /** As the client has sent it, until a check puts in another name or will topic. */
+  /** The packet as the client sent it. A check may replace a name or the will topic. */
   connect: Connect
   /** From the client, its certificate, the server or authentication, whichever came last. */
   clientId: string

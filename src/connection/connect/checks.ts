@@ -28,10 +28,10 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkWillQoS,
   checkWillRetain,
   checkWillTopic,
-  checkBans, // of the client id and the address
+  checkBans, // checks the client id and the address
   authenticate,
   checkGivenClientId,
-  checkBans, // of the names that authentication has checked, and because the answer may have taken time
+  checkBans, // again: the names are now authenticated, and a ban may have come in the meantime
   askPlugins,
   chooseMountpoint,
   mountWill,

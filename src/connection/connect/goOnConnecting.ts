@@ -15,7 +15,7 @@ import type { Refusal } from "../Refusal.ts"
 import { checkConnect } from "./checks.ts"
 import type { ConnectAttempt } from "./ConnectAttempt.ts"
 
-/** The connection of the client. Its session reads these facts with each message, so the connection itself has them. */
+/** The connection of the client. It holds these fields itself, because its session reads them for each message. */
 export interface ConnectingClient extends ClientConnection {
   readonly services: ConnectionServices
   readonly clientId: string

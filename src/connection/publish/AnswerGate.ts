@@ -1,6 +1,7 @@
-// The PUBACK, PUBREC and PUBCOMP packets of one connection that wait: for the store to commit what they acknowledge, or
-// for other nodes to have the message. Plain state of one Incoming. Invariant: PUBACKs and PUBRECs leave in the order
-// in which they came, and so do PUBCOMPs; none leaves before its batch is committed.
+// Holds back the PUBACK, PUBREC and PUBCOMP packets of one connection. They wait until the store has committed the
+// change and other nodes have the message. Plain state of one Incoming.
+// Invariant: PUBACKs and PUBRECs leave in the order in which they came, and so do PUBCOMPs; none leaves before its
+// batch is committed.
 import type { Recorded } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import type { Forward } from "../../router/Forward.ts"
@@ -87,9 +88,9 @@ export class AnswerGate {
   }
 
   /**
-   * The store takes nothing. PUBACKs and PUBRECs that wait for it become refusals, which need not wait, and their
-   * messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet identifiers of
-   * the refused PUBRECs.
+   * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for it become refusals, which need not
+   * wait, and their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
+   * identifiers of the refused PUBRECs.
    */
   refuse(reasonCode: number): ReadonlyArray<number> {
     const { committed } = this.journal
@@ -108,7 +109,7 @@ export class AnswerGate {
 }
 
 /**
- * If another node did not answer in time, the journal has the message for it in a batch, and the answer waits for that
+ * If another node did not answer in time, the journal stores the message for that node. The answer then waits for this
  * batch.
  */
 const isReady = (one: WaitingAnswer, committed: number): boolean => {

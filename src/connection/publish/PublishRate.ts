@@ -1,5 +1,6 @@
 // The limits for messages and bytes that one client may publish in a second. Owned by one Incoming, which has none if
-// no limit is set. Invariant: a client that is not read because of its rate is woken when it may be read again.
+// no limit is set.
+// Invariant: if the rate pauses a connection, the connection is woken when the pause ends.
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
 import { TokenBucket } from "../TokenBucket.ts"

@@ -15,7 +15,7 @@ import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
 import { permitted } from "./permitted.ts"
 import type { RuleAsking } from "../RuleAsking.ts"
 
-/** The filters that are read at a time, and those that the session gets at a time. */
+/** How many filters are read at a time, and how many the session gets at a time. */
 const filtersRead = 4_096
 const filtersAsked = 1_024
 

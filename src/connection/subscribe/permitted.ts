@@ -14,7 +14,7 @@ interface Asking {
   readonly subject: Subject
   readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
   readonly mountpoint: string
-  /** The connection keeps this. It waits here for answers of the rules. */
+  /** The connection owns this object and uses it to wait for answers of the rules. */
   readonly asking: { readonly permissions: Permissions }
 }
 
@@ -42,7 +42,7 @@ export const permitted = (
     const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
     return judged(packet, permissions)
   })
-  // All of them are asked first, so that the answers are fetched together.
+  // All filters are checked first, so that their answers are fetched together.
   if (decisions === undefined || decisions.includes(awaited)) return undefined
   if (subject.isBridge === true) packet = { ...packet, subscriptions: packet.subscriptions.map(ofBridge) }
   if (decisions.some(({ filtered }) => filtered)) packet = { ...packet, filtered: true }

@@ -50,7 +50,7 @@ export const putMasked = (source: Buffer, start: number, end: number, firstByte 
 
 export const endOfMasked = (length: number): number => payloadAt + length
 
-/** Turns a control frame of encodeFrame.ts into one of a client. */
+/** Masks a control frame of encodeFrame.ts, so that a client may send it. */
 export const maskedControl = (frame: Buffer): Buffer => {
   const start = putMasked(frame, 2, frame.length, frame[0])
   return Buffer.from(maskedBytes.subarray(start, endOfMasked(frame.length - 2)))

@@ -56,7 +56,7 @@ const wrongHeader = (headers: HttpHeaders, key: string): string | undefined => {
   if (!has("upgrade", "websocket") || !has("connection", "upgrade")) return "it lacks the header Upgrade or Connection"
   if (header("sec-websocket-accept") !== acceptanceOf(key)) return "Sec-WebSocket-Accept is wrong"
   if (header("sec-websocket-extensions") !== undefined) return "it has an extension that was not offered"
-  // Some servers choose a subprotocol without a word about it.
+  // Some servers accept the subprotocol but do not name it in their answer.
   const chosen = header("sec-websocket-protocol")
   return chosen === undefined || chosen === subprotocol
     ? undefined

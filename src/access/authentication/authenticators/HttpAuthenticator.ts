@@ -1,7 +1,7 @@
 // Asks an HTTP service whether a client may connect and whether it is a superuser, with the requests auth_req and
 // super_req of the original emqttd.
-// Invariants: a value that cannot be put into the request as it is refuses the client. The password goes to the service
-// and nowhere else.
+// Invariants: the client is refused if the request cannot carry one of its values unchanged. The password goes to the
+// service and nowhere else.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { HttpBackend } from "../../http/HttpBackend.ts"

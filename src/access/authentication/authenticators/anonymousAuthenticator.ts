@@ -30,8 +30,7 @@ export const anonymousAuthenticator = (
       if (lets(address)) return takesNames && userName !== undefined ? { ...allow, userName } : allow
       return alone ? keptOut : ignore
     },
-    // If the name of a client was not checked, the client has to connect again when an authenticator begins to check
-    // names.
+    // When an authenticator begins to check names, clients with an unchecked name have to connect again.
     stillAllows: ({ address, certificateName, certificateSubject, userName }) =>
       lets(address) &&
       (userName === undefined || (alone && (takesNames || [certificateName, certificateSubject].includes(userName))))

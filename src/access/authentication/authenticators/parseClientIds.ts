@@ -1,5 +1,5 @@
-// Parses the original emqttd's clients.config: one client id a line that may connect, with the address or network that
-// it has to come from, if any: `sensor1`, `sensor2 10.0.0.0/8`.
+// Parses the original emqttd's clients.config. Each line has a client id that may connect, and optionally its address
+// or network: `sensor1`, `sensor2 10.0.0.0/8`.
 // Invariant: a client id with addresses is let in from these addresses only.
 import { AddressRange } from "../../rules/AddressRange.ts"
 import { type FileFault, type LineParser, linesOfFile } from "./parsePasswordFile.ts"

@@ -94,7 +94,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
     waiting: 1,
     maxAnswer: maxKeySetBytes,
     counters,
-    // RemoteKeySet limits how often the URL is asked already.
+    // No breaker is needed, because RemoteKeySet already limits the requests to the URL.
     breaker: { failures: 0, restMillis: 0, onOpen: () => {}, onClose: () => {} }
   })
   const fetch = Effect.matchEffect(backend.send(HttpClientRequest.acceptJson(HttpClientRequest.get(jwksUrl))), {
