@@ -11,14 +11,14 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["listener", "connection", "consumer"],
   ["admin", "web", "bridge", "messageRules", "plugin", "sys", "trace"],
   ["app"],
-  ["cli"]
+  ["cli", "dashboard"]
 ]
 const entryPoint = "main.ts" // stands above all floors
 
 const root = path.resolve(import.meta.dirname, "../src")
 const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
   .map((file) => file.split(path.sep).join("/"))
-  .filter((file) => file.endsWith(".ts"))
+  .filter((file) => /\.tsx?$/.test(file))
   .sort()
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
 const floorOf = (file: string): number =>
@@ -123,10 +123,20 @@ describe("the building", () => {
     )
   })
 
+  it("dashboard/ runs in the browser: it takes only types and reason codes from the broker, and gives it nothing", () => {
+    const isPage = (file: string) => file.startsWith("dashboard/")
+    const crossing = files.flatMap((file) =>
+      importsOf(file, textOf(file).replace(/^import type [^"]+"[^"]+"/gm, "")).filter((to) =>
+        isPage(to) !== isPage(file)
+      )
+    )
+    assert.deepStrictEqual([...new Set(crossing)], ["mqtt/ReasonCode.ts"])
+  })
+
   it("no name that explains nothing", () => {
     const nameless = /^(?:utils?|helpers?|commons?|managers?|misc)$/i
     const named = files.filter((file) =>
-      file.replace(/\.ts$/, "").split("/").some((part) =>
+      file.replace(/\.tsx?$/, "").split("/").some((part) =>
         part.split(/[-_.]|(?<=[a-z])(?=[A-Z])/).some((word) => nameless.test(word))
       )
     )

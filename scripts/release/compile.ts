@@ -1,7 +1,7 @@
 // Compiles the broker to one executable with Bun. `make build` runs it, and release.ts uses it for all platforms.
 // Invariant: the executable reads neither .env nor bunfig.toml in the folder where it starts, and its stack traces name
 // lines of src/.
-import { spawnSync } from "node:child_process"
+import { execFileSync, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as path from "node:path"
 
@@ -37,6 +37,10 @@ export interface CompileOptions {
 /** Do not strip the result: `strip` removes the program that Bun appended to the executable. */
 export const compile = ({ executable, outfile, target }: CompileOptions): void => {
   fs.mkdirSync(path.dirname(outfile), { recursive: true })
+  const dashboard = execFileSync(process.execPath, ["scripts/release/packDashboard.ts"], {
+    cwd: root,
+    encoding: "utf8"
+  })
   const args = [
     "build",
     ...flags,
@@ -47,7 +51,8 @@ export const compile = ({ executable, outfile, target }: CompileOptions): void =
     "--outfile",
     outfile
   ]
-  const { status, stderr, stdout } = spawnSync(process.execPath, args, { cwd: root, encoding: "utf8" })
+  const define = `--define=EMQTTD_DASHBOARD=${dashboard.trim()}`
+  const { status, stderr, stdout } = spawnSync(process.execPath, [...args, define], { cwd: root, encoding: "utf8" })
   if (status !== 0 || !fs.existsSync(outfile)) {
     throw new Error(`bun ${args.join(" ")}: status ${status}\n${stdout}${stderr}`)
   }

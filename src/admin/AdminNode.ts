@@ -3,7 +3,16 @@
 // Invariant: a request that only reads never waits for an actor, and no actor waits for it.
 import type { Effect } from "effect"
 import type { ListenerFailed } from "../listener/transport.ts"
-import type { KeptRule, KeptUser, NewRule, NewUser, RuleAdded, UsersPage } from "./accessApi.ts"
+import type {
+  AccessAnswer,
+  AccessQuestion,
+  KeptRule,
+  KeptUser,
+  NewRule,
+  NewUser,
+  RuleAdded,
+  UsersPage
+} from "./accessApi.ts"
 import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Ban, BansPage, Counts, ListenerStatus, NewBan, Reloaded, Status, TreePart } from "./Api.ts"
@@ -21,7 +30,10 @@ import type { OtherNodes } from "./OtherNodes.ts"
 import type { InSlices } from "./pageAnswer.ts"
 import type { Page } from "./pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
-import type { CallerFacts } from "./Caller.ts"
+import type { CallerFacts, CallerRole } from "./Caller.ts"
+import type { TcpHandlers } from "../platform/Tcp.ts"
+import type { Concern, CurrentLoad, LoadHistory } from "./overviewApi.ts"
+import type { Branches, BranchesQuery, TopicValues } from "./topicTreeApi.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
@@ -190,7 +202,28 @@ export interface AdminRetained {
   ) => Effect.Effect<RetainedDeleted, Invalid | Refused>
 }
 
+/** Each request makes the node count messages for a while. */
+export interface AdminTopicTree {
+  readonly branches: (query: BranchesQuery, withPayloads: boolean) => Effect.Effect<Branches>
+  readonly values: (topic: string) => TopicValues
+  /** Returns undefined if the node does not have the whole payload of this value. */
+  readonly payload: (topic: string, id: string) => Uint8Array | undefined
+}
+
+export interface AdminOverview {
+  readonly load: () => CurrentLoad
+  readonly history: () => LoadHistory
+  readonly concerns: Effect.Effect<ReadonlyArray<Concern>>
+}
+
 export interface AdminNode {
+  readonly overview: AdminOverview
+  readonly topicTree: AdminTopicTree
+  /** True if this role may read the payloads of all topics. */
+  readonly showsPayloads: (role: CallerRole) => boolean
+  readonly testAccess: (question: AccessQuestion) => Effect.Effect<AccessAnswer, Invalid>
+  /** Returns handlers that make a WebSocket a client of this listener. Undefined if it is not open. */
+  readonly webSocketTo: (listener: string) => TcpHandlers<unknown> | undefined
   readonly bridges: AdminBridges
   readonly messageRules: AdminMessageRules
   readonly plugins: AdminPlugins

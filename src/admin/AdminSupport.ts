@@ -1,9 +1,11 @@
 // The part of AdminNode that helps to find faults. app/admin/adminSupport.ts implements it.
 import type { Effect } from "effect"
 import type { LogLevel } from "../config/Settings.ts"
-import type { Diagnostics, ListedSetting } from "./supportApi.ts"
+import type { Diagnostics, ListedSetting, LogLine } from "./supportApi.ts"
 
 export interface AdminSupport {
+  /** The last warnings and errors. */
+  readonly log: () => ReadonlyArray<LogLine>
   readonly logLevel: () => LogLevel
   /** Holds until the next restart or reload. */
   readonly changeLogLevel: (level: LogLevel) => Effect.Effect<void>

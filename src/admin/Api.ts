@@ -20,6 +20,8 @@ import { Invalid, NotFound, Refused, RequestCheck } from "./faults.ts"
 import { DashboardApi } from "./dashboardApi.ts"
 import { KeysApi } from "./keysApi.ts"
 import { RetainedApi } from "./retainedApi.ts"
+import { OverviewApi } from "./overviewApi.ts"
+import { TopicTreeApi } from "./topicTreeApi.ts"
 import { TopicsApi } from "./topicsApi.ts"
 import { SessionsApi, SubscriptionsApi } from "./sessionsApi.ts"
 import { MetricsApi } from "./metricsApi.ts"
@@ -200,11 +202,13 @@ class BansApi extends HttpApiGroup.make("bans").add(
 
 export class Api extends HttpApi.make("emqttd")
   .add(NodeApi)
+  .add(OverviewApi)
   .add(ListenersApi)
   .add(ClientsApi)
   .add(SessionsApi)
   .add(SubscriptionsApi)
   .add(TopicsApi)
+  .add(TopicTreeApi)
   .add(RetainedApi)
   .add(BansApi)
   .add(UsersApi)

@@ -18,8 +18,8 @@ export interface CallerFacts {
   /** For the log, such as "ctl", "key backend" or "user ann". */
   readonly name: string
   readonly role: CallerRole
-  /** True for a caller with an API key, which has a rate of its own for publishing. */
-  readonly isKey?: boolean
+  /** The API key of the caller, if it has one. A key has a rate of its own for publishing. */
+  readonly keyName?: string
   /** The caller as the access rules see it when it publishes or subscribes. */
   readonly subject: Subject
   /** The mount point of its topics; "" = none. */
@@ -41,12 +41,19 @@ export const AllowedRoles = Context.Reference<ReadonlyArray<CallerRole> | undefi
   defaultValue: () => undefined
 })
 
+/** Annotates an endpoint whose answer contains payloads. Viewers may use it only with `http.viewer_payloads`. */
+export const ShowsPayloads = Context.Reference<boolean>("emqttd/admin/ShowsPayloads", { defaultValue: () => false })
+
+export const withoutPayloads = "The role viewer may read payloads only with the setting http.viewer_payloads = true."
+
 /** Viewers may read, and administrators may do everything. */
 export const rolesOfMethod = (method: string): ReadonlyArray<CallerRole> =>
   method === "GET" ? ["administrator", "viewer"] : ["administrator"]
 
+/** The roles that may use the endpoint whatever the settings are. */
 export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<CallerRole> =>
-  Context.get(endpoint.annotations, AllowedRoles) ?? rolesOfMethod(endpoint.method)
+  Context.get(endpoint.annotations, AllowedRoles) ??
+    (Context.get(endpoint.annotations, ShowsPayloads) ? ["administrator"] : rolesOfMethod(endpoint.method))
 
 /** Checks the role of the caller before each endpoint, and tells the endpoint who the caller is. */
 export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: Caller }>()(
@@ -55,14 +62,19 @@ export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: 
 ) {}
 
 /** `callerOf` returns the caller of a request that webHandler.ts has got. */
-export const roleCheck = (callerOf: (request: object) => CallerFacts | undefined) =>
+export const roleCheck = (
+  callerOf: (request: object) => CallerFacts | undefined,
+  showsPayloads: (role: CallerRole) => boolean
+) =>
   Layer.succeed(
     RoleCheck,
     RoleCheck.of((answer, { endpoint }) =>
       Effect.gen(function* () {
         const { source } = yield* HttpServerRequest.HttpServerRequest
         const caller = callerOf(source)
-        const message = refusalOf(caller, rolesFor(endpoint))
+        const message = caller?.role === "viewer" && Context.get(endpoint.annotations, ShowsPayloads)
+          ? showsPayloads(caller.role) ? undefined : withoutPayloads
+          : refusalOf(caller, rolesFor(endpoint))
         if (caller === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
         return yield* answer.pipe(Effect.provideService(Caller, caller), Effect.provideService(Author, caller.name))
       })

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { NotFound, Refused } from "./faults.ts"
+import { Invalid, NotFound, Refused } from "./faults.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
@@ -52,6 +52,7 @@ export class UsersApi extends HttpApiGroup.make("users").add(
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
 
 export const KeptRule = Schema.Struct({ number: Schema.Int, rule: RuleTable })
+export const RulesPage = Schema.Struct({ total: Schema.Int, rules: Schema.Array(KeptRule) })
 export const NewRule = Schema.Struct({
   rule: RuleTable,
   /** Inserts the rule before the rule with this number. Without it, the rule becomes the last one. */
@@ -60,7 +61,23 @@ export const NewRule = Schema.Struct({
 /** `asked` is false if authorization.sources has no "built_in". Then the rule has no effect. */
 export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean })
 
+export const AccessQuestion = Schema.Struct({
+  action: Schema.Literals(["publish", "subscribe"]),
+  topic: Schema.String,
+  user_name: Schema.optional(Schema.String),
+  client_id: Schema.optional(Schema.String),
+  address: Schema.optional(Schema.String),
+  listener: Schema.optional(Schema.String),
+  qos: Schema.optional(Schema.Literals(["0", "1", "2"])),
+  retain: Schema.optional(Schema.Literals(["true", "false"]))
+})
+/** `by` names the rule or the setting that decides. */
+export const AccessAnswer = Schema.Struct({ allowed: Schema.Boolean, by: Schema.String })
+
+export type AccessQuestion = typeof AccessQuestion.Type
+export type AccessAnswer = typeof AccessAnswer.Type
 export type KeptRule = typeof KeptRule.Type
+export type RulesPage = typeof RulesPage.Type
 export type RuleAdded = typeof RuleAdded.Type
 export type NewRule = typeof NewRule.Type
 
@@ -68,6 +85,17 @@ export class RulesApi extends HttpApiGroup.make("rules").add(
   HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }).annotateMerge(
     about("List the access rules", "The first rule that matches decides. number names a rule until the rules change.")
   ),
+  HttpApiEndpoint.get("page", "/page", {
+    query: { skip: Schema.optional(Schema.FiniteFromString) },
+    success: RulesPage
+  }).annotateMerge(about("List 100 access rules", "skip is the number of rules before the first one of the answer.")),
+  HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessAnswer, error: Invalid })
+    .annotateMerge(
+      about(
+        "Ask whether a client may publish or subscribe",
+        "Asks all sources of rules, and names the rule that decides. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. Rules that come with a login, as in a JWT, are not known here."
+      )
+    ),
   HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }).annotateMerge(
     about(
       "Add an access rule",

@@ -19,11 +19,19 @@ export const usersHandlers = (node: AdminNode, within: (asked: number | undefine
       remove: ({ params, query }) => foundUser(params.name, node.users.remove(params.name, query.kick === "true"))
     })))
 
+const rulesPerPage = 100
+
 export const rulesHandlers = (node: AdminNode) =>
   HttpApiBuilder.group(Api, "rules", (handlers) =>
     Effect.succeed(handlers.handleAll({
       list: () => Effect.sync(node.rules.list),
       add: ({ payload }) => node.rules.add(payload),
+      page: ({ query: { skip = 0 } }) =>
+        Effect.sync(() => {
+          const all = node.rules.list()
+          return { total: all.length, rules: all.slice(Math.max(0, skip)).slice(0, rulesPerPage) }
+        }),
+      test: ({ query }) => node.testAccess(query),
       reload: () => node.rules.reload,
       remove: ({ params }) =>
         Effect.filterOrFail(

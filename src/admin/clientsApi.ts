@@ -21,6 +21,8 @@ export const Client = Schema.Struct({
   subscriptions: Schema.Int,
   /** Messages in the client's queue, and messages that it has not acknowledged yet. */
   owed: Schema.Int,
+  /** What the client publishes. Only with rates=true or sort=rate. */
+  messages_per_second: Schema.optional(Schema.Finite),
   connected_at: Schema.optional(Schema.Finite),
   /** 0: the client may be silent for ever. */
   keep_alive_seconds: Schema.optional(Schema.Int),
@@ -36,7 +38,10 @@ export const clientsSorts = ["client_id", "owed", "connected_at"] as const
 
 export const ClientsQuery = Schema.Struct({
   ...pageQuery,
-  sort: Schema.optional(Schema.Literals(clientsSorts)),
+  sort: Schema.optional(Schema.Literals([...clientsSorts, "rate"])),
+  rates: Schema.optional(Schema.Literals(["true", "false"])),
+  /** The start of a client id, a user name or an address. */
+  find: Schema.optional(Schema.String),
   user_name: Schema.optional(Schema.String),
   /** An IP address, or a network such as 10.0.0.0/8. */
   address: Schema.optional(Schema.String),
@@ -128,6 +133,8 @@ export const ClientDetails = Schema.Struct({
     }))
   }),
   will: Schema.NullOr(ClientWill),
+  /** The topics of the last messages of the client, while the node counts messages for the topic tree. */
+  published_to: Schema.optional(Schema.Array(Schema.String)),
   /** What happened to this client id on this node, the latest event last. */
   events: Schema.Array(ClientEvent)
 })
@@ -147,7 +154,7 @@ export class ClientsApi extends HttpApiGroup.make("clients").add(
   HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }).annotateMerge(
     about(
       "List the connected clients",
-      `The filters user_name, address, listener and protocol narrow the list. ${paging}`
+      `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`
     )
   ),
   HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).annotateMerge(

@@ -3,6 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"
 import { missing } from "./allNodes/missing.ts"
+import { ShowsPayloads } from "./Caller.ts"
 import { NotFound } from "./faults.ts"
 
 export const ListedMessageRule = Schema.Struct({
@@ -71,6 +72,7 @@ export class MessageRulesApi extends HttpApiGroup.make("messageRules").add(
     about("Show a message rule", "Answers with the same fields as the list.")
   ),
   HttpApiEndpoint.get("setAside", "/:name/set-aside", { ...name, success: SetAsideList, error: NotFound })
+    .annotate(ShowsPayloads, true)
     .annotateMerge(
       about(
         "List the refused results of a rule",

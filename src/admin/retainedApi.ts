@@ -2,6 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
+import { ShowsPayloads } from "./Caller.ts"
 import { Invalid, NotFound, Refused } from "./faults.ts"
 import { pageFields, pageQuery, paging } from "./pages.ts"
 
@@ -66,9 +67,10 @@ export class RetainedApi extends HttpApiGroup.make("retained").add(
         `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`
       )
     ),
-  HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }).annotateMerge(
-    about("Show a retained message", "Answers with the payload as text, or in base64 if it is not valid UTF-8.")
-  ),
+  HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound })
+    .annotate(ShowsPayloads, true).annotateMerge(
+      about("Show a retained message", "Answers with the payload as text, or in base64 if it is not valid UTF-8.")
+    ),
   HttpApiEndpoint.delete("remove", "/:topic", {
     params,
     success: HttpApiSchema.NoContent,

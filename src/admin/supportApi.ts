@@ -5,6 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { logLevels } from "../config/sections/log.ts"
 import { about } from "./about.ts"
+import { missing } from "./allNodes/missing.ts"
 
 export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
 
@@ -16,6 +17,18 @@ export const ListedSetting = Schema.Struct({
   origin: Schema.String
 })
 export type ListedSetting = typeof ListedSetting.Type
+
+export const LogLine = Schema.Struct({
+  node: Schema.String,
+  at: Schema.Finite,
+  level: Schema.String,
+  message: Schema.String,
+  fields: Schema.Record(Schema.String, Schema.String)
+})
+export type LogLine = typeof LogLine.Type
+
+export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
+export type LogLines = typeof LogLines.Type
 
 /** What a bug report needs. */
 export const Diagnostics = Schema.Struct({
@@ -44,6 +57,9 @@ export const Diagnostics = Schema.Struct({
 export type Diagnostics = typeof Diagnostics.Type
 
 export class SupportApi extends HttpApiGroup.make("support").add(
+  HttpApiEndpoint.get("log", "/log", { success: LogLines }).annotateMerge(
+    about("Show the end of the log", "Answers with the last 200 warnings and errors, the oldest first.")
+  ),
   HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }).annotateMerge(
     about("Show the log level", "The least important level that the node writes into its log.")
   ),

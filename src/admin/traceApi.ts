@@ -27,7 +27,7 @@ export class TraceApi extends HttpApiGroup.make("trace").add(
   }).annotate(ExampleQuery, { client: "example-client" }).annotateMerge(
     about(
       "Follow clients live",
-      "Answers with an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators."
+      "Answers with an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads."
     )
   )
 ).prefix("/api/v1").annotateMerge(about("Trace", "Live view of what clients send and get.")) {}

@@ -19,7 +19,7 @@ export const traceHandlers = (node: AdminNode) =>
       follow: ({ query }) =>
         Effect.gen(function* () {
           const payload = query.payload ?? "size"
-          yield* mayRead(payload)
+          yield* mayRead(node, payload)
           const stream = yield* node.trace({
             filter: yield* filterOf(query),
             payload,
@@ -36,12 +36,12 @@ const headers = {
   "transfer-encoding": "chunked"
 }
 
-const mayRead = (payload: PayloadForm) =>
+const mayRead = (node: AdminNode, payload: PayloadForm) =>
   Effect.gen(function* () {
     const { name, role } = yield* Caller
-    if (payload === "size" || role === "administrator") return
+    if (payload === "size" || node.showsPayloads(role)) return
     const message =
-      `${name} has the role ${role}, and only administrators may see payloads. Leave out payload=${payload}.`
+      `${name} has the role ${role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
     return yield* new Forbidden({ message })
   })
 

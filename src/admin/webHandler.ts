@@ -18,6 +18,8 @@ import { sessionsHandlers, subscriptionsHandlers } from "./sessionsHandlers.ts"
 import { metricsHandlers } from "./metricsHandlers.ts"
 import { messagesHandlers } from "./messagesHandlers.ts"
 import { supportHandlers } from "./supportHandlers.ts"
+import { overviewHandlers } from "./overviewHandlers.ts"
+import { topicTreeHandlers } from "./topicTreeHandlers.ts"
 import { traceHandlers } from "./traceHandlers.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api, NotFound, Refused } from "./Api.ts"
@@ -81,6 +83,8 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "igno
       sessionsHandlers(node),
       subscriptionsHandlers(node),
       topicsHandlers(node),
+      topicTreeHandlers(node),
+      overviewHandlers(node),
       retainedHandlers(node),
       bans,
       usersHandlers(node, (asked) => within(asked, defaultLimit)),
@@ -98,7 +102,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "igno
       supportHandlers(node)
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
-    Layer.provide(roleCheck((request) => callers.get(request))),
+    Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),
     Layer.provide(HttpServer.layerServices)
   )
   const { handler } = HttpRouter.toWebHandler(routes, {

@@ -9,6 +9,7 @@ import type { HttpLimits } from "./HttpLimits.ts"
 import { endOfHead } from "../platform/httpHead.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
 import type { RequestFault } from "./RequestFault.ts"
+import { type Upgraded, upgradeOf } from "./Upgrade.ts"
 import { answerHead, faultAnswer } from "./writeAnswer.ts"
 
 /** What a connection needs from its server. */
@@ -55,6 +56,8 @@ export class HttpConnection {
   /** Ends the work on the present request if the client goes away. */
   private abort: AbortController | undefined
   private onDrained: (() => void) | undefined
+  /** Has the socket after an upgrade. The state then stays "answering". */
+  private upgraded: Upgraded | undefined
   private stopTimer: () => void
 
   constructor(socket: TcpSocket, server: ConnectionHost) {
@@ -75,12 +78,14 @@ export class HttpConnection {
 
   onChunk(chunk: Buffer): void {
     if (this.state === "ending") return
+    if (this.upgraded !== undefined) return this.upgraded.data(chunk)
     this.input.append(chunk)
     if (this.state === "waiting") this.read()
     else if (this.input.length > this.server.limits.maxHeaderBytes) this.socket.pause()
   }
 
   onDrain(): void {
+    this.upgraded?.drain()
     const drained = this.onDrained
     this.onDrained = undefined
     drained?.()
@@ -91,6 +96,8 @@ export class HttpConnection {
     this.stopTimer()
     this.release()
     this.abort?.abort()
+    this.upgraded?.close()
+    this.upgraded = undefined
     this.onDrain()
   }
 
@@ -222,6 +229,14 @@ export class HttpConnection {
       await response.body?.cancel()
       return false
     }
+    const upgrade = upgradeOf(response)
+    if (upgrade !== undefined) {
+      // [RFC6455-4.1] A client sends nothing before it has the answer.
+      if (this.input.length === 0) this.upgraded = upgrade(this.socket)
+      // The new owner may have closed the socket at once.
+      if (this.isEnding) this.onSocketClosed()
+      return false
+    }
     const isKept = this.server.keeps(request) && response.headers.get("connection") !== "close"
     if (response.headers.get("transfer-encoding") === "chunked" && response.body !== null) {
       const isChunked = request.version === "1.1"
@@ -276,7 +291,7 @@ export class HttpConnection {
   private finish(isKept: boolean): void {
     this.abort = undefined
     this.release()
-    if (this.state === "ending") return
+    if (this.state === "ending" || this.upgraded !== undefined) return
     if (!isKept) return this.close()
     this.state = "waiting"
     this.setTimer(this.server.limits.idleMillis)

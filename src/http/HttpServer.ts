@@ -183,6 +183,10 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     const path = pathOf(head.target, prefix)
     try {
       if (path === undefined) return refusal(404, `this port answers below ${prefix}/ (http.path)`)
+      // The relative addresses of a page need the slash at the end.
+      if (head.target === prefix && head.header("accept")?.includes("text/html") === true) {
+        return new Response(null, { status: 307, headers: { location: `.${prefix.slice(prefix.lastIndexOf("/"))}/` } })
+      }
       const request = requestOf(head, path, body, signal)
       if (request === undefined) return refusal(501, "this method or path is not supported")
       return await this.options.handler(request, this.peerOf(head, socket))

@@ -26,7 +26,14 @@ export interface MessageHooks {
   wants(topicName: TopicName): boolean
 }
 
+/** Sees each accepted message, for the topic tree of the management API. */
+export interface MessageCounter {
+  count(message: Message): void
+}
+
 export interface HookPlace {
+  /** Null: nobody looks at the topic tree. */
+  counter: MessageCounter | null
   /** Null: no plugin wants messages. */
   messages: MessageHooks | null
 }

@@ -39,7 +39,7 @@ export interface PublishResult {
 export interface Publish {
   /** The result is one object, used again for the next message: read it at once. */
   (message: Message, source: Source): PublishResult
-  /** The plugins of this node put their hooks here. */
+  /** The plugins and the topic tree put their hooks here. */
   readonly hooks: HookPlace
 }
 
@@ -101,7 +101,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     isRepeated: false,
     recorded: undefined as Recorded | undefined
   }
-  const hooks: HookPlace = { messages: null }
+  const hooks: HookPlace = { messages: null, counter: null }
 
   const publish = (message: Message, source: Source): PublishResult => {
     // 1. Access
@@ -133,6 +133,8 @@ export const makePublish = (parts: PublishParts): Publish => {
     if (message.mark !== undefined && !router.marks.enter(message, journal.batch)) {
       return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
     }
+
+    if (hooks.counter !== null) hooks.counter.count(message)
 
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] without RETAIN nothing is stored, removed or replaced
     // `Sys` itself keeps the messages under `$SYS`.

@@ -21,6 +21,15 @@ export class RetainedNode {
     return only !== undefined && only.level === level ? only : undefined
   }
 
+  get childCount(): number {
+    return this.children?.size ?? (this.only === undefined ? 0 : 1)
+  }
+
+  /** The names of the children. */
+  levels(): Iterable<string> {
+    return this.children?.keys() ?? (this.only === undefined ? [] : [this.only.level])
+  }
+
   /** The level must not exist yet. */
   add(node: RetainedNode): void {
     if (this.children !== undefined) {

@@ -17,7 +17,7 @@ export class RetainedTree {
   expiring = 0
   /** Number of nodes below the root. */
   nodes = 0
-  private readonly root = new RetainedNode("")
+  readonly root = new RetainedNode("")
   private readonly clock: () => number
   /** Numbers the messages in the order of `set`. A tree made by `salvage` continues these numbers. */
   private sequence: number

@@ -10,6 +10,7 @@ import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Journal } from "../store/Journal.ts"
 import type { RetainedCursor } from "./RetainedCursor.ts"
 import type { RetainedReplicas } from "./RetainedReplicas.ts"
+import type { RetainedNode } from "./RetainedNode.ts"
 import { RetainedTree } from "./RetainedTree.ts"
 
 /** The limits that can prevent a message from being retained. */
@@ -116,6 +117,15 @@ export class Retainer extends MailboxActor<Message> {
 
   get(topic: string): Message | undefined {
     return this.tree.get(topic)
+  }
+
+  /** Only for reading, level by level. The messages under `$SYS` have a tree of their own. */
+  get root(): RetainedNode {
+    return this.tree.root
+  }
+
+  get systemRoot(): RetainedNode {
+    return this.system.root
   }
 
   /** All topics with a retained message. */

@@ -8,6 +8,8 @@ export interface SiteRequest {
   readonly peer: HttpPeer
   /** Checks the credentials of the request. Returns the answer 401 or 429 if they are missing or wrong. */
   readonly caller: () => Promise<CallerFacts | Response>
+  /** Checks the credentials again, for an answer without end. */
+  readonly isStillAllowed: () => Promise<boolean>
 }
 
 /** A part of the site. It answers the requests whose path it knows, and returns undefined for the others. */

@@ -17,7 +17,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { errorAnswer } from "./answers.ts"
 import type { LoginLinks } from "./loginLinks.ts"
-import { callerWithCookie } from "./loginLinksCookie.ts"
+import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
 export interface IdentifyParts {
@@ -39,7 +39,7 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     const haveUsers = usersMayCall(settings())
     const header = request.headers.get("authorization")
     if (header === null) {
-      return callerWithCookie(parts.loginLinks, request, peer) ??
+      return callerWithCookie(parts, request, peer) ??
         unauthorized("This request needs credentials.", haveUsers)
     }
     const token = /^bearer +(\S+) *$/i.exec(header)?.[1]
@@ -123,6 +123,29 @@ const callerWithToken = (
   if (key === undefined) {
     return unauthorized("The token is not valid, or it has expired.", usersMayCall(settings()))
   }
+  return unlessBanned(bans, key, peer)
+}
+
+/** Returns undefined if the request has no valid cookie. A session with a key ends with its key. */
+const callerWithCookie = (
+  { bans, keys, loginLinks }: IdentifyParts,
+  request: Request,
+  peer: HttpPeer
+): CallerFacts | Response | undefined => {
+  const secret = cookieOf(loginLinks, request)
+  if (secret === undefined) return undefined
+  if (loginLinks.hasSession(secret)) {
+    const subject = { ...nobodyKnown("http:login-link"), address: peer.address, superuser: true }
+    return refuseCookie(secret, request) ?? { name: "login link", role: "administrator", subject, mountpoint: "" }
+  }
+  const used = loginLinks.keyOf(secret)
+  const key = used && keys.find(used.name)
+  if (used === undefined || key === undefined || Buffer.compare(key.secretHash, used.secretHash) !== 0) return undefined
+  if (key.expiresAt !== null && Date.now() >= key.expiresAt) return undefined
+  return refuseCookie(secret, request) ?? unlessBanned(bans, key, peer)
+}
+
+const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, peer: HttpPeer): CallerFacts | Response => {
   const refusal = bans.refusal({ clientId: callerId(key.name), userName: key.name, address: peer.address })
   return refusal === undefined ? callerWithKey(key, peer) : banned()
 }
@@ -133,7 +156,7 @@ const banned = (): Response =>
 const callerWithKey = ({ name, role, topics }: ApiKey, { address }: HttpPeer): CallerFacts => ({
   name: `key ${name}`,
   role,
-  isKey: true,
+  keyName: name,
   subject: {
     ...nobodyKnown(callerId(name)),
     address,

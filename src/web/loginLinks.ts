@@ -1,20 +1,21 @@
-// Makes the one-time links of `emqttd ctl dashboard`, and keeps the sessions of the browsers that have opened one.
+// Makes the one-time links of `emqttd ctl dashboard`, and keeps the sessions of the browsers that are logged in.
 // Invariant: a link works once. Links and sessions end by themselves, their number is limited, and the broker keeps
 // only hashes of them. A restart ends them all.
 import { createHash, randomBytes } from "node:crypto"
+import type { ApiKey } from "../access/keys/ApiKey.ts"
 
 /** People open a link at once. */
 export const linkMinutes = 10
 export const sessionHours = 12
 
-/** Administrators make the links, so few are enough. The oldest one goes first. */
+/** Few people log in. The oldest one goes first. */
 const maximum = 100
 
 const minuteMillis = 60_000
 
 /** Secrets with an end, by their hash. */
 class Secrets {
-  private readonly ends = new Map<string, number>()
+  private readonly ends = new Map<string, { readonly end: number; readonly key: ApiKey | undefined }>()
   private readonly lifeMillis: number
   private readonly now: () => number
 
@@ -23,7 +24,7 @@ class Secrets {
     this.now = now
   }
 
-  make(): string {
+  make(key?: ApiKey): string {
     const secret = randomBytes(32).toString("base64url")
     if (this.ends.size >= maximum) {
       for (const oldest of this.ends.keys()) {
@@ -31,13 +32,17 @@ class Secrets {
         break
       }
     }
-    this.ends.set(hashOf(secret), this.now() + this.lifeMillis)
+    this.ends.set(hashOf(secret), { end: this.now() + this.lifeMillis, key })
     return secret
   }
 
   has(secret: string): boolean {
-    const end = this.ends.get(hashOf(secret))
+    const end = this.ends.get(hashOf(secret))?.end
     return end !== undefined && this.now() < end
+  }
+
+  keyOf(secret: string): ApiKey | undefined {
+    return this.has(secret) ? this.ends.get(hashOf(secret))?.key : undefined
   }
 
   delete(secret: string): void {
@@ -45,17 +50,20 @@ class Secrets {
   }
 }
 
-const hashOf = (secret: string): string => createHash("sha256").update(secret).digest("base64")
+export const hashOf = (secret: string): string => createHash("sha256").update(secret).digest("base64")
 
 export class LoginLinks {
   /** Browsers send the cookies of all ports of a machine to each of them, so each broker has a name of its own. */
   readonly cookieName = `emqttd_${randomBytes(4).toString("hex")}`
   private readonly links: Secrets
   private readonly sessions: Secrets
+  /** They have their own limit, so a viewer cannot push out the session of a link. */
+  private readonly keySessions: Secrets
 
   /** `now` is a monotonic clock in ms. */
   constructor(now: () => number = () => performance.now()) {
     this.links = new Secrets(linkMinutes * minuteMillis, now)
+    this.keySessions = new Secrets(sessionHours * 60 * minuteMillis, now)
     this.sessions = new Secrets(sessionHours * 60 * minuteMillis, now)
   }
 
@@ -71,11 +79,23 @@ export class LoginLinks {
     return this.sessions.make()
   }
 
+  /** Returns the secret of a new session with the rights of this key. */
+  openWithKey(key: ApiKey): string {
+    return this.keySessions.make(key)
+  }
+
+  /** Returns the key of a session as it was at the login. */
+  keyOf(secret: string): ApiKey | undefined {
+    return this.keySessions.keyOf(secret)
+  }
+
+  /** True for the session of a link. */
   hasSession(secret: string): boolean {
     return this.sessions.has(secret)
   }
 
   endSession(secret: string): void {
     this.sessions.delete(secret)
+    this.keySessions.delete(secret)
   }
 }

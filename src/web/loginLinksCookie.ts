@@ -1,12 +1,13 @@
-// The cookie of a browser that has opened a one-time link. It makes its sender an administrator.
-// Invariant: with a cookie alone, only a page of the broker itself changes something. Browsers add cookies to the
-// requests of other pages too, so the Origin has to match.
-import { nobodyKnown } from "../access/rules/Rule.ts"
-import type { CallerFacts } from "../admin/Caller.ts"
-import type { HttpPeer } from "../http/HttpServer.ts"
+// The cookie of a browser that is logged in, and the token that belongs to it.
+// Invariant: a cookie alone changes nothing, because browsers add it to the requests of other pages too. A change
+// needs the Origin of the broker, and the token, which only its own pages can read.
+import { createHmac } from "node:crypto"
 import { errorAnswer } from "./answers.ts"
-import { type LoginLinks, sessionHours } from "./loginLinks.ts"
+import { hashOf, type LoginLinks, sessionHours } from "./loginLinks.ts"
 import { isOwnPage } from "./pageGuard.ts"
+import type { SiteRequest } from "./SiteRequest.ts"
+
+export const tokenHeader = "emqttd-token"
 
 /** Returns the secret in the cookie of this broker. */
 export const cookieOf = (links: LoginLinks, request: Request): string | undefined => {
@@ -17,42 +18,30 @@ export const cookieOf = (links: LoginLinks, request: Request): string | undefine
   return undefined
 }
 
-/** Returns undefined if the request has no valid cookie. */
-export const callerWithCookie = (
-  links: LoginLinks,
-  request: Request,
-  { address }: HttpPeer
-): CallerFacts | Response | undefined => {
-  const secret = cookieOf(links, request)
-  if (secret === undefined || !links.hasSession(secret)) return undefined
-  const origin = request.headers.get("origin")
-  const isReading = request.method === "GET" || request.method === "HEAD"
-  if (origin === null ? !isReading : !isOwnPage(origin, request)) {
-    return errorAnswer(
-      403,
-      "Forbidden",
-      "A login by link only counts for pages of the broker. Programs need an API key."
-    )
-  }
-  return {
-    name: "login link",
-    role: "administrator",
-    subject: { ...nobodyKnown("http:login-link"), address, superuser: true },
-    mountpoint: ""
-  }
+export const tokenOf = (secret: string): string => createHmac("sha256", secret).update("token").digest("hex")
+
+/** Returns undefined if the cookie with this secret counts for the request. */
+export const refuseCookie = (secret: string, request: Request): Response | undefined => {
+  const { headers, method } = request
+  const origin = headers.get("origin")
+  const isReading = (method === "GET" || method === "HEAD") && !headers.has("upgrade")
+  // A page cannot add headers to a WebSocket, so it offers the token as its last subprotocol.
+  const token = headers.get(tokenHeader) ?? headers.get("sec-websocket-protocol")?.split(",").at(-1)?.trim() ?? ""
+  const isOwn = origin === null ? isReading : isOwnPage(origin, request)
+  return isOwn && (isReading || hashOf(token) === hashOf(tokenOf(secret)))
+    ? undefined
+    : errorAnswer(403, "Forbidden", "The login of a browser only counts for the dashboard. Programs need an API key.")
 }
 
-/** Returns the header Set-Cookie. An undefined secret removes the cookie. */
-export const cookieHeader = (
-  links: LoginLinks,
-  secret: string | undefined,
-  { isEncrypted, prefix }: HttpPeer
-): string =>
+/**
+ * Returns the header Set-Cookie. An undefined secret removes the cookie. It names no path, so the browser takes the one
+ * above /login, which is right behind every proxy.
+ */
+export const cookieHeader = (links: LoginLinks, secret: string | undefined, { peer, request }: SiteRequest): string =>
   [
     `${links.cookieName}=${secret ?? ""}`,
     `Max-Age=${secret === undefined ? 0 : sessionHours * 3_600}`,
-    `Path=${prefix}/`,
     "HttpOnly",
     "SameSite=Strict",
-    ...(isEncrypted ? ["Secure"] : [])
+    ...(peer.isEncrypted || request.headers.get("x-forwarded-proto") === "https" ? ["Secure"] : [])
   ].join("; ")

@@ -6,7 +6,7 @@ import { Context, Option, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
 import { ExampleQuery } from "../admin/about.ts"
 import { Api } from "../admin/Api.ts"
-import { type CallerRole, rolesFor } from "../admin/Caller.ts"
+import { type CallerRole, rolesFor, ShowsPayloads } from "../admin/Caller.ts"
 
 /** A JSON schema, as far as this document uses it. */
 export interface JsonSchema {
@@ -139,6 +139,7 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
   const keyRoles = roles.filter((role) => role !== "user")
   const allowed = [
     ...(keyRoles.length > 0 ? [`API keys with the role ${keyRoles.join(" or ")}`] : []),
+    ...(Context.get(endpoint.annotations, ShowsPayloads) ? ["viewers if http.viewer_payloads is true"] : []),
     ...(roles.includes("user") ? ["MQTT users"] : [])
   ]
   return {

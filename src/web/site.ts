@@ -1,18 +1,21 @@
 // Answers the requests to the HTTP listener. Each part of the site answers the paths that it knows. This file is loaded
 // at the first request, so a broker without requests spends no memory on it.
-// Invariant: only the description of the API, and metrics as `http.open_metrics` says, are answered without credentials.
-// Health checks do not come here.
+// Invariant: only the description of the API, the files of the dashboard, and metrics as `http.open_metrics` says, are
+// answered without credentials. Health checks do not come here.
 import type { AdminNode } from "../admin/AdminNode.ts"
 import { allNodes } from "../admin/allNodes/allNodes.ts"
 import type { CallerRole } from "../admin/Caller.ts"
 import { type ApiHandler, webHandler } from "../admin/webHandler.ts"
 import type { HttpHandler } from "../http/HttpServer.ts"
+import { upgradeOf } from "../http/Upgrade.ts"
+import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { errorAnswer } from "./answers.ts"
+import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { emqxPart } from "./emqx/emqxPart.ts"
 import { identifyCaller, type IdentifyParts } from "./identifyCaller.ts"
-import { loginLinksPart } from "./loginLinksPage.ts"
+import { tokenHeader } from "./loginLinksCookie.ts"
 import { LoginTokens } from "./LoginTokens.ts"
 import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
@@ -22,6 +25,7 @@ import { whileAllowed } from "./whileAllowed.ts"
 
 export interface SiteParts extends Omit<IdentifyParts, "tokens"> {
   readonly node: AdminNode
+  readonly counters: Counters
   readonly log: EventLog
 }
 
@@ -32,7 +36,7 @@ export const site = (parts: SiteParts): HttpHandler => {
   const answering: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, () => parts.settings().http),
     docsPart(() => parts.settings().http),
-    loginLinksPart({ ...parts, links: parts.loginLinks }),
+    dashboardPart({ ...parts, api }),
     publishPart(parts.node, api, () => parts.settings().http),
     apiPart(api),
     // The last one, because it answers all paths below /api/v5.
@@ -47,17 +51,21 @@ export const site = (parts: SiteParts): HttpHandler => {
     const caller = async () => {
       const found = await identify(request, peer)
       if (!(found instanceof Response)) role = found.role
+      // The dashboard has its own form. With this header the browser would ask for a password too.
+      else if (request.headers.has(tokenHeader)) found.headers.delete("www-authenticate")
       return found
     }
     const isStillAllowed = async () => {
       const found = await identify(request, peer)
       return found instanceof Response ? found.status !== 401 && found.status !== 403 : found.role === role
     }
-    const asked: SiteRequest = { request, url, peer, caller }
+    const asked: SiteRequest = { request, url, peer, caller, isStillAllowed }
     for (const part of answering) {
       const answer = part(asked)
       if (answer === undefined) continue
-      const response = withOrigin(request, await answer, rules)
+      const answered = await answer
+      if (upgradeOf(answered) !== undefined) return answered
+      const response = withOrigin(request, answered, rules)
       return role === undefined ? response : whileAllowed(response, isStillAllowed)
     }
     return withOrigin(request, notFound(url.pathname), rules)

@@ -60,6 +60,7 @@ describe("login links", () => {
 describe("a browser with a login link", () => {
   let broker: HttpBroker
   let cookie = ""
+  let token = ""
   beforeAll(async () => {
     broker = await startHttpBroker()
   })
@@ -78,12 +79,13 @@ describe("a browser with a login link", () => {
     })
 
   it("gets a cookie that scripts and other sites cannot use; the link works once", async () => {
-    assert.strictEqual((await browse("GET", "/")).status, 401)
+    assert.notInclude((await browse("GET", "/")).text, "emqttd@127.0.0.1")
+    assert.strictEqual((await browse("GET", "/dashboard/login")).status, 401)
     const { body } = await adminCall(broker, "POST", "/api/v1/dashboard/link")
     const opened = await browse("GET", body.url)
     assert.strictEqual(opened.status, 200)
     const header = opened.headers["set-cookie"]?.[0] ?? ""
-    assert.match(header, /^emqttd_\w{8}=[\w-]{43}; Max-Age=43200; Path=\/; HttpOnly; SameSite=Strict$/)
+    assert.match(header, /^emqttd_\w{8}=[\w-]{43}; Max-Age=43200; HttpOnly; SameSite=Strict$/)
     cookie = header.split(";")[0] ?? ""
     const again = await browse("GET", body.url)
     assert.deepStrictEqual([again.status, again.headers["set-cookie"]], [403, undefined])
@@ -92,23 +94,29 @@ describe("a browser with a login link", () => {
   it("sees the state of the node and who it is", async () => {
     const { status, text } = await browse("GET", "/", { cookie })
     assert.strictEqual(status, 200)
-    for (const part of ["emqttd@127.0.0.1", "<td>ok</td>", `href="docs"`, "as administrator (login link)"]) {
-      assert.include(text, part)
-    }
+    for (const part of ["emqttd@127.0.0.1 is healthy", `href="docs"`]) assert.include(text, part)
+    const login = JSON.parse((await browse("GET", "/dashboard/login", { cookie })).text)
+    assert.include(login, { name: "login link", role: "administrator" })
+    token = login.token
   })
 
   it("reads the API, and changes something only from a page of the broker", async () => {
-    const reload = (headers: Record<string, string>) => browse("POST", "/api/v1/rules/reload", { cookie, ...headers })
+    const reload = (headers: Record<string, string>) =>
+      browse("POST", "/api/v1/rules/reload", { cookie, "emqttd-token": token, ...headers })
     assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 200)
     assert.strictEqual((await reload({})).status, 403)
     assert.strictEqual((await reload({ origin: "null" })).status, 403)
     assert.strictEqual((await reload({ origin: "http://127.0.0.1:1" })).status, 403)
+    assert.strictEqual((await reload({ origin: broker.url, "emqttd-token": "" })).status, 403)
     assert.strictEqual((await reload({ origin: broker.url })).status, 204)
   })
 
   it("is nobody without the right cookie, and after it has logged out", async () => {
     assert.strictEqual((await browse("GET", "/api/v1/status", { cookie: `${cookie}x` })).status, 401)
-    assert.strictEqual((await browse("POST", "/logout", { cookie, origin: broker.url })).status, 200)
+    assert.strictEqual(
+      (await browse("POST", "/logout", { cookie, origin: broker.url, "emqttd-token": token })).status,
+      204
+    )
     assert.strictEqual((await browse("GET", "/api/v1/status", { cookie })).status, 401)
   })
 })

@@ -7,7 +7,7 @@ import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.
 
 export type All<A> = readonly [A, ...Array<A>]
 
-const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
+export const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
 
 export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): ReadonlyArray<ListenerStatus> =>
   all[0].map((first) => {

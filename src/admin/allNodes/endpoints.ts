@@ -22,7 +22,11 @@ import {
 } from "./combine.ts"
 import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
-import type { Diagnostics } from "../supportApi.ts"
+import type { Diagnostics, LogLines } from "../supportApi.ts"
+import type { Attention, CurrentLoad, LoadHistory } from "../overviewApi.ts"
+import type { Branches, TopicValues } from "../topicTreeApi.ts"
+import { combinedAttention, combinedHistory, combinedLoad, combinedLog } from "./overview.ts"
+import { combinedBranches, combinedValues } from "./topicTree.ts"
 import { pages } from "./mergePages.ts"
 import { eventsOfAll } from "./mergeStreams.ts"
 import { anyone, combined, everyone, type NodeAnswer, notWithWorkers, type Way, whoHasIt } from "./ways.ts"
@@ -33,6 +37,13 @@ const endpoints: { readonly [endpoint: string]: Way } = {
     ...combinedStatus(answersOf(all)),
     nodes: answersOf(all)
   })),
+  "GET /api/v1/load": combined<CurrentLoad>("members", (all) => combinedLoad(answersOf(all))),
+  "GET /api/v1/load/history": combined<LoadHistory>("members", (all) => combinedHistory(answersOf(all))),
+  "GET /api/v1/attention": combined<Attention>("members", (all) => combinedAttention(answersOf(all))),
+  "GET /api/v1/log": combined<LogLines>("members", (all) => combinedLog(answersOf(all))),
+  "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
+  "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),
+  "GET /api/v1/topics/payload": whoHasIt,
   "GET /api/v1/counters": combined<Counts>("members", (all) => combinedCounts(answersOf(all)), false),
   "GET /api/v1/tree": combined<TreePart>(
     "workers",

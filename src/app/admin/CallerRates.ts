@@ -34,10 +34,10 @@ interface Rates {
   readonly byteBurst: number
 }
 
-const ratesOf = ({ isKey, role }: CallerFacts, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
+const ratesOf = ({ keyName, role }: CallerFacts, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
   role === "user"
     ? limits
-    : { messageRate: isKey === true ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
+    : { messageRate: keyName !== undefined ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
 
 export class CallerRates {
   private readonly parts: RateParts
@@ -78,10 +78,10 @@ export class CallerRates {
     return { setting, waitMillis }
   }
 
-  private bucketsOf({ isKey, subject }: CallerFacts, rates: Rates, now: number): Buckets {
+  private bucketsOf({ keyName, subject }: CallerFacts, rates: Rates, now: number): Buckets {
     const messageRate = rates.messageRate || Infinity
     const byteRate = rates.byteRate || Infinity
-    const caller = `${isKey === true ? "key" : "user"} ${subject.clientId}`
+    const caller = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
     const known = this.byCaller.get(caller)
     this.byCaller.delete(caller)
     const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&

@@ -26,6 +26,7 @@ import type { Sessions } from "../../session/Sessions.ts"
 import type { LastWill } from "../../session/will/LastWill.ts"
 import { FirstRows } from "./pages/FirstRows.ts"
 import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
 
 export interface AdminSessionsParts {
   readonly sessions: Sessions
@@ -37,12 +38,17 @@ export interface AdminSessionsParts {
 const subscriptionsShown = 1_000
 const messagesShown = 100
 
-export const adminClients = ({ clock, events, inSlices, sessions }: AdminSessionsParts): AdminClients => ({
+export const adminClients = (
+  { clock, events, inSlices, sessions }: AdminSessionsParts,
+  watch: TrafficWatch
+): AdminClients => ({
   list: (query) =>
     Effect.gen(function* () {
       yield* checkCursor(query)
       const matches = yield* clientFilter(query)
-      const { sort } = query
+      const { find, sort } = query
+      const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
+      const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
       return yield* inSlices(() =>
         makePage(query, {
           entries: connectedOf(sessions),
@@ -51,9 +57,14 @@ export const adminClients = ({ clock, events, inSlices, sessions }: AdminSession
             ? ({ session }) => session.owed
             : sort === "connected_at"
             ? ({ client }) => clock.toSystemTime(client.connectedAt)
+            : sort === "rate"
+            ? rateOf
             : undefined,
-          matches: ({ client }) => matches(client),
-          rowOf: (connected) => clientRow(connected, clock)
+          matches: (connected) => matches(connected.client) && (find === undefined || beginsWith(connected, find)),
+          rowOf: (connected) => ({
+            ...clientRow(connected, clock),
+            ...(traffic && { messages_per_second: rateOf(connected) })
+          })
         })
       )
     }),
@@ -70,7 +81,12 @@ export const adminClients = ({ clock, events, inSlices, sessions }: AdminSession
       })
       const session = sessions.get(clientId)
       if (session === undefined || session.isFinished) return undefined
-      return { ...detailsOf(session, subscriptions.rows, clock), events: events(clientId) }
+      const topics = watch.current?.publishers.get(clientId)?.topics.map(({ topic }) => topic)
+      return {
+        ...detailsOf(session, subscriptions.rows, clock),
+        ...(topics && { published_to: [...new Set(topics)].sort() }),
+        events: events(clientId)
+      }
     })
 })
 
@@ -85,6 +101,9 @@ function* connectedOf(sessions: Sessions): Iterable<Connected | undefined> {
     yield client === null || !client.accepting ? undefined : { session, client }
   }
 }
+
+const beginsWith = ({ client: { subject }, session }: Connected, start: string): boolean =>
+  [session.clientId, subject.userName, subject.address].some((text) => text?.startsWith(start))
 
 const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnection) => boolean, Invalid> => {
   const { address, listener, protocol, user_name } = query

@@ -10,6 +10,7 @@ import type { Connection } from "../../connection/Connection.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listeners } from "../../listener/Listeners.ts"
 import type { Overload } from "../../listener/Overload.ts"
+import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { TreeNode } from "../../otp/ChildSpec.ts"
@@ -37,7 +38,14 @@ import { adminTrace } from "./adminTrace.ts"
 import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
 import type { OpenStreams } from "./adminStreams.ts"
 import { adminUsers } from "./adminUsers.ts"
+import { adminTopicTree } from "./adminTopicTree.ts"
 import { logChange } from "./logChange.ts"
+import { findConcerns } from "./overview/findConcerns.ts"
+import { LoadRecorder } from "./overview/LoadRecorder.ts"
+import { LostConnections } from "./overview/LostConnections.ts"
+import { testAccess } from "./testAccess.ts"
+import { testClientHandlers } from "./testClientHandlers.ts"
+import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends MeasuredBroker, SupportedBroker {
@@ -63,6 +71,17 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   const events = adminEvents(broker.services)
   const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
+  const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
+  const load = new LoadRecorder(broker.services)
+  const lost = new LostConnections()
+  // The history has room for one follower. So traces follow a second one, which keeps no events.
+  const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
+  log.history.follower = {
+    onEvent: (clientId, address, facts) => {
+      lost.add(clientId, address, facts, scheduler.now)
+      traced.follower?.onEvent(clientId, address, facts)
+    }
+  }
 
   const listeners = (): ReadonlyArray<ListenerStatus> =>
     broker.listeners.list().map(({ maxConnections, status, ...rest }) => ({
@@ -148,14 +167,27 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     }),
     plugins: adminPlugins(broker.plugins, log),
     inSlices: slices,
-    clients: adminClients(parts),
+    clients: adminClients(parts, watch),
+    topicTree: adminTopicTree(broker.services, watch, slices),
+    overview: {
+      load: () => load.current,
+      history: () => load.history,
+      concerns: Effect.suspend(() => findConcerns({ broker, node, load, lost }))
+    },
+    showsPayloads: (role) =>
+      role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
+    testAccess: (question) => testAccess(broker.services.rules, broker.builtIn, question),
+    webSocketTo: (name) => {
+      const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
+      return listener && testClientHandlers(listener, broker.services)
+    },
     sessions: adminSessions(parts),
     subscriptions: adminSubscriptions(parts),
     topics: adminTopics(parts),
     retained: adminRetained(broker.services, slices),
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
-    trace: adminTrace(broker.services),
+    trace: adminTrace(broker.services, traced),
     ...events,
     support: adminSupport(broker, () => node),
     ...adminBans(bans, broker.services.journal, Date.now),

@@ -29,6 +29,16 @@ export const adminSupport = (broker: SupportedBroker, node: () => Shown): AdminS
         : setting
     )
   return {
+    log: () =>
+      log.lastLines.all.map(({ at, fields, level, message }) => ({
+        node: broker.currentSettings.node.name,
+        at: Math.round(clock.toSystemTime(at)),
+        level,
+        message,
+        fields: Object.fromEntries(
+          Object.entries(fields).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])
+        )
+      })),
     logLevel: () => log.level,
     changeLogLevel: (level) =>
       Effect.gen(function* () {

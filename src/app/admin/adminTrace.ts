@@ -3,12 +3,14 @@ import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { mostTraces, Tracer } from "../../trace/Tracer.ts"
 import { logChange } from "./logChange.ts"
 
-export const adminTrace = (services: ConnectionServices): AdminNode["trace"] => {
+/** A trace becomes the follower of `history`. */
+export const adminTrace = (services: ConnectionServices, history: ClientEvents): AdminNode["trace"] => {
   const { arena, log, scheduler, wheel } = services
-  const tracer = new Tracer({ arena, history: log.history, wheel, scheduler })
+  const tracer = new Tracer({ arena, history, wheel, scheduler })
   return (wishes) =>
     Effect.gen(function* () {
       const stream = tracer.start(wishes)

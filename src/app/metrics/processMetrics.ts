@@ -131,10 +131,15 @@ const clientGauges = (
   ]
 }
 
-const expiryGauge = ({ clusteredNode, httpExpiries, listeners }: MeasuredBroker): Family => {
+/** All certificates and revocation lists of this process. */
+export const expiriesOf = ({ clusteredNode, httpExpiries, listeners }: MeasuredBroker): ReadonlyArray<TableExpiry> => {
   const ofCluster = clusteredNode?.transport.expiries().map((one) => ({ ...one, table: "cluster" })) ?? []
+  return [...listeners.expiries, ...httpExpiries, ...ofCluster]
+}
+
+const expiryGauge = (broker: MeasuredBroker): Family => {
   const first = new Map<string, readonly [Labels, number]>()
-  for (const { at, of, setting, table } of [...listeners.expiries, ...httpExpiries, ...ofCluster]) {
+  for (const { at, of, setting, table } of expiriesOf(broker)) {
     const key = `${table}.${setting} ${of}`
     // A file can have several lists of one authority.
     if ((first.get(key)?.[1] ?? Infinity) > at / 1000) {

@@ -1,0 +1,89 @@
+// The part of the management API for the topics on which messages are published. Api.ts includes it.
+// Invariant: no answer has all topics or all messages, however many there are.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { about } from "./about.ts"
+import { missing } from "./allNodes/missing.ts"
+import { ShowsPayloads } from "./Caller.ts"
+import { NotFound } from "./faults.ts"
+
+export const mostBranches = 200
+
+export const Branch = Schema.Struct({
+  topic: Schema.String,
+  /** The names in the next level. There may be more if some are only retained, or on other nodes. */
+  children: Schema.Int,
+  /** Of this topic and all below it, like `last_at`. */
+  messages_per_second: Schema.Finite,
+  last_at: Schema.NullOr(Schema.Finite),
+  retained: Schema.Boolean,
+  /** The start of the last payload, as text or in hex. Null without one, and for callers who may not read payloads. */
+  preview: Schema.NullOr(Schema.String)
+})
+
+export const Branches = Schema.Struct({
+  /** How many match. In a cluster there may be more. */
+  total: Schema.Int,
+  branches: Schema.Array(Branch),
+  /** Messages whose topics are not in the tree: it is full (`http.topic_tree_memory`), or they are too long. */
+  left_out: Schema.Int,
+  missing
+})
+
+export const BranchesQuery = Schema.Struct({
+  /** Without it, the answer has the first level. */
+  parent: Schema.optional(Schema.String),
+  search: Schema.optional(Schema.String)
+})
+
+export const TopicValue = Schema.Struct({
+  /** The same value has the same id in later answers. */
+  id: Schema.String,
+  at: Schema.Finite,
+  publisher: Schema.String,
+  qos: Schema.Int,
+  retain: Schema.Boolean,
+  /** At most the first 4 KiB, in base64. `payload_bytes` is the size of the whole payload. */
+  payload: Schema.String,
+  payload_bytes: Schema.Int
+})
+
+export const TopicValues = Schema.Struct({
+  /** All messages that were counted on this topic. */
+  messages: Schema.Int,
+  /** The latest one comes last. */
+  values: Schema.Array(TopicValue),
+  missing
+})
+
+export type Branch = typeof Branch.Type
+export type Branches = typeof Branches.Type
+export type BranchesQuery = typeof BranchesQuery.Type
+export type TopicValue = typeof TopicValue.Type
+export type TopicValues = typeof TopicValues.Type
+
+export class TopicTreeApi extends HttpApiGroup.make("topicTree").add(
+  HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }).annotateMerge(
+    about(
+      "List one level of the topic tree",
+      "Answers with at most 200 topics directly below parent. With search it answers with topics at any depth that contain this text. The node counts messages for two minutes after each request. Retained topics are always there."
+    )
+  ),
+  HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues })
+    .annotate(ShowsPayloads, true).annotateMerge(
+      about(
+        "Show the last values of a topic",
+        "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It answers with the last 20 of them, and always with the latest one."
+      )
+    ),
+  HttpApiEndpoint.get("payload", "/payload", {
+    query: { topic: Schema.String, id: Schema.String },
+    success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
+    error: NotFound
+  }).annotate(ShowsPayloads, true).annotateMerge(
+    about(
+      "Download a whole payload",
+      "id names a value of the topic. The node has the retained message, and the latest message since the values were requested."
+    )
+  )
+).prefix("/api/v1/topics").annotateMerge(about("Topic tree", "The topics on which messages are published.")) {}

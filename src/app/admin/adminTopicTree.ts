@@ -1,0 +1,152 @@
+// Answers the requests about the topic tree from two trees: the counted messages, and the retained ones.
+import { Effect } from "effect"
+import { Buffer } from "node:buffer"
+import type { AdminTopicTree } from "../../admin/AdminNode.ts"
+import type { InSlices } from "../../admin/pageAnswer.ts"
+import { type Branch, mostBranches } from "../../admin/topicTreeApi.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import type { RetainedNode } from "../../retain/RetainedNode.ts"
+import { atMost, makePage } from "./pages/makePage.ts"
+import { type Sample, sampleOf } from "./traffic/Samples.ts"
+import { shortValueBytes, type TopicNode } from "./traffic/Traffic.ts"
+import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
+
+/** A topic in both trees. The root has no topic. */
+interface Place {
+  readonly topic: string | undefined
+  readonly counted: TopicNode | undefined
+  readonly retained: RetainedNode | undefined
+}
+
+/** The cost of one row of the answer (otp/inSlices.ts). */
+const costOfRow = 15
+
+export const adminTopicTree = (
+  { retainer, scheduler, settings }: Pick<ConnectionServices, "retainer" | "scheduler" | "settings">,
+  watch: TrafficWatch,
+  inSlices: InSlices
+): AdminTopicTree => {
+  const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
+  const idOf = ({ at, number }: Sample) => `${settings.node.name}:${Math.round(at)}:${number}`
+  const retainedAt = ({ retained }: Place): Message | undefined =>
+    retained !== undefined && (retained.expiresAt === 0 || retained.expiresAt > scheduler.now)
+      ? retained.message
+      : undefined
+
+  /** The retained message may have come while nothing was counted. */
+  const lastAt = (place: Place, mostBytes?: number): Sample | undefined => {
+    const last = place.counted?.last
+    const retained = retainedAt(place)
+    return retained === undefined || retained.receivedAt <= (last?.at ?? 0) ? last : sampleOf(retained, 0, mostBytes)
+  }
+
+  const childOf = ({ counted, retained, topic }: Place, level: string): Place => ({
+    topic: topic === undefined ? level : `${topic}/${level}`,
+    counted: counted?.children?.get(level),
+    retained: (topic === undefined && level === "$SYS" ? retainer.systemRoot : retained)?.child(level)
+  })
+
+  const find = (topic: string | undefined): Place =>
+    (topic?.split("/") ?? []).reduce(childOf, { topic: undefined, counted: watch.look().root, retained: retainer.root })
+
+  /** Undefined is a step that found nothing new. */
+  function* childrenOf(place: Place): Generator<Place | undefined, void> {
+    const counted = place.counted?.children
+    for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(place, level)
+    for (const node of place.topic === undefined ? [place.retained, retainer.systemRoot] : [place.retained]) {
+      for (const level of atMost(node?.childCount ?? 0, node?.levels() ?? [])) {
+        yield counted?.has(level) === true ? undefined : childOf(place, level)
+      }
+    }
+  }
+
+  /** Finds the highest topics that contain the text. Those below them contain it too. */
+  function* matchesBelow(place: Place, search: string): Iterable<Place | undefined> {
+    const path = [childrenOf(place)]
+    for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
+      const next = level.next()
+      if (next.done === true) {
+        path.pop()
+        continue
+      }
+      const child = next.value
+      if (child !== undefined && childCountOf(child) > 0 && !child.topic?.includes(search)) path.push(childrenOf(child))
+      yield child
+    }
+  }
+
+  function* rowsOf(places: ReadonlyArray<Place>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
+    const rows: Array<Branch> = []
+    for (const place of places) {
+      const last = lastAt(place, shortValueBytes)
+      const at = Math.max(place.counted?.lastAt ?? 0, last?.at ?? 0)
+      rows.push({
+        topic: place.topic ?? "",
+        children: childCountOf(place),
+        messages_per_second: watch.rateOf(place.counted),
+        last_at: at === 0 ? null : timeOf(at),
+        retained: retainedAt(place) !== undefined,
+        preview: withPayloads && last !== undefined ? previewOf(last) : null
+      })
+      yield costOfRow
+    }
+    return rows
+  }
+
+  return {
+    branches: ({ parent, search = "" }, withPayloads) =>
+      Effect.gen(function* () {
+        const place = find(parent)
+        const { rows, total } = yield* inSlices(() =>
+          makePage({ limit: mostBranches, search }, {
+            entries: search === "" ? childrenOf(place) : matchesBelow(place, search),
+            nameOf: ({ topic = "" }) => topic,
+            matches: () => true,
+            rowOf: (child) => child
+          })
+        )
+        return { total, branches: yield* inSlices(() => rowsOf(rows, withPayloads)), left_out: watch.look().leftOut }
+      }),
+    values: (topic) => {
+      const place = find(topic)
+      const traffic = watch.look()
+      const node = place.counted ?? (place.retained === undefined ? undefined : traffic.add(topic))
+      if (node !== undefined) traffic.open(node)
+      const last = lastAt(place)
+      const samples = node?.samples?.latest !== undefined ? node.samples.all : last === undefined ? [] : [last]
+      return {
+        messages: node?.messages ?? 0,
+        values: samples.map((sample) => ({
+          id: idOf(sample),
+          at: timeOf(sample.at),
+          publisher: sample.publisher,
+          qos: sample.qos,
+          retain: sample.retain,
+          payload: btoa(sample.start),
+          payload_bytes: sample.bytes
+        }))
+      }
+    },
+    payload: (topic, id) => {
+      const place = find(topic)
+      const { last, samples } = place.counted ?? {}
+      const retained = retainedAt(place)
+      if (last !== undefined && idOf(last) === id) {
+        return (samples?.latest ?? (last.retain && retained?.receivedAt === last.at ? retained : undefined))?.payload
+      }
+      return retained !== undefined && idOf(sampleOf(retained, 0, 0)) === id ? retained.payload : undefined
+    }
+  }
+}
+
+const childCountOf = ({ counted, retained }: Place): number =>
+  Math.max(counted?.children?.size ?? 0, retained?.childCount ?? 0)
+
+const previewOf = ({ bytes, start }: Sample): string => {
+  const first = Buffer.from(start.slice(0, shortValueBytes), "latin1")
+  // The cut may have split the last character.
+  const text = bytes > first.length ? `${first.toString().replace(/\ufffd$/, "")}…` : first.toString()
+  return /[\ufffd\0-\x08]/.test(text) ? `0x${first.toString("hex", 0, 12)}${bytes > 12 ? "…" : ""}` : text
+}

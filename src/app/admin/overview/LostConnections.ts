@@ -1,0 +1,33 @@
+// The last connections that were refused or have ended without DISCONNECT. They show who keeps reconnecting, and which
+// addresses are not let in.
+// Invariant: the ring has a fixed size, and no long client id.
+import type { EventFacts } from "../../../metrics/ClientEvents.ts"
+
+export interface LostConnection {
+  readonly at: number
+  /** "" if the client has sent none, or a very long one. */
+  readonly clientId: string
+  /** "" if only `facts.peer` has it. */
+  readonly address: string
+  readonly facts: EventFacts
+}
+
+const capacity = 1_000
+const longestClientId = 256
+
+export class LostConnections {
+  private readonly ring: Array<LostConnection> = []
+  private next = 0
+
+  add(clientId: string, address: string, facts: EventFacts, at: number): void {
+    const isLost = facts.event === "disconnected" && facts.reason !== undefined && clientId !== ""
+    if (!isLost && facts.event !== "refused") return
+    this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, facts }
+    this.next = (this.next + 1) % capacity
+  }
+
+  /** The oldest comes first. */
+  since(time: number): ReadonlyArray<LostConnection> {
+    return [...this.ring.slice(this.next), ...this.ring.slice(0, this.next)].filter(({ at }) => at >= time)
+  }
+}

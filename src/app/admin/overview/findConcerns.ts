@@ -1,0 +1,151 @@
+// Finds what needs the attention of an operator on this node, and says it in sentences.
+// Invariant: the answer has at most five concerns of each kind.
+import { Effect } from "effect"
+import type { AdminNode } from "../../../admin/AdminNode.ts"
+import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
+import type { Work } from "../../../otp/inSlices.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import { expiriesOf, type MeasuredBroker } from "../../metrics/processMetrics.ts"
+import { atMost } from "../pages/makePage.ts"
+import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
+import type { LostConnection, LostConnections } from "./LostConnections.ts"
+
+export interface ConcernParts {
+  readonly broker: MeasuredBroker & { readonly sessions: Sessions }
+  readonly node: Pick<AdminNode, "bridges" | "cluster" | "inSlices" | "messageRules" | "name" | "plugins">
+  readonly load: LoadRecorder
+  readonly lost: LostConnections
+}
+
+type Found = Omit<Concern, "node" | "since"> & { readonly since?: number }
+
+const mostOfKind = 5
+const recentMillis = 5 * 60_000
+const dayMillis = 86_400_000
+const certificateDays = 30
+const manyReconnects = 3
+const longQueue = 500
+const nearlyFull = 0.9
+
+export const findConcerns = Effect.fnUntraced(function* (parts: ConcernParts) {
+  const { broker, node } = parts
+  const found: ReadonlyArray<Found> = [
+    ...ofNode(parts),
+    ...yield* ofIntegrations(node),
+    ...ofDrops(parts),
+    ...yield* node.inSlices(() => ofQueues(broker.sessions)),
+    ...ofConnections(parts)
+  ]
+  return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
+    .map(({ since, ...one }): Concern => ({ ...one, node: node.name, since: since ? Math.round(since) : null }))
+})
+
+const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? "" : "s"}`
+
+function* ofNode({ broker, node }: ConcernParts): Iterable<Found> {
+  const { journal, scheduler: { clock }, settings } = broker.services
+  const used = (broker.engine?.usedBytes ?? 0) / (settings.store.maxBytes || Infinity)
+  if (journal.failing !== null) {
+    yield { kind: "store", subject: node.name, message: `The store cannot write: ${journal.failing.message}` }
+  } else if (used >= nearlyFull) {
+    yield { kind: "store", subject: node.name, message: `The store is ${Math.round(used * 100)} % full.` }
+  }
+  for (const { refused, setting, since } of broker.overload.marks) {
+    const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
+    yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
+  }
+  for (const { link, link_fault, link_since, name, since, status } of node.cluster?.status().members ?? []) {
+    if (link !== "down" || status === "left") continue
+    yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
+  }
+  for (const { at, of, setting, table } of expiriesOf(broker)) {
+    const days = Math.ceil((at - Date.now()) / dayMillis)
+    if (days > certificateDays) continue
+    const message = days > 0 ? `It expires within ${counted(days, "day")}.` : "It has expired."
+    yield { kind: "certificate", subject: `${table}.${setting}`, message: of === "" ? message : `${of}: ${message}` }
+  }
+}
+
+const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plugins }: ConcernParts["node"]) {
+  const found: Array<Found> = []
+  for (const { last_failure, name: subject, nearly_full, since, state } of yield* bridges.list) {
+    if ((state === "waiting" || state === "connecting") && last_failure !== null) {
+      found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
+    } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })
+  }
+  for (const { name: subject, reason, set_aside, state } of yield* messageRules.list) {
+    if (state === "troubled" || state === "faulty") found.push({ kind: "message_rule", subject, message: reason })
+    else if (set_aside > 0) {
+      found.push({ kind: "message_rule", subject, message: `Its sink has refused ${counted(set_aside, "result")}.` })
+    }
+  }
+  for (const { name: subject, reason, state } of plugins.list()) {
+    if (state === "off" || state === "faulty") found.push({ kind: "plugin", subject, message: reason })
+  }
+  return found
+})
+
+/** The other reasons are a normal part of MQTT, such as the end of a session. */
+const dropReasons: Partial<Record<DropCounter, string>> = {
+  deliveries_dropped_queue_full_total: "the queue of a subscriber was full",
+  deliveries_dropped_congested_total: "a subscriber read too slowly",
+  deliveries_dropped_mailbox_full_total: "a session could not keep up",
+  deliveries_dropped_too_large_total: "a subscriber takes only smaller packets",
+  forward_dropped_qos0_total: "another node was slow or away",
+  forward_dropped_full_total: "the outbox for another node was full",
+  forward_dropped_dead_total: "another node was dead",
+  forward_dropped_too_long_total: "the link to another node takes only smaller ones"
+}
+
+function* ofDrops({ broker, load }: ConcernParts): Iterable<Found> {
+  for (const [counter, { count, since }] of load.drops) {
+    const reason = dropReasons[counter]
+    if (reason === undefined) continue
+    yield {
+      kind: "dropped",
+      subject: counter.replace(/^deliveries_|dropped_|_total$/g, ""),
+      message: `The broker has dropped ${counted(count, "message")}, because ${reason}.`,
+      since: broker.services.scheduler.clock.toSystemTime(since)
+    }
+  }
+}
+
+function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
+  let longest: ReadonlyArray<{ readonly clientId: string; readonly owed: number; readonly isAway: boolean }> = []
+  for (const { client, clientId, owed } of atMost(sessions.size, sessions.all())) {
+    yield 1
+    if (owed < longQueue || owed <= (longest[mostOfKind - 1]?.owed ?? 0)) continue
+    longest = [...longest, { clientId, owed, isAway: client === null }]
+      .sort((one, other) => other.owed - one.owed).slice(0, mostOfKind)
+  }
+  return longest.map(({ clientId, isAway, owed }) => ({
+    kind: "queue",
+    subject: clientId,
+    client_id: clientId,
+    message: `${owed} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
+  }))
+}
+
+const addressOf = ({ address, facts: { peer = "" } }: LostConnection): string =>
+  address || peer.slice(0, peer.lastIndexOf(":"))
+
+function* ofConnections({ broker, lost }: ConcernParts): Iterable<Found> {
+  const { clock, now } = broker.services.scheduler
+  const recent = lost.since(now - recentMillis)
+  const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>
+    [...Map.groupBy(recent.filter(({ facts }) => facts.event === event), subjectOf)]
+      .sort(([, one], [, other]) => other.length - one.length).slice(0, mostOfKind)
+  const described = (all: ReadonlyArray<LostConnection>, what: string) => ({
+    message: `${counted(all.length, "connection")} ${what}. Last reason: ${all.at(-1)?.facts.reason}`,
+    since: clock.toSystemTime(all[0]?.at ?? now),
+    client_id: all.at(-1)?.clientId || undefined
+  })
+  for (const [subject, all] of mostFrequent("disconnected", ({ clientId }) => clientId)) {
+    if (subject !== "" && all.length >= manyReconnects) {
+      yield { kind: "reconnecting", subject, ...described(all, "lost") }
+    }
+  }
+  for (const [subject, all] of mostFrequent("refused", addressOf)) {
+    yield { kind: "refused", subject, ...described(all, "refused") }
+  }
+}

@@ -1,0 +1,147 @@
+// Counts published messages by topic and by publisher, and keeps the last value of each topic. `count` runs for every
+// message while somebody looks (TrafficWatch.ts).
+// Invariant: topics and publishers are added only while their estimated memory is below the limit.
+import type { Message } from "../../../mqtt/Message.ts"
+import type { MessageCounter } from "../../../publish/MessageHooks.ts"
+import { Meter } from "./Meter.ts"
+import { type Sample, sampleBytes, sampleOf, Samples } from "./Samples.ts"
+
+/** One level of a topic. Its meter also counts the messages below it. */
+export class TopicNode extends Meter {
+  readonly topic: string
+  readonly parent: TopicNode | undefined
+  children: Map<string, TopicNode> | undefined = undefined
+  /** Messages on exactly this topic. */
+  messages = 0
+  /** The latest message, until `settle` makes `last` of it. So a busy topic copies few payloads. */
+  unsettled: Message | undefined = undefined
+  last: Sample | undefined = undefined
+  samples: Samples | undefined = undefined
+
+  constructor(topic: string, parent: TopicNode | undefined) {
+    super()
+    this.topic = topic
+    this.parent = parent
+  }
+}
+
+export class Publisher extends Meter {
+  /** The topics of its last messages, as a ring. */
+  readonly topics: Array<TopicNode> = []
+  next = 0
+}
+
+/** Estimates for a topic with a short value, and for a publisher. Their names are added. */
+const nodeBytes = 450
+const publisherBytes = 250
+/** Each topic keeps this much of its last payload. Longer values may take a quarter of the memory. */
+export const shortValueBytes = 80
+const longestName = 1_024
+const mostLevels = 32
+const topicsOfPublisher = 8
+/** An unsettled message keeps the whole buffer of its socket in memory. */
+const mostUnsettled = 128
+const mostOpened = 32
+const openedMillis = 30_000
+
+const extraBytes = (sample: Sample | undefined): number => Math.max(0, (sample?.start.length ?? 0) - shortValueBytes)
+
+export class Traffic implements MessageCounter {
+  readonly root = new TopicNode("", undefined)
+  readonly topics = new Map<string, TopicNode>()
+  readonly publishers = new Map<string, Publisher>()
+  /** Messages whose topic is not in the tree. */
+  leftOut = 0
+  maxBytes: number
+  private nameBytes = 0
+  private valueBytes = 0
+  private unsettled: Array<TopicNode> = []
+  private readonly opened = new Set<TopicNode>()
+  private readonly clock: { readonly now: number }
+
+  constructor(clock: { readonly now: number }, maxBytes: number) {
+    this.clock = clock
+    this.maxBytes = maxBytes
+  }
+
+  get isFull(): boolean {
+    return this.nameBytes + this.valueBytes >= this.maxBytes
+  }
+
+  count(message: Message): void {
+    const { now } = this.clock
+    const publisher = this.publishers.get(message.publisher) ?? this.addPublisher(message.publisher)
+    publisher?.count(now)
+    const node = this.topics.get(message.topic) ?? this.add(message.topic)
+    if (node === undefined) return void this.leftOut++
+    for (let level = node; level.parent !== undefined; level = level.parent) level.count(now)
+    node.messages++
+    node.samples?.add(message, node.messages, now)
+    if (publisher !== undefined) {
+      publisher.topics[publisher.next] = node
+      publisher.next = (publisher.next + 1) % topicsOfPublisher
+    }
+    if (node.unsettled === undefined) this.unsettled.push(node)
+    node.unsettled = message
+    if (this.unsettled.length >= mostUnsettled) this.settle()
+  }
+
+  /** Brings `last` of all topics up to date. */
+  settle(): void {
+    for (const node of this.unsettled) {
+      if (node.unsettled === undefined) continue
+      this.valueBytes -= extraBytes(node.last)
+      const hasRoom = this.valueBytes < this.maxBytes / 4 && !this.isFull
+      node.last = sampleOf(node.unsettled, node.messages, hasRoom ? sampleBytes : shortValueBytes)
+      this.valueBytes += extraBytes(node.last)
+      node.unsettled = undefined
+    }
+    this.unsettled = []
+  }
+
+  /** Keeps samples of this topic for a while. If too many topics are open, it only has its last value. */
+  open(node: TopicNode): void {
+    if (node.samples === undefined && this.opened.size >= mostOpened) return
+    node.samples ??= new Samples(node.last)
+    node.samples.wantedUntil = this.clock.now + openedMillis
+    this.opened.add(node)
+  }
+
+  closeUnwanted(): void {
+    for (const node of this.opened) {
+      if ((node.samples?.wantedUntil ?? 0) > this.clock.now) continue
+      node.samples = undefined
+      this.opened.delete(node)
+    }
+  }
+
+  /** Returns undefined if a limit keeps the topic out. */
+  add(topic: string): TopicNode | undefined {
+    if (this.isFull || topic.length > longestName) return undefined
+    const levels = topic.split("/")
+    if (levels.length > mostLevels) return undefined
+    let node = this.root
+    let end = -1
+    for (const level of levels) {
+      end += level.length + 1
+      let child = node.children?.get(level)
+      if (child === undefined) {
+        child = new TopicNode(topic.slice(0, end), node)
+        node.children ??= new Map()
+        node.children.set(level, child)
+        this.nameBytes += nodeBytes + 2 * end
+      }
+      node = child
+    }
+    this.topics.set(topic, node)
+    return node
+  }
+
+  private addPublisher(clientId: string): Publisher | undefined {
+    if (this.isFull) return undefined
+    const publisher = new Publisher()
+    this.publishers.set(clientId, publisher)
+    this.nameBytes += publisherBytes + 2 * clientId.length
+    return publisher
+  }
+}

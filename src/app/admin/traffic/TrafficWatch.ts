@@ -1,0 +1,65 @@
+// Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
+// Invariant: two minutes after the last request a message costs one comparison again. After an hour the memory is free.
+import type { ConnectionServices } from "../../../connection/ConnectionServices.ts"
+import type { Meter } from "./Meter.ts"
+import { Traffic } from "./Traffic.ts"
+
+/** Long enough to go to a terminal, publish something and come back. */
+const countMillis = 2 * 60_000
+const keepMillis = 60 * 60_000
+/** A full tree starts anew at this age, so that topics of the past do not keep the present ones out. */
+const renewMillis = 10 * 60_000
+
+type Services = Pick<ConnectionServices, "publish" | "scheduler" | "wheel">
+
+export class TrafficWatch {
+  private traffic: Traffic | undefined
+  private madeAt = 0
+  private askedAt = 0
+  private countsSince = 0
+  private readonly services: Services
+  private readonly maxBytes: () => number
+
+  constructor(services: Services, maxBytes: () => number) {
+    this.services = services
+    this.maxBytes = maxBytes
+  }
+
+  /** Undefined while no messages are counted. */
+  get current(): Traffic | undefined {
+    return this.services.publish.hooks.counter === null ? undefined : this.traffic
+  }
+
+  /** Starts to count, or goes on with it. */
+  look(): Traffic {
+    const { publish: { hooks }, scheduler } = this.services
+    const now = this.askedAt = scheduler.refresh()
+    if (this.traffic === undefined) this.schedule()
+    if (this.traffic === undefined || (this.traffic.isFull && now - this.madeAt > renewMillis)) {
+      this.traffic = new Traffic(scheduler, this.maxBytes())
+      this.madeAt = now
+    }
+    if (hooks.counter !== this.traffic) this.countsSince = now
+    hooks.counter = this.traffic
+    this.traffic.maxBytes = this.maxBytes()
+    this.traffic.settle()
+    return this.traffic
+  }
+
+  rateOf(meter: Meter | undefined): number {
+    return meter?.perSecond(this.services.scheduler.now, this.countsSince) ?? 0
+  }
+
+  onTimer(): void {
+    const { publish: { hooks }, scheduler: { now } } = this.services
+    this.traffic?.settle()
+    this.traffic?.closeUnwanted()
+    if (now - this.askedAt > countMillis) hooks.counter = null
+    if (now - this.askedAt > keepMillis) this.traffic = undefined
+    else this.schedule()
+  }
+
+  private schedule(): void {
+    this.services.wheel.schedule(this.services.scheduler.now + 1_000, this)
+  }
+}

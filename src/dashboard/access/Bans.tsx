@@ -1,0 +1,85 @@
+// The clients, users and addresses that may not connect.
+import type { BansPage } from "../../admin/Api.ts"
+import type { ClientsPage } from "../../admin/clientsApi.ts"
+import { ask, withQuery } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action, question } from "../widgets/Dialog.tsx"
+import { Field, type Fields } from "../widgets/Form.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { Name, Time } from "../widgets/Text.tsx"
+
+const t = texts.bans
+const c = texts.columns
+const limit = 100
+
+export const BanFields = () => (
+  <>
+    <Field label={t.duration} name="minutes" options={t.minutes} defaultValue="60" />
+    <Field label={c.reason} name="reason" />
+  </>
+)
+
+/** A ban of a user or an address may hit many clients. Then the page asks again, with their number. */
+export const addBan = async (kind: string, value: string, field: Fields): Promise<void> => {
+  const milliseconds = Number(field("minutes")) * 60_000 || null
+  const run = () => change("POST", "bans", { kind, value, reason: field("reason"), milliseconds })
+  const hit = kind === "client_id"
+    ? 0
+    : (await ask<ClientsPage>(withQuery("clients", { [kind]: value, limit: 0 }))).total
+  if (hit === 0) await run()
+  else question.set({ words: t.confirm(hit), subject: value, isDangerous: true, run })
+}
+
+export const Bans = () => {
+  const answer = useLive<BansPage>(withQuery("bans", { limit }))
+  const { bans, total } = answer.value ?? {}
+  const adding = (
+    <Action words={t.add} isDangerous run={(field) => addBan(field("kind"), field("value"), field)}>
+      <Field label={t.kind} name="kind" options={t.kinds} />
+      <Field label={c.value} name="value" required />
+      <BanFields />
+    </Action>
+  )
+  return (
+    <Card title={t.title} count={total} command={ctl("bans", "list")} tools={adding}>
+      <Table
+        answer={answer}
+        rows={bans}
+        keyOf={(row) => `${row.kind} ${row.value}`}
+        empty={t.none}
+        columns={[
+          {
+            title: c.name,
+            cell: (row) => (
+              <>
+                <Name of={row.value} />
+                <span class="count">{t.kinds[row.kind]}</span>
+              </>
+            )
+          },
+          { title: c.reason, kind: "minor", cell: (row) => row.reason || row.by },
+          { title: c.expires, cell: (row) => row.until === null ? texts.page.never : <Time at={row.until} /> },
+          {
+            title: c.actions,
+            kind: "actions",
+            cell: ({ kind, value }) => (
+              <Action
+                words={t.remove}
+                subject={value}
+                run={() => change("DELETE", withQuery("bans", { kind, value }))}
+              />
+            )
+          }
+        ]}
+      />
+      {(total ?? 0) > limit && (
+        <footer>
+          <span>{t.first(limit)}</span>
+        </footer>
+      )}
+    </Card>
+  )
+}

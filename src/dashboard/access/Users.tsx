@@ -1,0 +1,85 @@
+// The MQTT users in the store of the broker.
+import type { UsersPage } from "../../admin/accessApi.ts"
+import { inPath, login, withQuery } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { Check, Field, type Fields } from "../widgets/Form.tsx"
+import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { Name } from "../widgets/Text.tsx"
+
+const t = texts.users
+const c = texts.columns
+const perPage = 20
+
+const Password = () => (
+  <Field label={c.password} name="password" type="password" autocomplete="new-password" required wide />
+)
+
+const add = (field: Fields) =>
+  change("POST", "users", { name: field("name"), password: field("password"), superuser: field("superuser") !== "" })
+
+export const Users = () => {
+  const pages = usePages()
+  const answer = useLive<UsersPage>(withQuery("users", { limit: perPage + 1, after: pages.after }))
+  const users = answer.value?.users
+  const adding = (
+    <Action words={t.add} run={add}>
+      <Field label={c.name} name="name" required wide />
+      <Password />
+      <Check label={t.allowAll} name="superuser" />
+    </Action>
+  )
+  return (
+    <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={adding}>
+      {login.value?.asks_users === false && (
+        <p class="note warn">
+          {t.notAsked} <code>authentication.links = ["users", "anonymous"]</code>
+        </p>
+      )}
+      <Table
+        answer={answer}
+        rows={users?.slice(0, perPage)}
+        keyOf={(row) => row.name}
+        empty={t.none}
+        columns={[
+          {
+            title: c.name,
+            cell: (row) => (
+              <>
+                <Name of={row.name} />
+                {row.superuser && <span class="count">{t.superuser}</span>}
+              </>
+            )
+          },
+          { title: c.actions, kind: "actions", cell: (row) => <Actions name={row.name} /> }
+        ]}
+      />
+      <Pager pages={pages} next={users?.[perPage] && users[perPage - 1]?.name} />
+    </Card>
+  )
+}
+
+const Actions = ({ name }: { readonly name: string }) => (
+  <>
+    <Action
+      words={t.password}
+      subject={name}
+      run={(field) =>
+        change("PUT", `users/${inPath(name)}/password`, { password: field("password"), kick: field("kick") !== "" })}
+    >
+      <Password />
+      <Check label={t.kick} name="kick" />
+    </Action>
+    <Action
+      words={t.remove}
+      subject={name}
+      isDangerous
+      run={(field) => change("DELETE", `users/${inPath(name)}?kick=${field("kick") !== ""}`)}
+    >
+      <Check label={t.kick} name="kick" defaultChecked />
+    </Action>
+  </>
+)

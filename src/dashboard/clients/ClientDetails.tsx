@@ -1,0 +1,165 @@
+// All about one client. Its events are there even if it is gone or was never let in. The name may also be an address.
+import { useState } from "preact/hooks"
+import type { ClientDetails as Details } from "../../admin/clientsApi.ts"
+import type { ClientEvent, Events } from "../../admin/eventsApi.ts"
+import { addBan, BanFields } from "../access/Bans.tsx"
+import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"
+import { inPath } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { TopicLink } from "../topics/TopicLink.tsx"
+import { Facts } from "../widgets/Card.tsx"
+import { CopyCommand, ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { Badge, Fault, type Tone } from "../widgets/notices.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { Text, Time } from "../widgets/Text.tsx"
+import { Trace } from "./Trace.tsx"
+
+const t = texts.client
+const c = texts.columns
+
+const toneOf = ({ event, reason }: ClientEvent): Tone => {
+  if (event === "connected") return "good"
+  if (event === "refused" || (event === "disconnected" && reason !== undefined)) return "bad"
+  return event.endsWith("_denied") || event === "messages_dropped" ? "warn" : "idle"
+}
+
+export const ClientDetails = ({ id }: { readonly id: string }) => {
+  const path = `clients/${inPath(id)}`
+  const { fault, status, value: client } = useLive<Details>(path)
+  const ofClient = useLive<Events>(`${path}/events`).value?.events
+  const ofAddress = useLive<Events>(`addresses/${inPath(id)}/events`).value?.events ?? []
+  const [isWatched, setWatched] = useState(false)
+  const isAddress = client === undefined && ofClient?.length === 0 && ofAddress.length > 0
+  const events = [...isAddress ? ofAddress : ofClient ?? []].sort((one, other) => one.until - other.until).reverse()
+  const state = client?.connected ? t.connected : client ? t.away : status ? t.gone : texts.page.loading
+  return (
+    <>
+      <div class="row bar">
+        <span>
+          <Badge tone={client?.connected ? "good" : "idle"}>{isAddress ? c.address : state}</Badge>
+        </span>
+        <button aria-pressed={isWatched} onClick={() => setWatched(!isWatched)}>{t.watch}</button>
+        {client?.connected && <Action words={t.kick} subject={id} isDangerous run={() => change("DELETE", path)} />}
+        {client?.connected === false && (
+          <Action
+            words={t.end(client.session.owed)}
+            subject={id}
+            isDangerous
+            run={() => change("DELETE", `sessions/${inPath(id)}`)}
+          />
+        )}
+        <Action
+          words={isAddress ? t.banAddress : t.ban}
+          subject={id}
+          isDangerous
+          run={(field) => addBan(isAddress ? "address" : "client_id", id, field)}
+        >
+          <BanFields />
+        </Action>
+      </div>
+      {status !== 404 && <Fault of={fault} />}
+      {isWatched && <Trace of={isAddress ? { address: id } : { client: id }} />}
+      {client && <Connection client={client} />}
+      <div class="row bar">
+        <h3>{t.events}</h3>
+        <CopyCommand text={ctl("events", ...isAddress ? ["--address"] : [], "--", id)} />
+      </div>
+      {events.length === 0 ? <p class="empty">{ofClient && t.noEvents}</p> : (
+        <ol class="events scroll" tabIndex={0}>
+          {events.map((event, index) => (
+            <li key={index} class={toneOf(event)}>
+              <Time at={event.until} />
+              <p>
+                <Text of={event.message} />
+                {event.times > 1 && event.event !== "messages_dropped" && (
+                  <span class="count">{t.times(event.times)}</span>
+                )}
+                {event.node && (
+                  <span class="count">
+                    <Text of={event.node} />
+                  </span>
+                )}
+              </p>
+            </li>
+          ))}
+        </ol>
+      )}
+      {client && <Session client={client} />}
+    </>
+  )
+}
+
+const Connection = (
+  { client: { connection, in_flight, queue, session, user_name, will } }: { readonly client: Details }
+) => (
+  <Facts
+    of={[
+      [c.user, user_name],
+      [c.address, connection?.peer],
+      [c.protocol, connection && `${protocolText(connection.protocol)} · ${connection.listener}`],
+      [c.since, connection && <Time at={connection.connected_at} />],
+      [t.keepAlive, connection && spanText(connection.keep_alive_seconds)],
+      [t.certificate, connection?.certificate_name],
+      [t.mountpoint, connection?.mountpoint],
+      [t.expiry, session.expiry_seconds === null ? texts.page.never : spanText(session.expiry_seconds)],
+      [t.queued, numberText(queue.in_memory + queue.on_disk)],
+      [t.inFlight, numberText(in_flight.total)],
+      [t.will, will?.topic]
+    ]}
+  />
+)
+
+const Session = (
+  { client: { in_flight, published_to = [], queue, session, subscriptions } }: { readonly client: Details }
+) => {
+  const waiting = [...in_flight.messages.flatMap(({ message }) => message ?? []), ...queue.messages]
+  return (
+    <>
+      <h3>
+        {t.subscriptions} <span class="count">{numberText(session.subscriptions)}</span>
+      </h3>
+      <div class="scroll" tabIndex={0}>
+        <Table
+          rows={subscriptions}
+          keyOf={(row) => row.topic_filter}
+          empty={t.noSubscriptions}
+          columns={[{ title: c.filter, cell: (row) => row.topic_filter }, {
+            title: c.qos,
+            kind: "number",
+            cell: (row) => row.qos
+          }]}
+        />
+      </div>
+      {published_to.length > 0 && (
+        <>
+          <h3>{t.published}</h3>
+          <ul class="links">
+            {published_to.map((topic) => (
+              <li key={topic}>
+                <TopicLink topic={topic} />
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+      {waiting.length > 0 && (
+        <>
+          <h3>{t.next}</h3>
+          <div class="scroll" tabIndex={0}>
+            <Table
+              rows={waiting}
+              keyOf={(_, index) => String(index)}
+              columns={[
+                { title: c.topic, cell: (row) => row.topic },
+                { title: c.size, kind: "number", cell: (row) => bytesText(row.payload_bytes) },
+                { title: c.time, kind: "number", cell: (row) => <Time at={row.received_at} /> }
+              ]}
+            />
+          </div>
+        </>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,120 @@
+// The connected clients, or the sessions of those that are away, with a search above them.
+import { useState } from "preact/hooks"
+import type { ClientsPage } from "../../admin/clientsApi.ts"
+import type { SessionsPage } from "../../admin/sessionsApi.ts"
+import { protocolText } from "../format/numbers.ts"
+import { fitsInPath, withQuery } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { go, route } from "../state/route.ts"
+import { useShared } from "../state/Shared.ts"
+import { texts } from "../texts.ts"
+import { Card, Details } from "../widgets/Card.tsx"
+import { ctl, curl } from "../widgets/Copy.tsx"
+import { Search, Switch } from "../widgets/Form.tsx"
+import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
+import { Name, Time } from "../widgets/Text.tsx"
+import { ClientDetails } from "./ClientDetails.tsx"
+
+const t = texts.clients
+const c = texts.columns
+const limit = 50
+
+const ClientLink = ({ id }: { readonly id: string }) => (
+  <button class="link" onClick={() => go("clients", id)}>
+    <Name of={id} />
+  </button>
+)
+
+export const Clients = () => {
+  const { subject } = useShared(route)
+  const [find, setFind] = useState("")
+  const [isAway, setAway] = useState(false)
+  const [sorting, setSorting] = useState<Sorting>({ sort: "client_id", order: "asc" })
+  const list = isAway
+    ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, limit })
+    : withQuery("clients", { ...sorting, find: find || undefined, rates: "true", limit })
+  const pages = usePages(list)
+  const answer = useLive<Partial<ClientsPage & SessionsPage>>(pages.after ? `${list}&after=${pages.after}` : list)
+  const { clients, next, sessions, total } = answer.value ?? {}
+  const history = (
+    <>
+      {t.noMatch}{" "}
+      <button class="link" onClick={() => go("clients", find)}>
+        {t.showEvents} <Name of={find} />
+      </button>
+    </>
+  )
+  const command = isAway
+    ? ctl("sessions", "list", "--connected=false", "--sort=owed", "--order=desc", ...find ? [`--prefix=${find}`] : [])
+    : find || sorting.sort === "rate"
+    ? curl(list)
+    : ctl("clients", "list", `--sort=${sorting.sort}`, `--order=${sorting.order}`)
+  return (
+    <div class="split">
+      <Card
+        title={texts.parts.clients}
+        count={total}
+        command={command}
+        tools={<Switch options={[[false, t.connected], [true, t.away]]} chosen={isAway} choose={setAway} />}
+      >
+        <Search label={isAway ? t.searchAway : t.search} onSearch={setFind} />
+        {isAway
+          ? (
+            <Table
+              key="away"
+              answer={answer}
+              rows={sessions}
+              keyOf={(row) => row.client_id}
+              current={subject}
+              empty={find ? history : t.noneAway}
+              columns={[
+                { title: c.client, cell: (row) => <ClientLink id={row.client_id} /> },
+                { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
+                { title: c.waiting, kind: "number", cell: (row) => row.owed },
+                {
+                  title: c.expires,
+                  kind: "number",
+                  cell: (row) => row.expires_at ? <Time at={row.expires_at} /> : texts.page.never
+                }
+              ]}
+            />
+          )
+          : (
+            <Table
+              key="connected"
+              answer={answer}
+              rows={clients}
+              keyOf={(row) => row.client_id}
+              current={subject}
+              empty={find ? history : t.none}
+              sorting={sorting}
+              onSort={setSorting}
+              columns={[
+                { title: c.client, sort: "client_id", cell: (row) => <ClientLink id={row.client_id} /> },
+                { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
+                { title: c.address, kind: "minor", cell: (row) => row.peer },
+                subject === undefined && clients?.[0]?.node !== undefined &&
+                { title: c.node, kind: "minor", cell: (row) => row.node },
+                subject === undefined &&
+                { title: c.protocol, kind: "minor", cell: (row) => protocolText(row.protocol) },
+                { title: c.rate, kind: "number", sort: "rate", cell: (row) => row.messages_per_second ?? 0 },
+                { title: c.waiting, kind: "number", sort: "owed", cell: (row) => row.owed },
+                {
+                  title: c.since,
+                  kind: "number minor",
+                  sort: "connected_at",
+                  cell: (row) => <Time at={row.connected_at ?? 0} />
+                }
+              ]}
+            />
+          )}
+        <Pager pages={pages} next={next} />
+      </Card>
+      {subject !== undefined && (
+        <Details key={subject} name={subject}>
+          {fitsInPath(subject) ? <ClientDetails id={subject} /> : <p class="note">{texts.page.noPath}</p>}
+        </Details>
+      )}
+    </div>
+  )
+}

@@ -1,0 +1,28 @@
+// Prepares text of strangers for the eye and for the shell.
+
+/** Control, direction and zero-width characters, and all spaces but the usual one. */
+export const invisible = /((?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}])/gu
+
+export const markOf = (character: string): string =>
+  `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`
+
+/** For attributes, which cannot contain elements. */
+export const withMarks = (text: string): string => text.replace(invisible, (character) => `[${markOf(character)}]`)
+
+/** Names often differ only at their end, so the middle goes. */
+export const shortened = (text: string, most: number): string => {
+  if (text.length <= most) return text
+  const start = text.slice(0, most / 2).replace(/[\ud800-\udbff]$/, "")
+  return `${start}…${text.slice(1 - most / 2).replace(/^[\udc00-\udfff]/, "")}`
+}
+
+/** A terminal would obey a pasted control character even within quotes, so its bytes are written as escapes. */
+const quoted = (word: string): string =>
+  /^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)
+    ? word
+    : `'${
+      word.replaceAll("'", `'\\''`).replace(invisible, (one) =>
+        `'$'${encodeURIComponent(one).replaceAll("%", "\\x")}''`)
+    }'`
+
+export const commandText = (words: ReadonlyArray<string>): string => words.map(quoted).join(" ")

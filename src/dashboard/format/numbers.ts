@@ -1,0 +1,25 @@
+// Writes numbers, sizes and times for people, in the format and the time zone of the browser.
+
+const whole = new Intl.NumberFormat(undefined, { maximumFractionDigits: 0 })
+const fine = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 })
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
+const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" })
+
+export const numberText = (value: number): string => (Math.abs(value) < 10 ? fine : whole).format(value)
+
+export const bytesText = (bytes: number): string => {
+  const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return `${numberText(bytes / 1024 ** power)} ${["B", "KiB", "MiB", "GiB"][power]}`
+}
+
+export const spanText = (seconds: number): string => {
+  if (seconds < 120) return `${Math.max(0, Math.round(seconds))} s`
+  if (seconds < 7_200) return `${Math.floor(seconds / 60)} min`
+  return seconds < 172_800 ? `${Math.floor(seconds / 3_600)} h` : `${Math.floor(seconds / 86_400)} d`
+}
+
+/** A time of today has no date. */
+export const timeText = (millis: number): string =>
+  (new Date(millis).toDateString() === new Date().toDateString() ? clock : calendar).format(millis)
+
+export const protocolText = (level: number): string => level === 3 ? "3.1" : level === 4 ? "3.1.1" : String(level)

@@ -1,0 +1,66 @@
+// Guesses what the bytes of a payload are, and compares two payloads.
+
+export type Content =
+  | { readonly kind: "empty" | "text" | "number" | "binary"; readonly text: string }
+  | { readonly kind: "json"; readonly text: string; readonly value: object }
+  | { readonly kind: "image"; readonly text: string; readonly type: string }
+
+const latin1 = (bytes: Uint8Array): string => Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")
+
+export const toBase64 = (bytes: Uint8Array): string => btoa(latin1(bytes))
+
+export const fromBase64 = (text: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(atob(text), (one) => one.charCodeAt(0))
+
+/** SVG is missing, because it can contain scripts. */
+const images = [["image/png", /^\x89PNG\r\n\x1a\n/], ["image/jpeg", /^\xff\xd8\xff/], [
+  "image/webp",
+  /^RIFF.{4}WEBP/s
+]] as const
+
+const hexOf = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ")
+
+const attempt = <A>(read: () => A): A | undefined => {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}
+
+/** `isCut` says that the bytes are only the start of the payload. */
+export const contentOf = (bytes: Uint8Array, isCut = false): Content => {
+  if (bytes.length === 0) return { kind: "empty", text: "" }
+  const [type] = images.find(([, start]) => start.test(latin1(bytes.subarray(0, 12)))) ?? []
+  if (type !== undefined) return { kind: "image", type, text: `${hexOf(bytes.subarray(0, 32))} …` }
+  const text = attempt(() =>
+    new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut })
+  )
+  if (text === undefined || /[\0-\x06]/.test(text)) return { kind: "binary", text: hexOf(bytes) }
+  const value: unknown = isCut ? undefined : attempt(() => JSON.parse(text))
+  if (Number.isFinite(value)) return { kind: "number", text }
+  // JavaScript would round long integers, such as ids.
+  const isExact = !/[:,[]\s*-?\d{16}/.test(text)
+  return typeof value === "object" && value !== null && isExact ? { kind: "json", text, value } : { kind: "text", text }
+}
+
+const deepest = 6
+
+/** The values in a payload by their paths. A payload that is no JSON has one value, with the path "". */
+export const fieldsOf = (content: Content): ReadonlyMap<string, unknown> => {
+  const fields = new Map<string, unknown>()
+  const add = (value: unknown, path: ReadonlyArray<string>): void => {
+    if (typeof value !== "object" || value === null) fields.set(path.join("."), value)
+    else if (path.length >= deepest) fields.set(path.join("."), JSON.stringify(value))
+    else for (const [name, inner] of Object.entries(value)) add(inner, [...path, name])
+  }
+  add(content.kind === "json" ? content.value : content.kind === "number" ? Number(content.text) : content.text, [])
+  return fields
+}
+
+export const differences = (before: Content, after: Content) => {
+  const [former, present] = [fieldsOf(before), fieldsOf(after)]
+  return [...new Set([...present.keys(), ...former.keys()])]
+    .map((path) => ({ path, from: former.get(path), to: present.get(path) }))
+    .filter(({ from, to }) => from !== to)
+}

@@ -1,0 +1,11 @@
+// Starts the dashboard in the browser. All files of this folder run there, and import only types and the names of
+// reason codes from the broker.
+// Invariant: text of clients reaches the page only as text nodes, through widgets/Text.tsx.
+import { render } from "preact"
+import { Page } from "./Page.tsx"
+import { loadLogin } from "./state/api.ts"
+import { followTheme } from "./state/theme.ts"
+
+followTheme()
+void loadLogin()
+render(<Page />, document.getElementById("page") ?? document.body)

@@ -1,0 +1,78 @@
+// Lists what needs attention. Each line leads to the row that says more. Without such lines the list is absent.
+import { useState } from "preact/hooks"
+import type { Attention as Answer, Concern } from "../../admin/overviewApi.ts"
+import { useLive } from "../state/live.ts"
+import { go, type PartName } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { curl } from "../widgets/Copy.tsx"
+import { Badge } from "../widgets/notices.tsx"
+import { Name, Text, Time } from "../widgets/Text.tsx"
+
+const t = texts.attention
+const shownAtFirst = 3
+
+const places: Readonly<Record<Concern["kind"], PartName>> = {
+  store: "log",
+  limit: "settings",
+  member: "cluster",
+  bridge: "bridges",
+  message_rule: "rules",
+  plugin: "plugins",
+  certificate: "settings",
+  dropped: "log",
+  queue: "clients",
+  reconnecting: "clients",
+  refused: "clients"
+}
+
+/** True if a part of the broker does not work. The other concerns are about clients, or about the future. */
+export const isFault = ({ kind }: Concern): boolean =>
+  ["store", "limit", "member", "bridge", "message_rule", "plugin"].includes(kind)
+
+export const openConcern = ({ client_id, kind, subject }: Concern): void => {
+  go(places[kind], places[kind] === "log" ? kind : client_id ?? subject)
+  // On a phone the part is below the screen.
+  const parts = document.querySelector("nav")
+  if (parts !== null && parts.getBoundingClientRect().top > innerHeight * 0.6) parts.scrollIntoView()
+}
+
+export const Attention = () => {
+  const concerns = useLive<Answer>("attention").value?.concerns ?? []
+  const [showsAll, setShowsAll] = useState(false)
+  if (concerns.length === 0) return null
+  const more = concerns.length > shownAtFirst && (
+    <button
+      aria-expanded={showsAll}
+      onClick={() => setShowsAll(!showsAll)}
+    >
+      {showsAll ? t.fewer : t.all}
+    </button>
+  )
+  return (
+    <Card title={t.title} count={concerns.length} command={curl("attention")} tools={more}>
+      <ul class="concerns">
+        {concerns.slice(0, showsAll ? undefined : shownAtFirst).map((concern, index) => (
+          <li key={concern.kind === "certificate" ? index : `${concern.kind} ${concern.subject}`}>
+            <Badge tone={isFault(concern) ? "bad" : "warn"}>{t.kinds[concern.kind]}</Badge>
+            <button
+              class="link"
+              onClick={() =>
+                openConcern(concern)}
+            >
+              <Name of={concern.subject || t.unknown} />
+            </button>
+            <p>
+              <Text of={concern.message} most={240} />
+            </p>
+            {concern.since !== null && (
+              <span class="quiet">
+                {t.since} <Time at={concern.since} />
+              </span>
+            )}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  )
+}

@@ -1,0 +1,79 @@
+// The first line of the page: which broker this is, and in words whether it works.
+import { useEffect } from "preact/hooks"
+import type { JointStatus } from "../../admin/Api.ts"
+import type { Attention } from "../../admin/overviewApi.ts"
+import { withMarks } from "../format/names.ts"
+import { spanText } from "../format/numbers.ts"
+import { login, logOut } from "../state/api.ts"
+import { outage, useLive } from "../state/live.ts"
+import { useShared } from "../state/Shared.ts"
+import { isDark, switchTheme } from "../state/theme.ts"
+import { texts } from "../texts.ts"
+import { Badge, tellFault, type Tone } from "../widgets/notices.tsx"
+import { Name, Text, Time } from "../widgets/Text.tsx"
+import { isFault, openConcern } from "./Attention.tsx"
+
+const t = texts.state
+
+const stateOf = (status: JointStatus | undefined, hasFault: boolean): readonly [Tone, string] => {
+  if (outage.value !== undefined) return ["bad", t.offline]
+  if (status === undefined) return ["idle", texts.page.loading]
+  const { health, missing = [], overload, store } = status
+  if (!health.ok) return ["bad", t.unhealthy(health.reasons)]
+  if (store.failure !== "") return ["bad", t.storeFails]
+  if (overload.length > 0) return ["bad", t.refuses]
+  if (missing.length > 0) return ["warn", t.missing(missing.length)]
+  return hasFault ? ["warn", t.troubled] : ["good", t.healthy]
+}
+
+export const StateLine = () => {
+  const status = useLive<JointStatus>("status").value
+  const fault = useLive<Attention>("attention").value?.concerns.find(isFault)
+  const broken = useShared(outage)
+  const dark = useShared(isDark)
+  const [tone, words] = stateOf(status, fault !== undefined)
+  useEffect(() => {
+    // A hidden tab gets no news, so the title has no state.
+    document.title = withMarks(status?.node ?? "emqttd")
+  }, [status?.node])
+  return (
+    <header class="top">
+      <div class="state">
+        <h1 class="brand">
+          <Name of={status?.node ?? "emqttd"} />
+        </h1>
+        <p class="row" aria-live="polite">
+          <Badge tone={tone}>
+            <Text of={words} />
+          </Badge>
+          {fault && !broken && (
+            <button class="link" onClick={() => openConcern(fault)}>
+              {texts.attention.kinds[fault.kind]} <Name of={fault.subject} />
+              {fault.since !== null && (
+                <>
+                  , {texts.attention.since} <Time at={fault.since} />
+                </>
+              )}
+            </button>
+          )}
+        </p>
+        <p class="quiet about">
+          {status && t.about(status.version, status.nodes?.length ?? 1, spanText(status.uptime_seconds))}
+        </p>
+        <div class="account">
+          {/* oxlint-disable-next-line react/forbid-dom-props -- a fixed address */}
+          <a class="plain wide-only" href="docs">{t.api}</a>
+          <button class="plain" onClick={switchTheme}>{dark ? t.light : t.dark}</button>
+          <button class="plain" title={t.loggedIn(login.value?.role ?? "")} onClick={() => logOut().catch(tellFault)}>
+            {t.logOut}
+          </button>
+        </div>
+      </div>
+      {broken && (
+        <p class="note bad">
+          <Text of={broken.reason} /> {t.old(spanText(broken.seconds))}
+        </p>
+      )}
+    </header>
+  )
+}

@@ -1,0 +1,75 @@
+// Sends the requests of the page, and knows who is logged in.
+// Invariant: all addresses are relative, so the page works below any path.
+import type { Login } from "../../web/dashboard/login.ts"
+import { toBase64 } from "../format/payload.ts"
+import { texts } from "../texts.ts"
+import { Shared } from "./Shared.ts"
+
+/** Undefined until the broker has answered. Null if nobody is logged in. */
+export const login = new Shared<Login | null | undefined>(undefined)
+
+/** Only hides buttons. The broker checks each request itself. */
+export const mayChange = (): boolean => login.value?.role === "administrator"
+
+export const messageOf = (fault: unknown): string =>
+  typeof fault === "object" && fault !== null && "message" in fault ? String(fault.message) : String(fault)
+
+interface Options {
+  readonly body?: unknown
+  readonly signal?: AbortSignal
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+/** Fails with a message for people, unless the status means success. */
+export const request = async (method: string, path: string, options: Options = {}): Promise<Response> => {
+  const { body, headers, signal = null } = options
+  const response = await fetch(path, {
+    method,
+    signal,
+    cache: "no-store",
+    // With the policy of the page, some browsers would hide its origin.
+    referrerPolicy: "same-origin",
+    headers: { "emqttd-token": login.value?.token ?? "none", "content-type": "application/json", ...headers },
+    ...(body === undefined ? {} : { body: JSON.stringify(body) })
+  }).catch(() => Promise.reject(new Error(texts.page.unreachable)))
+  if (response.ok) return response
+  if (response.status === 401) {
+    login.set(null)
+    throw new Error(texts.login.wrong)
+  }
+  // A login in another tab replaces the cookie, and so the token.
+  if (response.status === 403 && method !== "GET" && login.value) await loadLogin()
+  throw new Error(await response.json().then(messageOf, () => texts.page.status(response.status)))
+}
+
+export const ask = async <A>(path: string): Promise<A> => (await request("GET", `api/v1/${path}`)).json()
+
+export const withQuery = (path: string, query: Readonly<Record<string, string | number | undefined>>): string => {
+  const pairs = Object.entries(query).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])
+  return `${path}?${new URLSearchParams(pairs)}`
+}
+
+/** In a path, "", "." and ".." would lead to another endpoint. */
+export const fitsInPath = (name: string): boolean => !/^\.{0,2}$/.test(name)
+
+export const inPath = (name: string): string => {
+  if (!fitsInPath(name)) throw new Error(texts.page.noPath)
+  return encodeURIComponent(name)
+}
+
+export const loadLogin = async (): Promise<void> =>
+  login.set(
+    await request("GET", "dashboard/login").then((response) => response.json()).catch(() => login.value ?? null)
+  )
+
+export const logIn = async (name: string, secret: string): Promise<void> => {
+  const credentials = toBase64(new TextEncoder().encode(`${name.trim()}:${secret.trim()}`))
+  await request("POST", "login", { headers: { authorization: `Basic ${credentials}` } })
+  await loadLogin()
+  if (login.value === null) throw new Error(texts.login.noCookie)
+}
+
+export const logOut = async (): Promise<void> => {
+  await request("POST", "logout")
+  login.set(null)
+}

@@ -1,0 +1,109 @@
+// Keeps the answers on the page up to date. Components name GET requests, and one event stream brings the answers to
+// all of them (web/dashboard/liveAnswers.ts).
+// Invariant: there is at most one stream, and none while the page is hidden.
+import { useLayoutEffect, useState } from "preact/hooks"
+import type { LiveEvent } from "../../web/dashboard/liveAnswers.ts"
+import { texts } from "../texts.ts"
+import { messageOf, request, withQuery } from "./api.ts"
+import { Shared } from "./Shared.ts"
+
+export interface Answer<A> {
+  readonly value?: A
+  readonly fault?: string
+  readonly status?: number
+  /** The number of the stream that brought it. Each action of the user begins a new one. */
+  readonly edition?: number
+}
+
+type Listener = (answer: Answer<unknown>) => void
+
+/** Why the data is old, and how many seconds. Undefined while the stream works. */
+export const outage = new Shared<{ readonly reason: string; readonly seconds: number } | undefined>(undefined)
+
+const listeners = new Map<Listener, string>()
+/** A longer request would not fit into the head of an HTTP request either. */
+const longestPath = 16_384
+const retryMillis = 2_000
+/** The state of the node changes every second, so a stream without events is broken. */
+const silenceMillis = 15_000
+
+let stream: AbortController | undefined
+let timer: number | undefined
+let editions = 0
+let lastEventAt = performance.now()
+
+/** Begins a new stream soon, so that all changes of one render need only one. */
+const restart = (millis = 10): void => {
+  stream?.abort()
+  clearTimeout(timer)
+  if (listeners.size > 0 && !document.hidden) timer = window.setTimeout(connect, millis)
+}
+document.addEventListener("visibilitychange", () => restart())
+
+const broken = (reason: string): void => {
+  outage.set({ reason, seconds: Math.round((performance.now() - lastEventAt) / 1000) })
+  restart(retryMillis)
+}
+
+const expectEvent = (): void => {
+  clearTimeout(timer)
+  timer = window.setTimeout(() => broken(texts.page.unreachable), silenceMillis)
+}
+
+const connect = async (): Promise<void> => {
+  const { signal } = stream = new AbortController()
+  const paths = [...new Set(listeners.values())]
+  const edition = ++editions
+  expectEvent()
+  let reason: string = texts.page.unreachable
+  try {
+    const response = await request("POST", "dashboard/live", { body: paths, signal })
+    for await (const { body, question, status } of eventsOf(response)) {
+      if (signal.aborted) return
+      lastEventAt = performance.now()
+      outage.set(undefined)
+      expectEvent()
+      const answer = status === 200 ? { value: body, status, edition } : { fault: messageOf(body), status, edition }
+      for (const [listener, path] of listeners) if (path === paths[question]) listener(answer)
+    }
+  } catch (fault) {
+    if (!(fault instanceof TypeError)) reason = messageOf(fault)
+  }
+  if (!signal.aborted) broken(reason)
+}
+
+async function* eventsOf({ body }: Response): AsyncIterable<LiveEvent> {
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
+  for (let rest = "", part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+    const events = (rest + part.value).split("\n\n")
+    rest = events.pop() ?? ""
+    for (const event of events) yield JSON.parse(event.slice("data: ".length))
+  }
+}
+
+/** Calls the function for each new answer. `path` is below /api/v1/. */
+export const useAnswers = <A>(path: string, onAnswer: (answer: Answer<A>) => void): void =>
+  useLayoutEffect(() => {
+    if (path.length > longestPath) return onAnswer({ fault: texts.page.noPath })
+    const listener: Listener = (answer) => onAnswer(answer as Answer<A>)
+    listeners.set(listener, path)
+    restart()
+    return () => {
+      listeners.delete(listener)
+      restart()
+    }
+  }, [path])
+
+/** Returns the latest answer. After a change of the path the former answer stays until the new one is there. */
+export const useLive = <A>(path: string): Answer<A> => {
+  const [answer, setAnswer] = useState<Answer<A>>({})
+  useAnswers<A>(path, setAnswer)
+  return answer
+}
+
+/** Changes something in the broker. The page shows the effect at once. */
+export const change = async (method: string, path: string, body?: unknown): Promise<Response> => {
+  const response = await request(method, withQuery("dashboard/change", { path }), { body })
+  restart()
+  return response
+}

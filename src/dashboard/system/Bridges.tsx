@@ -1,0 +1,45 @@
+// The connections to other brokers.
+import type { BridgesList, ListedBridge } from "../../admin/bridgesApi.ts"
+import { inPath } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { route } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { Table } from "../widgets/Table.tsx"
+import { countsText, State } from "./State.tsx"
+
+const t = texts.bridges
+const c = texts.columns
+
+const actionFor = ({ name, state }: ListedBridge) => {
+  const order = state === "stopped" ? "start" : "stop"
+  return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
+}
+
+export const Bridges = () => {
+  const answer = useLive<BridgesList>("bridges")
+  return (
+    <Card title={texts.parts.bridges} count={answer.value?.bridges.length} command={ctl("bridges", "list")}>
+      <Table
+        stacks
+        answer={answer}
+        rows={answer.value?.bridges}
+        keyOf={(row) => row.name}
+        current={route.value.subject}
+        empty={t.none}
+        columns={[
+          { title: c.name, cell: (row) => row.name },
+          { title: c.state, cell: (row) => <State {...row} /> },
+          { title: c.address, kind: "minor", cell: (row) => row.address },
+          { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
+          { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
+          { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
+          { title: c.dropped, kind: "minor", cell: (row) => countsText(row.dropped) },
+          { title: c.actions, kind: "actions", cell: actionFor }
+        ]}
+      />
+    </Card>
+  )
+}

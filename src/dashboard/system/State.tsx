@@ -1,0 +1,33 @@
+// The state of a bridge, a rule, a plugin or a member, with its reason and its start.
+import { numberText } from "../format/numbers.ts"
+import { texts } from "../texts.ts"
+import { Badge, type Tone } from "../widgets/notices.tsx"
+import { Text, Time } from "../widgets/Text.tsx"
+
+const toneOf = (state: string): Tone => {
+  if (["connected", "running", "alive"].includes(state)) return "good"
+  if (["connecting", "suspect"].includes(state)) return "warn"
+  return ["waiting", "troubled", "faulty", "off", "dead"].includes(state) ? "bad" : "idle"
+}
+
+export const State = (
+  { reason, since, state }: { readonly state: string; readonly reason?: string; readonly since?: number }
+) => (
+  <>
+    <Badge tone={toneOf(state)}>{state}</Badge> {since !== undefined && (
+      <span class="quiet">
+        {texts.attention.since} <Time at={since} />
+      </span>
+    )}
+    {reason && (
+      <p class="quiet">
+        <Text of={reason} />
+      </p>
+    )}
+  </>
+)
+
+/** Numbers by their reason, without the zeros. */
+export const countsText = (counts: Readonly<Record<string, number>>): string =>
+  Object.entries(counts).filter(([, count]) => count > 0)
+    .map(([name, count]) => `${numberText(count)} ${name.replaceAll("_", " ")}`).join(", ") || "–"

@@ -1,0 +1,191 @@
+// A real MQTT client in the page. It has the rights of the user as whom it connects, not those of the administrator.
+import { useMemo } from "preact/hooks"
+import type { JointStatus } from "../../admin/Api.ts"
+import { mayChange } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { useShared } from "../state/Shared.ts"
+import { texts } from "../texts.ts"
+import { Card, Facts } from "../widgets/Card.tsx"
+import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
+import { Badge } from "../widgets/notices.tsx"
+import { Payload } from "../widgets/Payload.tsx"
+import { Name, Text, Time } from "../widgets/Text.tsx"
+import type { Outgoing, Received } from "./packets.ts"
+import { type Identity, TestConnection, testState, update } from "./TestConnection.ts"
+
+const t = texts.testClient
+const c = texts.columns
+const levels = ["0", "1", "2"]
+const ownId = `dashboard-${Math.random().toString(36).slice(2, 8)}`
+const shownBytes = 4_096
+const shownProperties = 30
+
+const messageOf = (field: Fields): Outgoing => {
+  if (/[#+]/.test(field("topic"))) throw new Error(t.noWildcards)
+  return {
+    topic: field("topic"),
+    payload: field("payload"),
+    qos: Number(field("qos")),
+    retain: field("retain") !== "",
+    expirySeconds: field("expiry") === "" ? undefined : Number(field("expiry")),
+    userProperties: field("properties").split(/\r?\n/).filter((line) => line !== "").map((line) => {
+      const [name = "", ...value] = line.split("=")
+      return [name, value.join("=")]
+    })
+  }
+}
+
+export const TestClient = () => {
+  const { connection, filters, identity, isRepeating, lines, sent } = useShared(testState)
+  // So the tree has the messages of the test client afterwards.
+  useLive("topics/tree")
+  if (!mayChange()) {
+    return (
+      <Card title={texts.parts.try}>
+        <p class="empty">{t.notForViewers}</p>
+      </Card>
+    )
+  }
+  return (
+    <div class="columns">
+      <div class="part">
+        <Card
+          title={t.connection}
+          tools={
+            <Badge tone={connection ? "good" : "idle"}>{connection ? texts.client.connected : texts.client.gone}</Badge>
+          }
+        >
+          {connection === undefined ? <Connect last={identity} /> : (
+            <div class="row bar">
+              <Facts
+                of={[[c.user, identity?.userName || t.anonymous], [c.client, identity?.clientId], [
+                  c.listener,
+                  identity?.listener
+                ]]}
+              />
+              <button onClick={() => connection.disconnect()}>{texts.client.kick.verb}</button>
+            </div>
+          )}
+        </Card>
+        <Card title={t.subscribe}>
+          <Form
+            verb={t.subscribe}
+            isDisabled={!connection}
+            run={(field) => connection?.subscribe(field("filter"), Number(field("qos")))}
+          >
+            <Field label={c.filter} name="filter" defaultValue="hello/#" required />
+            <Field label={c.qos} name="qos" options={levels} defaultValue="1" />
+          </Form>
+          {filters.map((filter) => (
+            <div key={filter} class="row bar">
+              <code>
+                <Name of={filter} />
+              </code>
+              <button class="plain" onClick={() => connection?.unsubscribe(filter)}>{t.unsubscribe}</button>
+            </div>
+          ))}
+        </Card>
+        <Card
+          title={t.publish}
+          tools={isRepeating && <button onClick={() => connection?.stopRepeating()}>{t.stop}</button>}
+        >
+          <Form
+            verb={t.publish}
+            isDisabled={!connection}
+            run={(field) => connection?.publish(messageOf(field), Number(field("repeat")))}
+          >
+            <Field label={c.topic} name="topic" defaultValue="hello/world" required />
+            <Field label={c.qos} name="qos" options={levels} defaultValue="1" />
+            <Field label={t.payload} name="payload" type="lines" wide />
+            <details class="wide">
+              <summary>{t.options}</summary>
+              <div class="fields">
+                <Field label={t.expiry} name="expiry" type="number" />
+                <Field label={t.repeat} name="repeat" options={t.repeats} />
+                <Field label={t.properties} name="properties" type="lines" placeholder="name=value" wide />
+              </div>
+            </details>
+            <Check label={t.retain} name="retain" />
+          </Form>
+          {sent.map((message) => (
+            <div key={message} class="row bar">
+              <code>
+                <Name of={message.topic} />{" "}
+                <span class="quiet">
+                  <Name of={message.payload} />
+                </span>
+              </code>
+              <button class="plain" disabled={!connection} onClick={() => connection?.publish(message)}>
+                {t.again}
+              </button>
+            </div>
+          ))}
+        </Card>
+      </div>
+      <Card title={t.messages} tools={<button class="plain" onClick={() => update({ lines: [] })}>{t.clear}</button>}>
+        {lines.length === 0 ? <p class="empty">{t.noMessages}</p> : (
+          <ol class="events scroll tall" tabIndex={0}>
+            {lines.map(({ at, message, number, text, tone }) => (
+              <li key={number} class={tone}>
+                <Time at={at} />
+                {message ? <Message of={message} /> : (
+                  <p>
+                    <Text of={text} />
+                  </p>
+                )}
+              </li>
+            ))}
+          </ol>
+        )}
+      </Card>
+    </div>
+  )
+}
+
+const Connect = ({ last }: { readonly last: Identity | undefined }) => {
+  const listeners = useLive<JointStatus>("status").value?.listeners.filter(({ state }) => state === "running") ?? []
+  const connect = (field: Fields) =>
+    new TestConnection(
+      { clientId: field("id"), userName: field("user"), listener: field("listener") },
+      field("password")
+    ).accepted
+  return (
+    <Form verb={t.connect} isDisabled={listeners.length === 0} run={connect}>
+      <Field label={c.user} name="user" defaultValue={last?.userName} placeholder={t.anonymous} />
+      <Field label={c.password} name="password" type="password" autocomplete="new-password" />
+      <Field label={c.client} name="id" defaultValue={last?.clientId ?? ownId} required />
+      <Field
+        label={c.listener}
+        name="listener"
+        options={listeners.map(({ name }) => name)}
+        defaultValue={last?.listener}
+      />
+      <p class="quiet hint">{t.rights}</p>
+    </Form>
+  )
+}
+
+/** A message never changes, so it renders once. */
+const Message = ({ of }: { readonly of: Received }) =>
+  useMemo(() => (
+    <div>
+      <b>
+        <Text of={of.topic} most={120} />
+      </b>
+      <span class="count">{c.qos} {of.qos}</span>
+      {of.retain && <span class="count">{texts.topics.isRetained}</span>}
+      {of.properties.slice(0, shownProperties).map(([name, value], index) => (
+        <p key={index} class="quiet">
+          <Name of={name} />: <Text of={value} />
+        </p>
+      ))}
+      {of.properties.length > shownProperties && (
+        <p class="quiet">{t.moreProperties(of.properties.length - shownProperties)}</p>
+      )}
+      <Payload
+        start={of.payload.subarray(0, shownBytes)}
+        size={of.payload.length}
+        loadAll={() => Promise.resolve(of.payload)}
+      />
+    </div>
+  ), [of])

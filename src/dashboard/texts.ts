@@ -1,0 +1,370 @@
+// All texts of the page. Reasons, events and log lines come from the broker.
+import { numberText } from "./format/numbers.ts"
+
+const counted = (count: number, thing: string): string => `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`
+
+export const texts = {
+  parts: {
+    clients: "Clients",
+    topics: "Topics",
+    try: "Try it",
+    access: "Access",
+    bridges: "Bridges",
+    rules: "Rules",
+    plugins: "Plugins",
+    cluster: "Cluster",
+    settings: "Settings",
+    log: "Log"
+  },
+  page: {
+    parts: "Parts of the dashboard",
+    details: "Details",
+    loading: "Loading…",
+    close: "Close",
+    cancel: "Cancel",
+    done: "Done.",
+    never: "never",
+    copy: "Copy",
+    copyCommand: "Copy as command",
+    copied: "Copied.",
+    notCopied: "The browser does not let the page copy text.",
+    previous: "Previous",
+    next: "Next",
+    number: (page: number) => `Page ${page}`,
+    unreachable: "The broker does not answer.",
+    status: (status: number) => `The request has failed with status ${status}.`,
+    noPath: "This name does not fit into the address of a request.",
+    missing: (nodes: ReadonlyArray<string>) => `This list is incomplete. There is no answer from ${nodes.join(", ")}.`,
+    defect: (defect: string) => `This part of the page has failed: ${defect}`
+  },
+  columns: {
+    action: "Action",
+    actions: "Actions",
+    address: "Address",
+    age: "Age",
+    client: "Client id",
+    dropped: "Dropped",
+    expires: "Expires",
+    filter: "Topic filter",
+    listener: "Listener",
+    name: "Name",
+    node: "Node",
+    password: "Password",
+    protocol: "MQTT",
+    qos: "QoS",
+    rate: "Messages/s",
+    reason: "Reason",
+    since: "Since",
+    size: "Size",
+    state: "State",
+    time: "Time",
+    topic: "Topic",
+    user: "User",
+    value: "Value",
+    waiting: "Waiting"
+  },
+  login: {
+    byLink: "Run this command on the broker's machine. It prints a link that logs you in.",
+    byKey: "Or log in with an API key.",
+    name: "Key name",
+    secret: "Secret",
+    logIn: "Log in",
+    wrong: "The name or the secret is wrong, or the login has expired.",
+    noCookie: "The browser has not kept the cookie. Allow cookies, or open the page outside of its frame."
+  },
+  state: {
+    healthy: "Healthy",
+    troubled: "Running with a fault",
+    offline: "No connection",
+    storeFails: "The store cannot write",
+    refuses: "Refusing new clients",
+    unhealthy: (reasons: ReadonlyArray<string>) => `Not healthy: ${reasons.join("; ")}`,
+    missing: (nodes: number) => `No answer from ${counted(nodes, "node")}`,
+    about: (version: string, nodes: number, uptime: string) =>
+      `Version ${version} · ${counted(nodes, "node")} · up ${uptime}`,
+    old: (age: string) => `The data is ${age} old. The page keeps trying.`,
+    loggedIn: (role: string) => `You have the role ${role}.`,
+    api: "API",
+    light: "Light mode",
+    dark: "Dark mode",
+    logOut: "Log out"
+  },
+  figures: {
+    title: "Load",
+    history: "History of the load",
+    names: {
+      clients: "Clients connected",
+      in_per_second: "Messages in / s",
+      out_per_second: "Messages out / s",
+      dropped_per_second: "Dropped / s"
+    },
+    peak: (value: string) => `peak ${value}`,
+    span: (span: string) => `Last ${span} ·`,
+    asTable: "Show as table",
+    noHistory: "The first values come ten seconds after the start."
+  },
+  attention: {
+    title: "Needs a look",
+    since: "since",
+    all: "Show all",
+    fewer: "Show fewer",
+    unknown: "unknown",
+    kinds: {
+      store: "Store",
+      limit: "Limit",
+      member: "Node",
+      bridge: "Bridge",
+      message_rule: "Rule",
+      plugin: "Plugin",
+      certificate: "Certificate",
+      dropped: "Dropped",
+      queue: "Long queue",
+      reconnecting: "Reconnecting",
+      refused: "Refused"
+    }
+  },
+  firstStart: {
+    title: "Connect your first client",
+    waiting: "Waiting for a client",
+    connected: "The first client has connected",
+    subscribe: "Subscribe",
+    publish: "Publish",
+    script: "With MQTT.js",
+    needsUser: "Clients need a user name and a password at this address. You can add a user under Access."
+  },
+  clients: {
+    connected: "Connected",
+    away: "Away",
+    search: "Search by client id, user or address",
+    searchAway: "Search by client id",
+    none: "No client is connected.",
+    noneAway: "No session waits for its client.",
+    noMatch: "No client matches.",
+    showEvents: "Show the events of"
+  },
+  client: {
+    connected: "Connected",
+    away: "Away",
+    gone: "Not connected",
+    watch: "Watch",
+    packets: "Live packets",
+    received: (packet: string) => `Sends ${packet}`,
+    sent: (packet: string) => `Gets ${packet}`,
+    events: "Events",
+    noEvents: "The broker remembers no event of this client.",
+    times: (times: number) => counted(times, "time"),
+    keepAlive: "Keep alive",
+    certificate: "Certificate",
+    mountpoint: "Mount point",
+    expiry: "Session expiry",
+    queued: "Queued",
+    inFlight: "In flight",
+    will: "Will",
+    subscriptions: "Subscriptions",
+    noSubscriptions: "The client has no subscription.",
+    published: "Topics of its last messages",
+    next: "Next messages for the client",
+    kick: { verb: "Disconnect", title: "Disconnect this client?", effect: "The client can connect again." },
+    ban: { verb: "Ban", title: "Ban this client?", effect: "The broker disconnects the client and keeps it out." },
+    banAddress: { verb: "Ban", title: "Ban this address?", effect: "The broker keeps all its clients out." },
+    end: (messages: number) => ({
+      verb: "Delete session",
+      title: "Delete this session?",
+      effect: `The client loses its subscriptions and ${counted(messages, "waiting message")}.`
+    })
+  },
+  topics: {
+    tree: "Tree",
+    retained: "Retained",
+    isRetained: "retained",
+    emptyLevel: "(empty)",
+    search: "Search all topics",
+    filter: "Topic filter, such as sensors/#",
+    none: "No message has arrived yet.",
+    noMatch: "No topic contains this text.",
+    hint: "The broker counts messages while somebody looks. Retained topics are always listed.",
+    rate: (rate: string) => `${rate}/s`,
+    more: (count: number) => `${numberText(count)} more. Use the search to find them.`,
+    leftOut: (count: number) =>
+      `The topics of ${
+        counted(count, "message")
+      } are missing. They are too long, or the tree is full (http.topic_tree_memory).`,
+    noPayloads: "Viewers see payloads only with the setting http.viewer_payloads = true."
+  },
+  retained: {
+    none: "No retained message matches this filter.",
+    matching: (count: number) => counted(count, "retained message"),
+    removeAll: "Delete all that match",
+    remove: (count: number) => ({
+      verb: "Delete",
+      title: `Delete ${counted(count, "retained message")}?`,
+      effect: "Subscribers get an empty message. You cannot undo this."
+    })
+  },
+  values: {
+    none: "The next message on this topic appears here.",
+    publisher: "Publisher",
+    history: "History",
+    hold: "Pause",
+    export: "Export",
+    changes: "Changes",
+    same: "The value is the same as before.",
+    shown: (shown: number, all: number) => `${shown} of ${numberText(all)} shown`,
+    range: (lowest: number, highest: number) => `${lowest} to ${highest}`
+  },
+  payload: {
+    kinds: { empty: "Empty", text: "Text", number: "Number", binary: "Binary", json: "JSON", image: "Image" },
+    cut: (shown: string, all: string) => `the first ${shown} of ${all}`,
+    showAll: "Show all",
+    save: "Save",
+    list: (count: number) => `[${counted(count, "item")}]`,
+    object: (count: number) => `{${counted(count, "field")}}`
+  },
+  testClient: {
+    notForViewers: "Only administrators can use the test client.",
+    rights: "The client gets the rights of this user, not yours.",
+    connection: "Connection",
+    connect: "Connect",
+    anonymous: "anonymous",
+    subscribe: "Subscribe",
+    unsubscribe: "Unsubscribe",
+    publish: "Publish",
+    payload: "Payload",
+    retain: "Retain",
+    options: "Expiry, user properties and repeats",
+    expiry: "Expiry in seconds",
+    properties: "User properties, one a line",
+    repeat: "Repeat",
+    repeats: { 0: "never", 1: "every second", 10: "every 10 seconds", 60: "every minute" },
+    stop: "Stop repeating",
+    again: "Send again",
+    messages: "Messages",
+    clear: "Clear",
+    noMessages: "Connect and subscribe. Messages and the answers of the broker appear here.",
+    noWildcards: "The topic of a message cannot contain + or #.",
+    noWebSocket:
+      "The WebSocket was closed without an answer. A proxy has to pass the header Upgrade on, and the listener has to allow your address.",
+    disconnected: "Disconnected.",
+    lost: "The connection is lost.",
+    moreProperties: (count: number) => `and ${numberText(count)} more`,
+    connectedAs: (user: string) => user === "" ? "Connected without a user name." : `Connected as ${user}.`,
+    refused: (reason: string) => `The broker has refused the client: ${reason}`,
+    closed: (reason: string) => `The broker has closed the connection: ${reason}`,
+    subscribed: (filter: string, qos: number) => `Subscribed to ${filter} with QoS ${qos}.`,
+    notSubscribed: (filter: string, reason: string) => `Not subscribed to ${filter}: ${reason}`,
+    published: (topic: string, reason: string) => `Published to ${topic}: ${reason}`,
+    notPublished: (topic: string, reason: string) => `Not published to ${topic}: ${reason}`,
+    sentOnly: (topic: string) => `Sent to ${topic}. With QoS 0 the broker does not answer.`,
+    flooded: (most: number) =>
+      `Disconnected, because more than ${
+        counted(most, "message")
+      } came in a second. Use a narrower filter, or the topic tree.`
+  },
+  users: {
+    title: "Users",
+    none: "The broker has no users of its own.",
+    superuser: "superuser",
+    allowAll: "Superuser: access rules do not apply",
+    kick: "Disconnect the clients of this user",
+    notAsked: `The broker does not check these users yet. Add "users" to this setting and reload:`,
+    add: { verb: "Add user", title: "Add a user" },
+    password: { verb: "Set password", title: "Set the password of this user" },
+    remove: { verb: "Delete", title: "Delete this user?" }
+  },
+  accessRules: {
+    title: "Access rules",
+    none: "The store has no rules. Rules in files and databases are not listed here.",
+    notAsked: `The broker does not ask these rules yet. Add "built_in" to this setting and reload:`,
+    number: "No.",
+    rule: "Rule",
+    effect: "Effect",
+    before: "Before rule no.",
+    last: "at the end",
+    any: "any",
+    allTopics: "all topics",
+    actions: { pubsub: "publish and subscribe", publish: "publish", subscribe: "subscribe" },
+    add: {
+      verb: "Add rule",
+      title: "Add an access rule",
+      effect: "The first rule that matches decides. %u stands for the user name, %c for the client id."
+    },
+    remove: { verb: "Delete", title: "Delete this rule?" }
+  },
+  accessTest: {
+    title: "May this client do that?",
+    check: "Check",
+    allowed: "Allowed",
+    denied: "Denied",
+    by: (rule: string) => `by ${rule}`
+  },
+  bans: {
+    title: "Bans",
+    none: "Nobody is banned.",
+    kind: "Kind",
+    kinds: { client_id: "client id", user_name: "user", address: "address" },
+    duration: "Duration",
+    minutes: { 10: "10 minutes", 60: "1 hour", 1440: "1 day", always: "without end" },
+    first: (count: number) => `These are the first ${count}. "emqttd ctl bans list" shows more.`,
+    add: { verb: "Add ban", title: "Ban a client, a user or an address" },
+    confirm: (clients: number) => ({ verb: "Ban", title: `Ban and disconnect ${counted(clients, "client")}?` }),
+    remove: { verb: "Remove", title: "Remove this ban?" }
+  },
+  keys: {
+    title: "API keys",
+    none: "There is no key. Keys let programs use the API, and people log in here.",
+    role: "Role",
+    inFile: "from a file",
+    days: { 0: "never", 30: "in 30 days", 365: "in a year" },
+    once: "Copy the key now. The broker cannot show its secret again.",
+    add: { verb: "Add key", title: "Add an API key" },
+    remove: { verb: "Delete", title: "Delete this key?", effect: "Programs and logins with it stop working at once." }
+  },
+  bridges: {
+    none: "There is no bridge. A table [bridges.NAME] in the settings connects this broker to another one.",
+    out: "Out/s",
+    in: "In/s",
+    start: { verb: "Start", title: "Start this bridge?" },
+    stop: { verb: "Stop", title: "Stop this bridge?", effect: "Its messages wait until you start it again." }
+  },
+  messageRules: {
+    title: "Message rules",
+    none: "There is no rule. A table [message_rules.NAME] in the settings brings messages into a database or a file.",
+    sink: "Sink",
+    republish: "another topic",
+    matched: "Matched",
+    written: "Written",
+    refused: "Refused",
+    retry: (count: number) => ({ verb: "Retry", title: `Try ${counted(count, "refused result")} again?` })
+  },
+  plugins: {
+    none: `There is no plugin. "emqttd plugin new NAME" writes one.`,
+    calls: "Calls",
+    load: { verb: "Load", title: "Load this plugin?" },
+    unload: { verb: "Unload", title: "Unload this plugin?", effect: "Messages and clients then pass without it." }
+  },
+  cluster: {
+    nodes: "Nodes",
+    listeners: "Listeners",
+    version: "Version",
+    memory: "Memory",
+    uptime: "Uptime",
+    limit: "Limit",
+    alone: "This node is in no cluster.",
+    noMajority: "This node sees at most half of the members.",
+    unreachable: (address: string, reason: string) => `This node cannot reach ${address}: ${reason}`
+  },
+  settings: {
+    changed: "Changed",
+    all: "All",
+    search: "Search the settings",
+    origin: "Set by",
+    none: "All settings have their defaults.",
+    noMatch: "No setting matches.",
+    hint: `To change a setting, edit the file and run "emqttd ctl reload".`
+  },
+  log: {
+    search: "Filter by level or text",
+    none: "There is no such line.",
+    hint: "The broker keeps its last 200 warnings and errors."
+  }
+} as const

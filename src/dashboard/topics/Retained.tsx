@@ -1,0 +1,68 @@
+// The retained messages that match a filter. The page counts them before it deletes any.
+import { useState } from "preact/hooks"
+import type { RetainedDeleted, RetainedPage } from "../../admin/retainedApi.ts"
+import { bytesText, spanText } from "../format/numbers.ts"
+import { mayChange, withQuery } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { question } from "../widgets/Dialog.tsx"
+import { tellFault } from "../widgets/notices.tsx"
+import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
+import { TopicLink } from "./TopicLink.tsx"
+
+const t = texts.retained
+const c = texts.columns
+
+const askToDelete = async (filter: string): Promise<void> => {
+  const { matching }: RetainedDeleted = await (await change("DELETE", withQuery("retained", { filter }))).json()
+  question.set({
+    words: t.remove(matching),
+    subject: filter,
+    isDangerous: true,
+    run: () => change("DELETE", withQuery("retained", { filter, confirm: matching }))
+  })
+}
+
+export const Retained = ({ current, filter }: { readonly filter: string; readonly current: string | undefined }) => {
+  const [sorting, setSorting] = useState<Sorting>({ sort: "topic", order: "asc" })
+  const pages = usePages(JSON.stringify([filter, sorting]))
+  const answer = useLive<RetainedPage>(withQuery("retained", { filter, ...sorting, limit: 50, after: pages.after }))
+  // The ages grow even if the list stays the same.
+  useLive("status")
+  const { next, retained, total = 0 } = answer.value ?? {}
+  return (
+    <>
+      {total > 0 && (
+        <div class="row bar">
+          <span class="quiet">{t.matching(total)}</span>
+          {mayChange() && <button onClick={() => askToDelete(filter).catch(tellFault)}>{t.removeAll}</button>}
+        </div>
+      )}
+      <Table
+        answer={answer}
+        rows={retained}
+        keyOf={(row) => row.topic}
+        current={current}
+        empty={t.none}
+        sorting={sorting}
+        onSort={setSorting}
+        columns={[
+          { title: c.topic, sort: "topic", cell: (row) => <TopicLink topic={row.topic} /> },
+          { title: c.size, kind: "number", sort: "payload_bytes", cell: (row) => bytesText(row.payload_bytes) },
+          {
+            title: c.age,
+            kind: "number minor",
+            sort: "received_at",
+            cell: (row) => spanText((Date.now() - row.received_at) / 1000)
+          },
+          mayChange() && {
+            title: c.actions,
+            kind: "actions",
+            cell: (row) => <button onClick={() => askToDelete(row.topic).catch(tellFault)}>{t.remove(1).verb}</button>
+          }
+        ]}
+      />
+      <Pager pages={pages} next={next} />
+    </>
+  )
+}

@@ -1,0 +1,43 @@
+// Buttons that put a command into the clipboard.
+import { commandText } from "../format/names.ts"
+import { texts } from "../texts.ts"
+import { tell, tellFault } from "./notices.tsx"
+
+const copy = async (text: string): Promise<void> => {
+  try {
+    await navigator.clipboard.writeText(text)
+  } catch {
+    // Pages without HTTPS, and those in frames, have only the older way.
+    const fill = (event: ClipboardEvent) => {
+      event.clipboardData?.setData("text/plain", text)
+      event.preventDefault()
+    }
+    document.addEventListener("copy", fill)
+    const isCopied = document.execCommand("copy")
+    document.removeEventListener("copy", fill)
+    if (!isCopied) throw new Error(texts.page.notCopied)
+  }
+  tell(texts.page.copied)
+}
+
+export const Command = ({ text }: { readonly text: string }) => (
+  <div class="command">
+    <code>{text}</code>
+    <button type="button" onClick={() => copy(text).catch(tellFault)}>{texts.page.copy}</button>
+  </div>
+)
+
+export const ctl = (...words: ReadonlyArray<string>): string => commandText(["emqttd", "ctl", ...words])
+
+export const curl = (path: string): string =>
+  commandText(["curl", "-u", "KEY:SECRET", new URL(`api/v1/${path}`, location.href).href])
+
+export const CopyCommand = ({ text }: { readonly text: string }) => (
+  <button
+    class="plain wide-only"
+    title={text}
+    onClick={() => copy(text).catch(tellFault)}
+  >
+    {texts.page.copyCommand}
+  </button>
+)

@@ -1,0 +1,68 @@
+// Asks before a change. The dialog names exactly what the change concerns.
+import type { ComponentChildren } from "preact"
+import { useLayoutEffect, useRef } from "preact/hooks"
+import { mayChange } from "../state/api.ts"
+import { Shared, useShared } from "../state/Shared.ts"
+import { texts } from "../texts.ts"
+import { Form, type FormProps } from "./Form.tsx"
+import { tell } from "./notices.tsx"
+import { Text } from "./Text.tsx"
+
+export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
+  readonly words: { readonly verb: string; readonly title: string; readonly effect?: string }
+  /** The client, topic or other name that the change concerns. */
+  readonly subject?: string
+  /** The fields of the form. */
+  readonly children?: ComponentChildren
+}
+
+export const question = new Shared<Question | undefined>(undefined)
+
+/** A button that asks its question. Viewers do not get it. */
+export const Action = (asked: Question) =>
+  mayChange() ? <button onClick={() => question.set(asked)}>{asked.words.verb}</button> : null
+
+export const Dialog = () => {
+  const asked = useShared(question)
+  useLayoutEffect(() => () => question.set(undefined), [])
+  return asked === undefined ? null : <OpenDialog key={asked} {...asked} />
+}
+
+const OpenDialog = ({ children, isDangerous = false, run, subject, words }: Question) => {
+  const dialog = useRef<HTMLDialogElement>(null)
+  useLayoutEffect(() => dialog.current?.showModal(), [])
+  const close = () => dialog.current?.close()
+  return (
+    <dialog
+      ref={dialog}
+      class="card"
+      aria-label={words.title}
+      onClose={() => dialog.current && question.set(undefined)}
+    >
+      <h2>{words.title}</h2>
+      {subject !== undefined && (
+        <p class="command">
+          <code>
+            <Text of={subject} most={1_000} />
+          </code>
+        </p>
+      )}
+      {words.effect !== undefined && <p>{words.effect}</p>}
+      <Form
+        verb={words.verb}
+        isDangerous={isDangerous}
+        cancel={close}
+        run={async (field) => {
+          const asked = question.value
+          await run(field)
+          // The change may have a further question.
+          if (question.value !== asked) return
+          close()
+          tell(texts.page.done)
+        }}
+      >
+        {children}
+      </Form>
+    </dialog>
+  )
+}

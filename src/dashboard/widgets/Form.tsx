@@ -1,0 +1,133 @@
+// Forms and their fields. A form shows why the broker has refused it, and keeps what the user has typed.
+import type { ComponentChildren } from "preact"
+import { useEffect, useId, useState } from "preact/hooks"
+import { messageOf } from "../state/api.ts"
+import { texts } from "../texts.ts"
+import { Fault } from "./notices.tsx"
+
+/** Returns the content of a field; "" for a box that is not checked. */
+export type Fields = (name: string) => string
+
+export interface FormProps {
+  readonly verb: string
+  readonly isDangerous?: boolean
+  readonly isDisabled?: boolean
+  readonly run: (field: Fields) => unknown
+  readonly cancel?: () => void
+  readonly children?: ComponentChildren
+}
+
+export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: FormProps) => {
+  const [fault, setFault] = useState<string>()
+  const [isBusy, setBusy] = useState(false)
+  const submit = async (data: FormData) => {
+    setBusy(true)
+    setFault(undefined)
+    try {
+      await run((name) => String(data.get(name) ?? ""))
+    } catch (thrown) {
+      setFault(messageOf(thrown))
+    }
+    setBusy(false)
+  }
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault()
+        if (!isBusy) void submit(new FormData(event.currentTarget))
+      }}
+    >
+      {children}
+      <div class="buttons">
+        {cancel && <button type="button" onClick={cancel}>{texts.page.cancel}</button>}
+        <button class={isDangerous ? "danger" : "primary"} disabled={isDisabled} aria-disabled={isBusy}>{verb}</button>
+      </div>
+      <Fault of={fault} />
+    </form>
+  )
+}
+
+interface FieldProps {
+  readonly label: string
+  readonly name: string
+  readonly type?: "password" | "number" | "lines"
+  readonly defaultValue?: string | undefined
+  readonly placeholder?: string
+  readonly autocomplete?: string
+  readonly required?: boolean
+  readonly wide?: boolean
+  /** Values and their labels. */
+  readonly options?: ReadonlyArray<string> | Readonly<Record<string, string>>
+}
+
+export const Field = ({ label, options, type, wide, ...rest }: FieldProps) => {
+  const shared = { id: useId(), autocomplete: "off", autocapitalize: "off", spellcheck: false, ...rest } as const
+  const control = () => {
+    if (type === "lines") return <textarea rows={2} {...shared} />
+    if (type === "number") return <input type="number" min={0} max={0xffff_ffff} {...shared} />
+    if (type === "password") return <input type="password" {...shared} />
+    if (options === undefined) return <input {...shared} />
+    const pairs = Array.isArray(options) ? options.map((one) => [one, one]) : Object.entries(options)
+    return (
+      <select id={shared.id} name={rest.name}>
+        {pairs.map(([value, text]) => (
+          <option key={value} value={value} selected={value === rest.defaultValue}>{text}</option>
+        ))}
+      </select>
+    )
+  }
+  return (
+    <div class={wide ? "field wide" : "field"}>
+      <label for={shared.id}>{label}</label>
+      {control()}
+    </div>
+  )
+}
+
+export const Check = (
+  { label, ...rest }: { readonly label: string; readonly name: string; readonly defaultChecked?: boolean }
+) => (
+  <label class="check">
+    <input type="checkbox" {...rest} /> {label}
+  </label>
+)
+
+interface SearchProps {
+  readonly label: string
+  readonly initial?: string
+  readonly onSearch: (text: string) => void
+}
+
+/** Reports its text when the user pauses. */
+export const Search = ({ initial = "", label, onSearch }: SearchProps) => {
+  const [text, setText] = useState<string>()
+  useEffect(() => {
+    const timer = setTimeout(() => text !== undefined && onSearch(text), 150)
+    return () => clearTimeout(timer)
+  }, [text])
+  return (
+    <input
+      type="search"
+      aria-label={label}
+      placeholder={label}
+      spellcheck={false}
+      autocapitalize="off"
+      value={text ?? initial}
+      onInput={(event) => setText(event.currentTarget.value)}
+    />
+  )
+}
+
+interface SwitchProps {
+  readonly options: ReadonlyArray<readonly [boolean, string]>
+  readonly chosen: boolean
+  readonly choose: (key: boolean) => void
+}
+
+export const Switch = ({ choose, chosen, options }: SwitchProps) => (
+  <div class="switch">
+    {options.map(([key, label]) => (
+      <button key={label} aria-pressed={key === chosen} onClick={() => choose(key)}>{label}</button>
+    ))}
+  </div>
+)

@@ -1,0 +1,42 @@
+// Shows text that others have written. Invisible characters become marks, and the text cannot turn its line around.
+import { invisible, markOf, shortened, withMarks } from "../format/names.ts"
+import { timeText } from "../format/numbers.ts"
+
+interface Props {
+  readonly of: string
+  /** A longer text is cut in the middle, and the title has all of it. */
+  readonly most?: number
+  /** Line breaks and tabs stay what they are. */
+  readonly lines?: boolean
+}
+
+/** Further marks are plain text, so that a large payload cannot make countless elements. */
+const mostPieces = 400
+/** Tables do not break a text of this length, such as an address with its port. */
+const shortLength = 21
+
+export const Text = ({ lines = false, most = 400, of }: Props) => {
+  const pieces = shortened(of, most).split(invisible)
+  const isPlain = (piece: string, at: number) => at % 2 === 0 || (lines && "\n\t".includes(piece))
+  return (
+    <bdi
+      class={of.length <= shortLength && pieces.length === 1 ? "short" : undefined}
+      title={of.length > most ? withMarks(of) : undefined}
+    >
+      {pieces.length > mostPieces
+        ? pieces.map((piece, at) => isPlain(piece, at) ? piece : withMarks(piece)).join("")
+        : pieces.map((piece, at) => isPlain(piece, at) ? piece : <span key={at} class="mark">{markOf(piece)}</span>)}
+    </bdi>
+  )
+}
+
+export const Name = ({ of }: { readonly of: string }) => <Text of={of} most={48} />
+
+/** The latest time that a Date can have. A ban may last longer. */
+const endOfTime = 8.64e15
+
+/** Local time, with UTC in the title. */
+export const Time = ({ at }: { readonly at: number }) => {
+  const date = new Date(Math.min(at, endOfTime))
+  return <time dateTime={date.toISOString()} title={date.toISOString()}>{timeText(date.getTime())}</time>
+}

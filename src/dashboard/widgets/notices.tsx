@@ -1,0 +1,43 @@
+// The ways in which the page reports a state, a fault or a success. Each has a word and a shape beside its colour.
+import type { ComponentChildren } from "preact"
+import { useEffect } from "preact/hooks"
+import { messageOf } from "../state/api.ts"
+import { Shared, useShared } from "../state/Shared.ts"
+import { Text } from "./Text.tsx"
+
+export type Tone = "good" | "warn" | "bad" | "idle"
+
+export const Badge = ({ children, tone }: { readonly tone: Tone; readonly children: ComponentChildren }) => (
+  <span class={`badge ${tone}`}>{children}</span>
+)
+
+export const Fault = ({ of }: { readonly of: string | undefined }) =>
+  of === undefined ? null : (
+    <p class="note bad" role="alert">
+      <Text of={of} />
+    </p>
+  )
+
+const toast = new Shared<{ readonly text: string } | undefined>(undefined)
+
+export const tell = (text: string): void => toast.set({ text })
+
+/** For buttons that have no form to show a fault in. */
+export const tellFault = (fault: unknown): void => tell(messageOf(fault))
+
+export const Toast = () => {
+  const shown = useShared(toast)
+  useEffect(() => {
+    const timer = setTimeout(() => toast.set(undefined), 6_000)
+    return () => clearTimeout(timer)
+  }, [shown])
+  return (
+    <div role="status">
+      {shown && (
+        <p class="toast">
+          <Text of={shown.text} />
+        </p>
+      )}
+    </div>
+  )
+}

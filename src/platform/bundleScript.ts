@@ -1,0 +1,53 @@
+// Makes one script for browsers from a TypeScript module and all that it imports. Bun has a bundler. That of Deno has
+// to be downloaded and to run as a program, so there Sucrase translates the modules, and a few lines link them.
+import { readFile } from "node:fs/promises"
+import { createRequire } from "node:module"
+
+export const bundleScript = (entry: string): Promise<string> =>
+  typeof Bun === "undefined" ? withSucrase(entry) : withBun(entry)
+
+const withBun = async (entry: string): Promise<string> => {
+  const { outputs: [script] } = await Bun.build({
+    entrypoints: [entry],
+    target: "browser",
+    minify: true,
+    jsx: { runtime: "automatic", importSource: "preact", development: false }
+  })
+  if (script === undefined) throw new Error(`the bundler has made no script of ${entry}`)
+  return script.text()
+}
+
+/** Translates the three statements by which the minified files of Preact are linked. Sucrase confuses their variables. */
+const withRequire = (source: string): string =>
+  source
+    .replace(/\bexport\{(\w+)\}from("[^"]+")/g, "exports.$1 = require($2).$1")
+    .replace(/\bimport(\{[^}]*\})from("[^"]+")/g, (_, names, from) =>
+      `var ${names.replaceAll(" as ", ":")} = require(${from})`)
+    .replace(/\bexport(\{[^}]*\})/g, (_, names) =>
+      `Object.assign(exports, ${names.replace(/([\w$]+) as (\w+)/g, "$2:$1")})`)
+
+const withSucrase = async (entry: string): Promise<string> => {
+  // An import would put this development tool into the executable.
+  const { transform }: typeof import("sucrase") = createRequire(entry)("sucrase")
+  const files = [entry]
+  const modules: Array<string> = []
+  for (const file of files) {
+    const source = await readFile(file, "utf8")
+    const code = file.endsWith(".mjs") ? withRequire(source) : transform(source, {
+      transforms: file.endsWith(".tsx") ? ["typescript", "jsx", "imports"] : ["typescript", "imports"],
+      jsxRuntime: "automatic",
+      jsxImportSource: "preact",
+      production: true,
+      disableESTransforms: true
+    }).code
+    const linked = code.replace(/(?<= = )require\(["']([^"']+)["']\)/g, (_, name: string) => {
+      const imported = createRequire(file).resolve(name)
+      if (!files.includes(imported)) files.push(imported)
+      return `require(${files.indexOf(imported)})`
+    })
+    modules.push(`(exports) => {${linked}\n}`)
+  }
+  return `const modules = [${modules.join(",\n")}], loaded = []
+const require = (index) => (loaded[index] ?? modules[index](loaded[index] = {}), loaded[index])
+require(0)`
+}

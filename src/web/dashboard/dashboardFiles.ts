@@ -1,0 +1,26 @@
+// The files of the dashboard. The executable contains them. A broker that runs from the source makes them from
+// src/dashboard/ when a browser asks for the first time.
+import { Buffer } from "node:buffer"
+import { readFile } from "node:fs/promises"
+import { fileURLToPath } from "node:url"
+import { promisify } from "node:util"
+import { gzip } from "node:zlib"
+import { bundleScript } from "../../platform/bundleScript.ts"
+
+/** The content of each file by its name, compressed with gzip and in base64. */
+export type PackedFiles = Readonly<Record<string, string>>
+
+/** scripts/release/compile.ts defines it. */
+declare const EMQTTD_DASHBOARD: PackedFiles | undefined
+
+const source = (name: string): string => fileURLToPath(new URL(`../../dashboard/${name}`, import.meta.url))
+
+const packed = async (content: string | Buffer): Promise<string> =>
+  Buffer.from(await promisify(gzip)(content, { level: 9 })).toString("base64")
+
+export const dashboardFiles = async (): Promise<PackedFiles> =>
+  typeof EMQTTD_DASHBOARD !== "undefined" ? EMQTTD_DASHBOARD : {
+    "page.js": await packed(await bundleScript(source("main.tsx"))),
+    "page.css": await packed(await readFile(source("page.css"))),
+    "icon.svg": await packed(await readFile(source("icon.svg")))
+  }

@@ -1,0 +1,82 @@
+// Answers the paths of the dashboard: the page, its files, its login, its event stream and its test client. All data
+// comes from the management API.
+import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { type CallerFacts, type CallerRole, refusalOf, rolesOfMethod } from "../../admin/Caller.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { errorAnswer } from "../answers.ts"
+import type { LoginLinks } from "../loginLinks.ts"
+import type { SitePart, SiteRequest } from "../SiteRequest.ts"
+import { fileAnswer } from "./fileAnswers.ts"
+import { liveAnswers } from "./liveAnswers.ts"
+import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
+import { startPage } from "./startPage.ts"
+import { testClient } from "./testClient.ts"
+
+export interface DashboardParts {
+  readonly api: ApiHandler
+  readonly counters: Counters
+  readonly keys: ApiKeys
+  readonly log: EventLog
+  readonly loginLinks: LoginLinks
+  readonly node: AdminNode
+  readonly settings: () => Settings
+}
+
+type Answering = (asked: SiteRequest) => Response | Promise<Response>
+
+const readers = rolesOfMethod("GET")
+
+const only = (
+  roles: ReadonlyArray<CallerRole>,
+  answer: (asked: SiteRequest, caller: CallerFacts) => Response | Promise<Response>
+): Answering =>
+async (asked) => {
+  const caller = await asked.caller()
+  if (caller instanceof Response) return caller
+  const refusal = refusalOf(caller, roles)
+  return refusal === undefined ? answer(asked, caller) : errorAnswer(403, "Forbidden", refusal)
+}
+
+export const dashboardPart = (parts: DashboardParts): SitePart => {
+  const page: Answering = async (asked) => {
+    const caller = await asked.caller()
+    const mayRead = !(caller instanceof Response) && readers.includes(caller.role)
+    return startPage(mayRead ? parts.node.status() : undefined, parts.settings().http.frameAncestors)
+  }
+  // Some proxies decode paths. A client with the id "../users/ann" could then make its disconnection delete that user.
+  // So the page names the path of a change in the query, which they leave alone.
+  const change = only(readers, async ({ request, url }, caller) => {
+    const { headers, method } = request
+    const target = `http://localhost/api/v1/${url.searchParams.get("path") ?? ""}`
+    return parts.api(new Request(target, { method, headers, body: await request.text() || null }), caller)
+  })
+  const paths = new Map<string, Readonly<Record<string, Answering>>>([
+    ["/", { GET: page, HEAD: page }],
+    ["/login", {
+      GET: (asked) => openLink(parts, asked),
+      POST: only(readers, (asked, caller) => logInWithKey(parts, asked, caller))
+    }],
+    ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
+    ["/dashboard/page.js", { GET: ({ request }) => fileAnswer("page.js", request) }],
+    ["/dashboard/page.css", { GET: ({ request }) => fileAnswer("page.css", request) }],
+    ["/dashboard/icon.svg", { GET: ({ request }) => fileAnswer("icon.svg", request) }],
+    ["/dashboard/login", { GET: only(readers, (asked, caller) => describeLogin(parts, asked, caller)) }],
+    ["/dashboard/live", { POST: only(readers, liveAnswers(parts)) }],
+    ["/dashboard/change", { POST: change, PUT: change, DELETE: change }],
+    ["/dashboard/mqtt", { GET: only(["administrator"], (asked) => testClient(parts.node, asked)) }]
+  ])
+  return (asked) => {
+    const { request: { method }, url: { pathname } } = asked
+    const methods = paths.get(pathname)
+    if (methods === undefined) return undefined
+    const allow = Object.keys(methods).join(", ")
+    return Promise.resolve(
+      methods[method]?.(asked) ??
+        errorAnswer(405, "MethodNotAllowed", `${pathname} does not answer ${method}, only ${allow}`, { allow })
+    )
+  }
+}

@@ -1,0 +1,114 @@
+// The one event stream of a dashboard. The page names the GET requests whose answers it shows. The stream repeats them
+// with the rights of the caller, and sends each answer that has changed.
+// Invariant: a request is repeated only after the page has read its answer, and an expensive one less often.
+import { Buffer } from "node:buffer"
+import { setTimeout as sleep } from "node:timers/promises"
+import type { CallerFacts } from "../../admin/Caller.ts"
+import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import { errorAnswer } from "../answers.ts"
+import type { SiteRequest } from "../SiteRequest.ts"
+
+/** The data of one event. `question` is the position of the request in the list of the page. */
+export interface LiveEvent {
+  readonly question: number
+  readonly status: number
+  /** For a trace, the list of its new lines. */
+  readonly body: unknown
+}
+
+interface LiveParts {
+  readonly api: ApiHandler
+  readonly counters: Counters
+  readonly settings: () => Settings
+}
+
+const mostQuestions = 48
+const longestQuestion = 16_384
+const longestAnswer = 2 * 1024 * 1024
+/** The pause after a request is this many times its duration, within these limits in ms. */
+const pauseFactor = 100
+const shortestPause = 1_000
+const longestPause = 5_000
+/** The requests of a page begin one after the other, so that clients get their turn in between. */
+const staggerMillis = 3
+
+const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
+  Array.isArray(value) && value.length > 0 && value.length <= mostQuestions &&
+  value.every((one) => typeof one === "string" && one.length <= longestQuestion)
+
+export const liveAnswers = ({ api, counters, settings }: LiveParts) => {
+  let open = 0
+  return async ({ request }: SiteRequest, caller: CallerFacts): Promise<Response> => {
+    const questions: unknown = await request.json().catch(() => undefined)
+    if (!isQuestions(questions)) {
+      return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
+    }
+    if (open >= settings().http.maxStreams) {
+      counters.event_streams_refused_total++
+      return errorAnswer(503, "Busy", `${open} dashboards are open already (http.max_streams).`, { "retry-after": "5" })
+    }
+    open++
+    counters.event_streams_opened_total++
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
+    const writer = writable.getWriter()
+    const ending = new AbortController()
+    const { signal } = ending
+    // The stream only ends by an error: its reader has cancelled it, or a request has failed.
+    void writer.closed.catch(() => {
+      open--
+      ending.abort()
+    })
+    for (const [index, path] of questions.entries()) {
+      const ask = () => api(new Request(`http://localhost/api/v1/${path}`), caller)
+      const send: Send = (status, json) =>
+        writer.write(Buffer.from(`data: {"question":${index},"status":${status},"body":${json}}\n\n`))
+      void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((fault) => writer.abort(fault))
+    }
+    return new Response(readable, {
+      headers: {
+        "content-type": "text/event-stream",
+        "transfer-encoding": "chunked",
+        "cache-control": "no-store",
+        "x-accel-buffering": "no"
+      }
+    })
+  }
+}
+
+type Send = (status: number, json: string) => Promise<void>
+
+const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSignal): Promise<void> => {
+  // One slow answer says little: the code may be new to the compiler, or the machine busy.
+  for (let sent = "", tookBefore = 0; !signal.aborted;) {
+    const begun = performance.now()
+    const response = await ask()
+    const type = response.headers.get("content-type") ?? ""
+    if (type.startsWith("text/event-stream") && response.body !== null) return passOn(response.body, send, signal)
+    const json = await response.text()
+    const took = performance.now() - begun
+    if (!type.includes("json") || json.length > longestAnswer) {
+      return send(406, JSON.stringify({ message: "This answer is too long for the page, or it is not JSON." }))
+    }
+    if (json !== sent) await send(response.status, sent = json)
+    const pause = Math.min(longestPause, Math.max(shortestPause, Math.min(took, tookBefore) * pauseFactor))
+    tookBefore = took
+    await sleep(pause, undefined, { ref: false })
+  }
+}
+
+/** Sends the events of an answer that is a stream itself. */
+const passOn = async (events: ReadableStream<Uint8Array>, send: Send, signal: AbortSignal): Promise<void> => {
+  const reader = events.getReader()
+  if (signal.aborted) return reader.cancel()
+  signal.addEventListener("abort", () => void reader.cancel().catch(() => {}))
+  const decoder = new TextDecoder()
+  for (let rest = "", part = await reader.read(); !part.done; part = await reader.read()) {
+    const lines = (rest + decoder.decode(part.value, { stream: true })).split("\n")
+    rest = lines.pop() ?? ""
+    const data = lines.filter((line) => line.startsWith("data: ")).map((line) => line.slice("data: ".length))
+    if (data.length > 0) await send(200, `[${data.join(",")}]`)
+    await sleep(shortestPause / 10)
+  }
+}

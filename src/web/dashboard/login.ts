@@ -1,0 +1,90 @@
+// Logs browsers in, by a one-time link or with an API key, and out again.
+import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { CallerFacts, CallerRole } from "../../admin/Caller.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { errorAnswer } from "../answers.ts"
+import { html, htmlPage } from "../htmlPage.ts"
+import type { LoginLinks } from "../loginLinks.ts"
+import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
+import type { SiteRequest } from "../SiteRequest.ts"
+
+interface LoginParts {
+  readonly keys: ApiKeys
+  readonly log: EventLog
+  readonly loginLinks: LoginLinks
+  readonly node: AdminNode
+  readonly settings: () => Settings
+}
+
+/** What the page has to know before it asks the API. */
+export interface Login {
+  readonly name: string
+  readonly role: CallerRole
+  /** The page sends it with each request that changes something. */
+  readonly token: string
+  readonly payloads: boolean
+  /** False if the built-in users, or the built-in rules, have no effect with the present settings. */
+  readonly asks_users: boolean
+  readonly asks_rules: boolean
+  /** From where clients may connect without a password. */
+  readonly anonymous: Settings["access"]["anonymous"] | null
+  /** The path of each listener, for those with WebSocket. */
+  readonly paths: Readonly<Record<string, string>>
+}
+
+export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): Response => {
+  const secret = loginLinks.open(asked.url.searchParams.get("token") ?? "")
+  if (secret === undefined) {
+    return htmlPage(
+      "emqttd: the link does not work",
+      html`
+        <h1>This link does not work</h1>
+        <p>It was used before, or it has expired. <code>emqttd ctl dashboard</code> prints another one.</p>
+        <p><a href="./">Go to the dashboard</a></p>
+      `,
+      { status: 403 }
+    )
+  }
+  log.info("login by link", { peer: asked.peer.address })
+  // A redirect would not do: if the link was on a page of another site, the browser would not send the cookie.
+  return htmlPage("emqttd", html`<p>You are logged in. <a href="./">Go on</a></p>`, {
+    head: html`<meta http-equiv="refresh" content="0;url=./">`,
+    headers: { "set-cookie": cookieHeader(loginLinks, secret, asked) }
+  })
+}
+
+export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteRequest, caller: CallerFacts) => {
+  // A cookie or a token must not be able to prolong itself.
+  const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
+  const key = hasSecret ? keys.find(caller.keyName ?? "") : undefined
+  if (key === undefined) return errorAnswer(403, "Forbidden", "A login needs the name and the secret of an API key.")
+  log.info("login with a key", { key: key.name, peer: asked.peer.address })
+  const cookie = cookieHeader(loginLinks, loginLinks.openWithKey(key), asked)
+  return new Response(null, { status: 204, headers: { "set-cookie": cookie } })
+}
+
+export const logOut = ({ loginLinks }: LoginParts, asked: SiteRequest): Response => {
+  loginLinks.endSession(cookieOf(loginLinks, asked.request) ?? "")
+  return new Response(null, { status: 204, headers: { "set-cookie": cookieHeader(loginLinks, undefined, asked) } })
+}
+
+export const describeLogin = (
+  { loginLinks, node, settings }: LoginParts,
+  { request }: SiteRequest,
+  { name, role }: CallerFacts
+): Response => {
+  const { access, authentication: { links }, listeners } = settings()
+  const login: Login = {
+    name,
+    role,
+    token: tokenOf(cookieOf(loginLinks, request) ?? ""),
+    payloads: node.showsPayloads(role),
+    asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
+    asks_rules: node.rules.isAsked(),
+    anonymous: links.includes("anonymous") ? access.anonymous : null,
+    paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
+  }
+  return Response.json(login, { headers: { "cache-control": "no-store" } })
+}

@@ -1,0 +1,49 @@
+// Passes the WebSocket of the dashboard's test client on to an MQTT listener. So the page needs no second port, and
+// works behind the same proxy.
+// Invariant: the listener sees the address of the browser, and the connection ends with the login.
+import { Buffer } from "node:buffer"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { HttpPeer } from "../../http/HttpServer.ts"
+import { upgradeAnswer } from "../../http/Upgrade.ts"
+import type { TcpSocket } from "../../platform/Tcp.ts"
+import { errorAnswer } from "../answers.ts"
+import type { SiteRequest } from "../SiteRequest.ts"
+import { checkMillis } from "../whileAllowed.ts"
+
+const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
+
+export const testClient = (node: AdminNode, { isStillAllowed, peer, request, url }: SiteRequest): Response => {
+  if (!request.headers.has("upgrade")) {
+    return errorAnswer(426, "UpgradeRequired", "This path is for WebSocket. A proxy has to pass the header Upgrade on.")
+  }
+  const handlers = node.webSocketTo(url.searchParams.get("listener") ?? "")
+  if (handlers === undefined) return errorAnswer(404, "NotFound", "No listener of this name is open.")
+  const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
+  return upgradeAnswer((socket) => {
+    const state = handlers.open(withPeer(socket, peer))
+    handlers.data(state, Buffer.from(`GET / HTTP/1.1\r\n${headers}\r\n`, "latin1"))
+    const end = () => socket.destroy()
+    const timer = setInterval(() => void isStillAllowed().then((isStill) => isStill || end(), end), checkMillis)
+    return {
+      data: (chunk) => handlers.data(state, chunk),
+      drain: () => handlers.drain(state),
+      close: () => {
+        clearInterval(timer)
+        handlers.close(state, undefined)
+      }
+    }
+  })
+}
+
+const withPeer = (socket: TcpSocket, { address, port }: HttpPeer): TcpSocket => ({
+  remoteAddress: address,
+  remotePort: port,
+  get bufferedBytes() {
+    return socket.bufferedBytes
+  },
+  write: (buffer, start, end) => socket.write(buffer, start, end),
+  end: () => socket.end(),
+  destroy: () => socket.destroy(),
+  pause: () => socket.pause(),
+  resume: () => socket.resume()
+})

@@ -1,0 +1,91 @@
+// A browser page with the dashboard, and what the tests do with it. It records all that must never happen.
+import { assert } from "@effect/vitest"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { projectRoot } from "../support/brokerCommand.ts"
+
+export const parts = [
+  "Clients",
+  "Topics",
+  "Try it",
+  "Access",
+  "Bridges",
+  "Rules",
+  "Plugins",
+  "Cluster",
+  "Settings",
+  "Log"
+]
+
+/** The tests wait for events, so these limits only end a test that hangs. */
+export const patient = { timeout: 400_000 }
+
+const ownPaths =
+  /^(?:|login|logout|dashboard\/(?:page\.js|page\.css|icon\.svg|login|live|change)|api\/v1\/.*)(?:[?#].*)?$/
+
+export const openPage = async (browser, base: string, link = `${base}/`, options = {}) => {
+  const page = await browser.newPage({
+    viewport: { width: 1440, height: 900 },
+    locale: "en-GB",
+    reducedMotion: "reduce",
+    ...options
+  })
+  page.setDefaultTimeout(90_000)
+  const faults: Array<string> = []
+  page.on("pageerror", (error) => faults.push(String(error)))
+  page.on("dialog", (dialog) => faults.push(`dialog: ${dialog.message()}`))
+  page.on("console", (line) => /Content.Security.Policy|Trusted/i.test(line.text()) && faults.push(line.text()))
+  page.on("request", (request) => {
+    const url = request.url()
+    const isOwn = url.startsWith(`${base}/`) && ownPaths.test(url.slice(base.length + 1))
+    if (!isOwn && !/^blob:|^data:image\/png|:\d+\/favicon\.ico$/.test(url)) faults.push(`request: ${url}`)
+  })
+  await page.goto(link, { waitUntil: "commit" })
+
+  const region = (name: string) => page.getByRole("region", { name, exact: true })
+  const press = (name: string, within = page) => within.getByRole("button", { name, exact: true }).first().click()
+  const sees = (text: string | RegExp, within = page) => within.getByText(text).first().waitFor()
+  const loaded = () => page.locator("[aria-busy=true]").first().waitFor({ state: "detached" })
+  const fill = async (within, fields: Record<string, string>, verb: string) => {
+    for (const [label, value] of Object.entries(fields)) await within.getByLabel(label, { exact: true }).fill(value)
+    await press(verb, within)
+  }
+  return {
+    page,
+    region,
+    press,
+    sees,
+    fill,
+    details: region("Details"),
+    level: (name: string) => page.getByRole("tree").getByText(name, { exact: true }),
+    open: async (part: string) => {
+      await press(part, page.getByRole("navigation"))
+      await loaded()
+    },
+    /** Answers the dialog, and waits until the broker has made the change. */
+    confirm: async (verb: string, fields = {}) => {
+      await fill(page.getByRole("dialog"), fields, verb)
+      await page.locator("dialog").waitFor({ state: "detached" })
+    },
+    /** Runs axe-core, and checks that nothing is wider than its place. */
+    checkAccessibility: async (what: string) => {
+      if (await page.evaluate("typeof axe") === "undefined") {
+        await page.evaluate(fs.readFileSync(path.join(projectRoot, "node_modules/axe-core/axe.min.js"), "utf8"))
+      }
+      // axe-core takes several turns, and would judge elements that new data has removed in between.
+      const found = await page.evaluate(`(async () => {
+        const live = document.getElementById("page"), copy = live.querySelector("dialog") ? live : live.cloneNode(true)
+        if (copy !== live) live.replaceWith(copy)
+        const { violations } = await axe.run({ preload: false, resultTypes: ["violations"] })
+        const wide = [...document.querySelectorAll("html, .card")].filter((one) => one.scrollWidth > one.clientWidth + 1)
+        if (copy !== live) copy.replaceWith(live)
+        return [...violations.map(({ id, nodes }) => id + ": " + nodes[0].html), ...wide.map((one) => "too wide: " + one.ariaLabel)]
+      })()`)
+      assert.isEmpty(found, `${what}: ${found.join("\n")}`)
+    },
+    close: async () => {
+      await page.close()
+      assert.deepStrictEqual(faults, [])
+    }
+  }
+}

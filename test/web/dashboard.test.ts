@@ -1,0 +1,203 @@
+// What the broker answers to the dashboard, without a browser: files, rights, limits, and the answers of two workers.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import * as fs from "node:fs"
+import * as net from "node:net"
+import * as path from "node:path"
+import { gzipSync } from "node:zlib"
+import { startBroker } from "../../scripts/dashboard/startBroker.ts"
+import { eventually } from "../support/eventually.ts"
+import { basic } from "../support/httpBroker.ts"
+
+const settings = "http.max_streams = 1\n"
+
+describe("the broker behind the dashboard", () => {
+  let broker, viewer
+  beforeAll(async () => {
+    broker = await startBroker(settings)
+    viewer = await keyFor("viewer")
+  })
+  afterAll(() => broker.stop())
+
+  const keyFor = async (role: string) =>
+    basic(`${role}:${(await broker.api("POST", "keys", { name: role, role })).secret}`)
+  const get = (target: string, headers = viewer) => fetch(`${broker.url}/${target}`, { headers })
+  const topics = async (query: string) =>
+    (await broker.api("GET", `topics/tree?${query}`)).branches.map(({ topic }) => topic)
+
+  /** fetch cannot upgrade, and may keep the socket of a cancelled answer. */
+  const send = async (line: string, headers: object, body = "") => {
+    const { host, port } = new URL(broker.url)
+    const socket = net.connect(Number(port), "127.0.0.1").on("error", () => {})
+    const all = Object.entries({ host, ...headers, "content-length": body.length })
+    socket.write(`${line} HTTP/1.1\r\n${all.map((pair) => `${pair.join(": ")}\r\n`).join("")}\r\n${body}`)
+    let text = ""
+    socket.on("data", (chunk) => text += chunk)
+    await eventually("an answer", () => text.includes("\r\n\r\n"))
+    return { socket, status: Number(text.split(" ")[1]), text: () => text }
+  }
+
+  it("serves a page of less than 100 KB that names no other site", async () => {
+    let bytes = 0
+    for (const name of ["", "dashboard/page.js", "dashboard/page.css", "dashboard/icon.svg"]) {
+      const answer = await get(name, {})
+      const text = await answer.text()
+      assert.strictEqual(answer.status, 200)
+      // The names of XML namespaces are never requested.
+      assert.notMatch(text, /https?:\/\/(?!www\.w3\.org\/)/)
+      bytes += gzipSync(text).length
+      if (name !== "") {
+        assert.strictEqual((await get(name, { "if-none-match": answer.headers.get("etag") })).status, 304)
+      } else {assert.match(
+          answer.headers.get("content-security-policy"),
+          /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'; require-trusted-types-for 'script'/
+        )}
+    }
+    assert.isBelow(bytes, 100_000)
+  })
+
+  it("lists retained and published topics level by level, 200 at most, and finds the others", async () => {
+    const message = (topic: string, retain = false) => ({ topic, payload: "secret", retain, qos: 1 })
+    await broker.api("POST", "publish", [message("a/kept", true), message("a/both", true), message("/x", true)])
+    assert.includeMembers(await topics(""), ["", "a"])
+    const many = Array.from({ length: 300 }, (_, number) => message(`many/${number + 100}/v`))
+    await broker.api("POST", "publish", [message("a/both"), message("a/live"), ...many])
+    assert.deepStrictEqual(await topics("parent=a"), ["a/both", "a/kept", "a/live"])
+    assert.deepStrictEqual(await topics("parent="), ["/x"])
+    const { branches, total } = await broker.api("GET", "topics/tree?parent=many")
+    assert.deepStrictEqual([branches.length, total], [200, 300])
+    assert.deepStrictEqual(await topics("search=y/399"), ["many/399"])
+  })
+
+  it("judges each request of a stream by the role, and limits the streams", async () => {
+    const live = (paths: unknown) => send("POST /dashboard/live", viewer, JSON.stringify(paths))
+    for (const wrong of [{}, [], [1], Array(49).fill("status")]) assert.strictEqual((await live(wrong)).status, 400)
+    assert.strictEqual((await send("DELETE /dashboard/change?path=keys/viewer", viewer)).status, 403)
+    const first = await live(["load", "retained/a%2Fkept", "messages?topic=%23"])
+    for (const [index, status] of [200, 403, 403].entries()) {
+      await eventually(`answer ${index}`, () => first.text().includes(`{"question":${index},"status":${status},`))
+    }
+    assert.strictEqual((await live(["load"])).status, 503)
+    first.socket.destroy()
+    await eventually("the place is free", async () => (await live(["load"])).status === 200)
+  })
+
+  it("gives payloads to a viewer only if the setting allows it, and downloads as attachments", async () => {
+    const [{ id }] = (await broker.api("GET", "topics/values?topic=a/kept")).values
+    const download = `topics/payload?topic=a/kept&id=${id}`
+    const reveals = () =>
+      Promise.all(
+        ["topics/tree?parent=a", "topics/values?topic=a/kept", "retained/a%2Fkept", download].map(async (one) =>
+          new RegExp(`secret|${btoa("secret")}`).test(await (await get(`api/v1/${one}`)).text())
+        )
+      )
+    assert.deepStrictEqual(await reveals(), [false, false, false, false])
+    fs.writeFileSync(path.join(broker.folder, "emqttd.toml"), `${settings}http.viewer_payloads = true`)
+    await broker.api("POST", "reload")
+    assert.deepStrictEqual(await reveals(), [true, true, true, true])
+    const { headers } = await get(`api/v1/${download}`)
+    assert.strictEqual(headers.get("content-type"), "application/octet-stream")
+    assert.match(headers.get("content-disposition"), /^attachment/)
+  })
+
+  it("opens the test client's WebSocket only for an administrator's own page, and closes it with the login", async () => {
+    const login = await send("POST /login", await keyFor("administrator"))
+    const [, cookie] = /set-cookie: ([^;]+)/.exec(login.text())!
+    const { token } = await (await get("dashboard/login", { cookie })).json()
+    const upgrade = (changed: object, listener = "tcp") =>
+      send(`GET /dashboard/mqtt?listener=${listener}`, {
+        cookie,
+        origin: broker.url,
+        connection: "upgrade",
+        upgrade: "websocket",
+        "sec-websocket-version": 13,
+        "sec-websocket-key": btoa("0123456789abcdef"),
+        "sec-websocket-protocol": `mqtt, ${token}`,
+        ...changed
+      })
+    assert.strictEqual((await upgrade({ cookie: "" })).status, 401)
+    for (const changed of [{ origin: "http://other.example" }, { "sec-websocket-protocol": "mqtt" }, viewer]) {
+      assert.strictEqual((await upgrade(changed)).status, 403)
+    }
+    assert.strictEqual((await upgrade({}, "nothing")).status, 404)
+    assert.strictEqual((await send("POST /login", { cookie, origin: broker.url, "emqttd-token": token })).status, 403)
+
+    // A frame with a mask of zeros, and in it the CONNECT of the client "w" without keep alive.
+    const connect = Buffer.from("828f00000000100d00044d51545404020000000177", "hex")
+    const remote = await upgrade({ "x-forwarded-for": "192.0.2.7" })
+    remote.socket.write(connect)
+    await eventually(
+      "a client of a proxy is not let in as a local one",
+      () => remote.text().includes("\x20\x02\x00\x05")
+    )
+    const local = await upgrade({})
+    local.socket.write(connect)
+    await eventually("CONNACK", () => local.text().includes("\x20\x02\x00\x00"))
+    await broker.api("DELETE", "keys/administrator")
+    await eventually("the socket is closed", () => local.socket.destroyed)
+  })
+
+  it("names long queues, dropped messages and refused addresses", async () => {
+    const away = await broker.connect("sleeper", { properties: { sessionExpiryInterval: 600 } })
+    await away.subscribeAsync("q", { qos: 1 })
+    await away.endAsync()
+    await (await broker.connect("tiny", { properties: { maximumPacketSize: 100 } })).subscribeAsync("q")
+    await broker.api("POST", "publish", Array(600).fill({ topic: "q", payload: "x".repeat(200), qos: 1 }))
+    await broker.api("POST", "bans", { kind: "client_id", value: "out", reason: "", milliseconds: null })
+    await broker.connect("out").catch(() => {})
+    for (
+      const expected of [
+        /queue sleeper 600 messages wait/,
+        /dropped too_large .* 600 messages/,
+        /refused 127.0.0.1 .*ban/
+      ]
+    ) {
+      await eventually(
+        String(expected),
+        async () =>
+          (await broker.api("GET", "attention")).concerns.some(({ kind, message, subject }) =>
+            expected.test(`${kind} ${subject} ${message}`)
+          )
+      )
+    }
+  })
+
+  it("tests access with the rules in force, and refuses what no client could ask", async () => {
+    const ask = (query: string) => get(`api/v1/rules/test?${query}`)
+    assert.isTrue((await (await ask("action=subscribe&topic=$SYS/%23")).json()).allowed)
+    assert.deepStrictEqual(await (await ask("action=subscribe&topic=$SYS/%23&address=192.0.2.7")).json(), {
+      allowed: false,
+      by: "default rules:3"
+    })
+    for (const query of ["publish&topic=%23", "subscribe&topic=a%23", "publish&topic=a&address=x"]) {
+      assert.strictEqual((await ask(`action=${query}`)).status, 400)
+    }
+  })
+})
+
+it("one worker answers for the topics, rates and load of both", async (context) => {
+  context.skip(
+    process.platform !== "linux" || process.versions["deno"] !== undefined,
+    "workers are tested with Bun on Linux"
+  )
+  const { api, connect, stop } = await startBroker("", {}, ["--workers", "2"])
+  context.onTestFinished(stop)
+  const clients = []
+  await eventually("both workers have clients and count their messages", async () => {
+    clients.push(await connect(`c${clients.length}`))
+    return new Set((await api("GET", "clients?rates=true")).clients.map(({ node }) => node)).size === 2
+  })
+  for (const [index, client] of clients.entries()) await client.publishAsync("shared/topic", String(index), { qos: 1 })
+  await eventually(
+    "the sums are complete",
+    async () =>
+      (await api("GET", "topics/values?topic=shared/topic")).messages === clients.length &&
+      (await api("GET", "load")).clients === clients.length
+  )
+  assert.deepStrictEqual((await api("GET", "topics/tree?parent=shared")).branches.map(({ topic }) => topic), [
+    "shared/topic"
+  ])
+  await eventually("the busiest client comes first", async () => {
+    await clients[0].publishAsync("busy", "", { qos: 1 })
+    return (await api("GET", "clients?sort=rate&order=desc&find=127.0.")).clients[0].client_id === "c0"
+  })
+})
