@@ -61,7 +61,7 @@ const broker = await Effect.runPromise(
 )
 const { publish, scheduler } = broker.services
 
-/** Publishes to the first topics in turn, and returns the median time of one message in ns. */
+/** Publishes to the first topics in turn, and returns the mean time of one message in ns. */
 const publishTo = async (count: number): Promise<number> => {
   const messages = Array.from({ length: count }, (_, number) => {
     const publisher = `meter-${number % clients}`
@@ -70,12 +70,14 @@ const publishTo = async (count: number): Promise<number> => {
     return Message.make({ topic, payload, publisher, qos: 0, retain: false, properties: null, now: scheduler.now })
   })
   const times: Array<number> = []
-  for (let sent = 0; sent < 1_000_000; await nextRound()) {
+  for (let sent = 0; sent < 2_000_000; await nextRound()) {
+    scheduler.refresh()
     const begun = performance.now() - waited()
     for (const end = sent + 1_000; sent < end; sent++) publish(messages[sent % count]!, brokerSource)
     times.push((performance.now() - waited() - begun) * 1_000)
   }
-  return Math.round(median(times))
+  const warm = times.slice(times.length / 4)
+  return Math.round(warm.reduce((sum, time) => sum + time) / warm.length)
 }
 const messageCost = async () =>
   `${await publishTo(10)} ns with 10 topics, ${await publishTo(topics)} ns with all in turn`

@@ -65,6 +65,18 @@ it("an open topic keeps ten messages of a flood, with the last one, until nobody
   assert.deepStrictEqual([node.samples, node.last.start], [undefined, "4312"])
 })
 
+it("a flood on many topics is estimated, but an open topic stays exact", () => {
+  const { publish, watch } = setUp()
+  const traffic = watch.look()
+  traffic.open(traffic.add("t/0"))
+  for (let number = 0; number < 100_000; number++) publish(`t/${number % 1_000}`)
+  const [open, ...others] = [...traffic.topics.values()].map(({ messages }) => messages)
+  assert.strictEqual(open, 100)
+  assert.isAbove(new Set(others).size, 1)
+  // The tolerance is more than nine standard deviations.
+  assert.closeTo(watch.rateOf(traffic.root.children.get("t")), 100_000, 15_000)
+})
+
 it("a full tree counts what it leaves out, and starts anew after ten minutes", () => {
   const { pass, publish, watch } = setUp(65_536)
   const traffic = watch.look()

@@ -9,9 +9,9 @@ export class Meter {
   private current = 0
   private previous = 0
 
-  count(now: number): void {
+  count(now: number, messages: number): void {
     if (now >= this.windowEnd) this.advance(now)
-    this.current++
+    this.current += messages
     this.lastAt = now
   }
 

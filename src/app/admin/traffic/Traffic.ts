@@ -43,6 +43,12 @@ const topicsOfPublisher = 8
 const mostUnsettled = 128
 const mostOpened = 32
 const openedMillis = 30_000
+/**
+ * A message costs little if its topic has just had one. After this many others in a second, only a random sample of the
+ * messages is counted, and each of them stands for `sampleWeight`.
+ */
+const exactPerSecond = 20_000
+const sampleWeight = 32
 
 const extraBytes = (sample: Sample | undefined): number => Math.max(0, (sample?.start.length ?? 0) - shortValueBytes)
 
@@ -56,7 +62,9 @@ export class Traffic implements MessageCounter {
   private nameBytes = 0
   private valueBytes = 0
   private unsettled: Array<TopicNode> = []
-  private readonly opened = new Set<TopicNode>()
+  private readonly opened = new Map<string, TopicNode>()
+  private secondEnd = 0
+  private exactLeft = 0
   private readonly clock: { readonly now: number }
 
   constructor(clock: { readonly now: number }, maxBytes: number) {
@@ -70,12 +78,27 @@ export class Traffic implements MessageCounter {
 
   count(message: Message): void {
     const { now } = this.clock
+    if (now >= this.secondEnd) {
+      this.secondEnd = now + 1_000
+      this.exactLeft = exactPerSecond
+    }
+    if (this.exactLeft > 0 || (this.opened.size > 0 && this.opened.has(message.topic))) this.record(message, now, 1)
+    else if (Math.random() * sampleWeight < 1) this.record(message, now, sampleWeight)
+  }
+
+  private record(message: Message, now: number, weight: number): void {
     const publisher = this.publishers.get(message.publisher) ?? this.addPublisher(message.publisher)
-    publisher?.count(now)
+    publisher?.count(now, weight)
     const node = this.topics.get(message.topic) ?? this.add(message.topic)
-    if (node === undefined) return void this.leftOut++
-    for (let level = node; level.parent !== undefined; level = level.parent) level.count(now)
-    node.messages++
+    if (node === undefined) {
+      this.leftOut += weight
+      this.exactLeft--
+      return
+    }
+    for (let level = node; level.parent !== undefined; level = level.parent) level.count(now, weight)
+    // New topics are not charged, because the memory limits their number.
+    if (node.unsettled === undefined && node.messages > 0) this.exactLeft--
+    node.messages += weight
     node.samples?.add(message, node.messages, now)
     if (publisher !== undefined) {
       publisher.topics[publisher.next] = node
@@ -104,14 +127,14 @@ export class Traffic implements MessageCounter {
     if (node.samples === undefined && this.opened.size >= mostOpened) return
     node.samples ??= new Samples(node.last)
     node.samples.wantedUntil = this.clock.now + openedMillis
-    this.opened.add(node)
+    this.opened.set(node.topic, node)
   }
 
   closeUnwanted(): void {
-    for (const node of this.opened) {
+    for (const node of this.opened.values()) {
       if ((node.samples?.wantedUntil ?? 0) > this.clock.now) continue
       node.samples = undefined
-      this.opened.delete(node)
+      this.opened.delete(node.topic)
     }
   }
 
