@@ -72,6 +72,14 @@ export class ByteReader {
     return this.buffer.toString("utf8", start, this.position)
   }
 
+  /** Returns a copy, so that a password or a will does not keep a read buffer in memory. */
+  binary(): Uint8Array {
+    const start = this.skipBinary()
+    const copy = new Uint8Array(this.position - start)
+    this.buffer.copy(copy, 0, start, this.position)
+    return copy
+  }
+
   /** Moves past binary data and returns where its first byte is. */
   skipBinary(): number {
     const length = this.uint16()

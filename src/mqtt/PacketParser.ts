@@ -1,19 +1,15 @@
-import { Buffer } from "node:buffer"
-import { parser, writeToStream } from "mqtt-packet"
+import type { Buffer } from "node:buffer"
+import { parser } from "mqtt-packet"
 import type { Packet as ParsedPacket, PacketCmd, Parser } from "mqtt-packet"
 import type { ProtocolVersion } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
- * Turns mqtt-packet's event-based parser into a function: one whole packet in, one object out. All connections share
+ * Turns mqtt-packet's event-based parser into a function: one whole packet in, one object out. Live traces use it, with
  * one parser for CONNECT and one for each version. That is safe because `parse` answers before it returns.
- * Invariant: only packets that passed our own checks come here. If mqtt-packet still rejects one, that is a
- * ProtocolError.
+ * Invariant: a packet that mqtt-packet rejects causes a ProtocolError and does not affect the next one.
  */
-
-// Otherwise mqtt-packet builds a cache of 65,536 buffers (12 MB) on first use.
-writeToStream.cacheNumbers = false
 
 let parsed: ParsedPacket | undefined
 let refused: unknown
@@ -59,10 +55,3 @@ const isCommand = <C extends PacketCmd>(
   packet: ParsedPacket,
   command: C
 ): packet is Extract<ParsedPacket, { readonly cmd: C }> => packet.cmd === command
-
-/**
- * Copies a value of mqtt-packet, which is a view of the received bytes. A password must not keep a read buffer in
- * memory.
- */
-export const copied = (bytes: Uint8Array | string | undefined): Uint8Array | undefined =>
-  bytes === undefined ? undefined : new Uint8Array(typeof bytes === "string" ? Buffer.from(bytes) : bytes)

@@ -1,14 +1,12 @@
-import type { Buffer } from "node:buffer"
 import { ByteReader } from "./ByteReader.ts"
 import type { UserProperties } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
-import { sawWildcard } from "./scanUtf8.ts"
+import { hasWildcard } from "./Topic.ts"
 
 /**
  * The properties of MQTT 5 (section 2.2.2.2, table 2-4): their types, the packets in which a client may send them, how
- * often, and the values allowed. This file checks them; only user properties and the subscription identifier are
- * decoded here.
+ * often, and the values allowed. This file checks and decodes them.
  */
 
 export const Property = {
@@ -80,33 +78,42 @@ const allowedIn = new Map<number, number>([
 
 export const noUserProperties: UserProperties = []
 
-/** The result of `readProperties`: the user properties in their order, and the identifiers of the other properties. */
+/** The result of `readProperties`. Absent properties are undefined. */
 export interface FoundProperties {
-  readonly userProperties: UserProperties
-  readonly present: ReadonlySet<number>
-  /** 0 if there is none. */
-  readonly subscriptionIdentifier: number
-  /** The position of the property section, its length field included. */
-  readonly start: number
-  readonly end: number
-  /** The bytes of each property that is not a user property. */
-  readonly others: ReadonlyArray<Buffer>
+  /** In their order. */
+  userProperties: UserProperties
+  payloadFormatIndicator?: 0 | 1
+  messageExpiryInterval?: number
+  contentType?: string
+  responseTopic?: string
+  correlationData?: Uint8Array
+  subscriptionIdentifier?: number
+  sessionExpiryInterval?: number
+  authenticationMethod?: string
+  authenticationData?: Uint8Array
+  requestProblemInformation?: 0 | 1
+  willDelayInterval?: number
+  requestResponseInformation?: 0 | 1
+  serverReference?: string
+  reasonString?: string
+  receiveMaximum?: number
+  topicAliasMaximum?: number
+  maximumPacketSize?: number
 }
 
-/** Reads the property length and checks the properties that follow. Throws ProtocolError. */
-export const readProperties = (bytes: ByteReader, kind: number): FoundProperties => {
-  const start = bytes.position
+export const nothingFound: Readonly<FoundProperties> = { userProperties: noUserProperties }
+
+/** Reads the property length and the properties that follow. Throws ProtocolError. */
+export const readProperties = (bytes: ByteReader, kind: number): Readonly<FoundProperties> => {
   const length = bytes.variableByteInteger()
   if (length === 0) return nothingFound
   if (length > bytes.left) throw malformed("MQTT5-2.2.2.1", "a property length beyond the end of the packet")
   const section = new ByteReader(bytes.buffer, bytes.position, bytes.position + length)
   bytes.position += length
-  const present = new Set<number>()
-  let userProperties: Array<readonly [string, string]> | undefined
-  let subscriptionIdentifier = 0
-  const others: Array<Buffer> = []
+  const present: Array<number> = []
+  const userProperties: Array<readonly [string, string]> = []
+  const found: FoundProperties = { userProperties }
   while (section.left > 0) {
-    const from = section.position
     // An identifier is a variable byte integer, but all defined identifiers fit into one byte.
     const identifier = section.byte()
     const allowed = allowedIn.get(identifier)
@@ -114,78 +121,86 @@ export const readProperties = (bytes: ByteReader, kind: number): FoundProperties
       throw malformed("MQTT5-2.2.2.2", `property ${identifier} where it is not allowed`)
     }
     if (identifier === Property.UserProperty) {
-      userProperties ??= []
       userProperties.push([section.string(), section.string()])
       continue
     }
-    if (present.has(identifier)) throw protocolError("MQTT5-2.2.2.2", `property ${identifier} twice`)
-    present.add(identifier)
-    if (identifier === Property.SubscriptionIdentifier) {
-      subscriptionIdentifier = section.variableByteInteger()
-      if (subscriptionIdentifier === 0) throw protocolError("MQTT5-3.8.2.1.2", "Subscription Identifier 0")
-    } else checkValue(section, identifier)
-    others.push(bytes.buffer.subarray(from, section.position))
+    if (present.includes(identifier)) throw protocolError("MQTT5-2.2.2.2", `property ${identifier} twice`)
+    present.push(identifier)
+    readValue(section, identifier, found)
   }
   // Section 3.1.2.11.10: authentication data needs an authentication method.
-  if (present.has(Property.AuthenticationData) && !present.has(Property.AuthenticationMethod)) {
+  if (found.authenticationData !== undefined && found.authenticationMethod === undefined) {
     throw protocolError("MQTT5-3.1.2.11.10", "authentication data without an authentication method")
   }
-  return {
-    userProperties: userProperties ?? noUserProperties,
-    present,
-    subscriptionIdentifier,
-    start,
-    end: section.end,
-    others
-  }
+  return found
 }
 
-export const nothingFound: FoundProperties = {
-  userProperties: noUserProperties,
-  present: new Set(),
-  subscriptionIdentifier: 0,
-  start: 0,
-  end: 0,
-  others: []
-}
-
-const checkValue = (section: ByteReader, identifier: number): void => {
+const readValue = (section: ByteReader, identifier: number, found: FoundProperties): void => {
   switch (identifier) {
     case Property.PayloadFormatIndicator:
-    case Property.RequestProblemInformation:
-    case Property.RequestResponseInformation:
-      if (section.byte() > 1) throw protocolError("MQTT5-3.1.2.11", `property ${identifier} is neither 0 nor 1`)
-      return
-    case Property.ReceiveMaximum:
-      if (section.uint16() === 0) throw protocolError("MQTT5-3.1.2.11.3", "Receive Maximum 0")
-      return
-    case Property.TopicAliasMaximum:
-      section.uint16()
-      return
-    case Property.MaximumPacketSize:
-      if (section.uint32() === 0) throw protocolError("MQTT5-3.1.2.11.4", "Maximum Packet Size 0")
+      found.payloadFormatIndicator = readFlag(section, identifier)
       return
     case Property.MessageExpiryInterval:
-    case Property.SessionExpiryInterval:
-    case Property.WillDelayInterval:
-      section.uint32()
+      found.messageExpiryInterval = section.uint32()
+      return
+    case Property.ContentType:
+      found.contentType = section.string()
+      return
+    case Property.ResponseTopic:
+      found.responseTopic = section.string()
+      // [MQTT-3.3.2-14]
+      if (hasWildcard(found.responseTopic)) throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
+      if (found.responseTopic === "") throw protocolError("MQTT-4.7.3-1", "an empty response topic")
       return
     case Property.CorrelationData:
+      found.correlationData = section.binary()
+      return
+    case Property.SubscriptionIdentifier:
+      found.subscriptionIdentifier = section.variableByteInteger()
+      if (found.subscriptionIdentifier === 0) throw protocolError("MQTT5-3.8.2.1.2", "Subscription Identifier 0")
+      return
+    case Property.SessionExpiryInterval:
+      found.sessionExpiryInterval = section.uint32()
+      return
+    case Property.AuthenticationMethod:
+      found.authenticationMethod = section.string()
+      return
     case Property.AuthenticationData:
-      section.skipBinary()
+      found.authenticationData = section.binary()
       return
-    case Property.ResponseTopic: {
-      const start = section.position
-      // [MQTT-3.3.2-14]
-      if ((section.skipString() & sawWildcard) !== 0) {
-        throw protocolError("MQTT-3.3.2-14", "a response topic with a wildcard")
-      }
-      if (section.position === start + 2) throw protocolError("MQTT-4.7.3-1", "an empty response topic")
+    case Property.RequestProblemInformation:
+      found.requestProblemInformation = readFlag(section, identifier)
       return
-    }
-    default:
-      section.skipString()
+    case Property.WillDelayInterval:
+      found.willDelayInterval = section.uint32()
+      return
+    case Property.RequestResponseInformation:
+      found.requestResponseInformation = readFlag(section, identifier)
+      return
+    case Property.ServerReference:
+      found.serverReference = section.string()
+      return
+    case Property.ReasonString:
+      found.reasonString = section.string()
+      return
+    case Property.ReceiveMaximum:
+      found.receiveMaximum = section.uint16()
+      if (found.receiveMaximum === 0) throw protocolError("MQTT5-3.1.2.11.3", "Receive Maximum 0")
+      return
+    case Property.TopicAliasMaximum:
+      found.topicAliasMaximum = section.uint16()
+      return
+    case Property.MaximumPacketSize:
+      found.maximumPacketSize = section.uint32()
+      if (found.maximumPacketSize === 0) throw protocolError("MQTT5-3.1.2.11.4", "Maximum Packet Size 0")
+      return
   }
+}
+
+const readFlag = (section: ByteReader, identifier: number): 0 | 1 => {
+  const value = section.byte()
+  if (value === 0 || value === 1) return value
+  throw protocolError("MQTT5-3.1.2.11", `property ${identifier} is neither 0 nor 1`)
 }
 
 const malformed = (clause: string, message: string): ProtocolError =>

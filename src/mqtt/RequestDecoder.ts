@@ -1,7 +1,7 @@
 import { ByteReader } from "./ByteReader.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import type { ProtocolVersion, Subscribe, SubscriptionRequest, Unsubscribe } from "./Packet.ts"
-import { PacketKind, readProperties } from "./Properties.ts"
+import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { sawNonAscii } from "./scanUtf8.ts"
@@ -33,9 +33,9 @@ export class RequestDecoder {
     const packetIdentifier = bytes.uint16()
     // [MQTT-2.3.1-1] [MQTT-2.2.1-3]
     if (packetIdentifier === 0) throw protocolError("MQTT-2.3.1-1", "packet identifier 0")
-    const { subscriptionIdentifier, userProperties } = version === 5
+    const { subscriptionIdentifier = 0, userProperties } = version === 5
       ? readProperties(bytes, PacketKind[tag])
-      : withoutProperties
+      : nothingFound
     const { subscriptions, topicFilters } = this
     if (tag === "Subscribe") {
       // [MQTT-3.8.3-3] [MQTT5-3.8.3-2]
@@ -113,8 +113,6 @@ const faultOf = (filter: string, version: ProtocolVersion): readonly [clause: st
 }
 
 const dollar = 0x24
-
-const withoutProperties = { subscriptionIdentifier: 0, userProperties: [] } as const
 
 const empty = (clause: string, version: ProtocolVersion, message: string): ProtocolError =>
   version === 5 ? protocolError(clause, message) : malformed(clause, message)

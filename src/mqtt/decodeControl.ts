@@ -1,4 +1,3 @@
-import { Buffer } from "node:buffer"
 import { ByteReader } from "./ByteReader.ts"
 import { decodeConnect } from "./decodeConnect.ts"
 import type { FrameReader } from "./FrameReader.ts"
@@ -10,16 +9,14 @@ import {
   type Pingreq,
   type ProtocolVersion
 } from "./Packet.ts"
-import { copied, parsePacket } from "./PacketParser.ts"
-import { nothingFound, PacketKind, Property, readProperties } from "./Properties.ts"
+import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { RequestDecoder } from "./RequestDecoder.ts"
 
 /**
- * Decodes the packets that a client sends, except PUBLISH and its acknowledgements. It first checks the bytes against
- * the specifications, then mqtt-packet reads the values. User properties come from the first step, because mqtt-packet
- * loses their order.
+ * Decodes the packets that a client sends, except PUBLISH and its acknowledgements. It checks the bytes against the
+ * specifications while it reads them.
  */
 
 /**
@@ -76,13 +73,12 @@ const decodeDisconnect = (reader: FrameReader, version: ProtocolVersion): Discon
   }
   const found = bytes.left === 0 ? nothingFound : readProperties(bytes, PacketKind.Disconnect)
   bytes.expectEnd()
-  const { properties } = parsePacket(version, "disconnect", frameOf(reader))
   return {
     _tag: "Disconnect",
     reasonCode,
-    sessionExpiryInterval: properties?.sessionExpiryInterval,
-    reasonString: properties?.reasonString,
-    serverReference: properties?.serverReference,
+    sessionExpiryInterval: found.sessionExpiryInterval,
+    reasonString: found.reasonString,
+    serverReference: found.serverReference,
     userProperties: found.userProperties
   }
 }
@@ -114,21 +110,18 @@ const decodeAuth = (reader: FrameReader): Auth => {
   }
   const found = bytes.left === 0 ? nothingFound : readProperties(bytes, PacketKind.Auth)
   bytes.expectEnd()
-  if (!found.present.has(Property.AuthenticationMethod)) {
+  if (found.authenticationMethod === undefined) {
     throw protocolError("MQTT5-3.15.2.2.2", "an AUTH without an authentication method")
   }
-  const { properties } = parsePacket(5, "auth", frameOf(reader))
   return {
     _tag: "Auth",
     reasonCode,
-    authenticationMethod: properties?.authenticationMethod,
-    authenticationData: copied(properties?.authenticationData),
-    reasonString: properties?.reasonString,
+    authenticationMethod: found.authenticationMethod,
+    authenticationData: found.authenticationData,
+    reasonString: found.reasonString,
     userProperties: found.userProperties
   }
 }
-
-const frameOf = (reader: FrameReader): Buffer => reader.buffer.subarray(reader.start, reader.end)
 
 const expectFlags = (flags: number, expected: number, clause: string): void => {
   // [MQTT-2.2.2-1] [MQTT-2.2.2-2] [MQTT-2.1.3-1]

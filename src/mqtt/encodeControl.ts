@@ -1,18 +1,21 @@
 import { Buffer } from "node:buffer"
-import { generate } from "mqtt-packet"
+import { generate, writeToStream } from "mqtt-packet"
 import type { IConnackPacket, Packet } from "mqtt-packet"
 import { headerLength } from "./FrameReader.ts"
 import type { ProtocolVersion, QoS, UserProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { writeString } from "./publishProperties.ts"
 import { connackReturnCode, ReasonCode } from "./ReasonCode.ts"
-import { variableByteInteger } from "./variableByteInteger.ts"
+import { variableByteInteger, variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
 /**
  * Encodes the packets that a server sends, except PUBLISH and its acknowledgements, with mqtt-packet. This file adds
  * the user properties, because mqtt-packet loses their order. The caller must respect the client's Maximum Packet Size
  * and Request Problem Information.
  */
+
+// Otherwise mqtt-packet builds a cache of 65,536 buffers (12 MB) on first use.
+writeToStream.cacheNumbers = false
 
 /**
  * Absent properties are not sent. MQTT 3.1 and 3.1.1 clients get only `sessionPresent` and a return code for the
@@ -94,14 +97,7 @@ export const encodeSuback = (
   version: ProtocolVersion,
   properties?: ReasonProperties
 ): Uint8Array => {
-  if (version !== 5) {
-    return Buffer.concat([
-      // [MQTT-3.8.4-2] [MQTT-2.3.1-7] The packet identifier is the one of the SUBSCRIBE.
-      // [MQTT-3.9.3-1] [MQTT-3.9.3-2] The codes are in the order of the filters, and every failure is 0x80.
-      request(0x90, packetIdentifier, reasonCodes.length),
-      Buffer.from(reasonCodes.map((code) => Math.min(code, 0x80)))
-    ])
-  }
+  if (version !== 5 || properties === undefined) return plainSuback(packetIdentifier, reasonCodes, version)
   const packet: Packet = {
     // [MQTT5-2.2.1-6] [MQTT5-3.9.3-2] [MQTT5-3.9.2-1] [MQTT5-3.9.2-2] There are no texts unless the caller adds some.
     cmd: "suback",
@@ -201,13 +197,24 @@ const stringBytes = (text: string): Buffer => {
   return bytes
 }
 
-/** The fixed header and packet identifier of a packet that has `more` bytes after them. */
-const request = (header: number, packetIdentifier: number, more: number): Buffer =>
-  Buffer.concat([
-    Buffer.of(header),
-    variableByteInteger(2 + more),
-    Buffer.of(packetIdentifier >>> 8, packetIdentifier & 0xff)
-  ])
+/** A SUBACK without properties, as nearly every client gets it. */
+const plainSuback = (
+  packetIdentifier: number,
+  reasonCodes: ReadonlyArray<number>,
+  version: ProtocolVersion
+): Buffer => {
+  const remaining = (version === 5 ? 3 : 2) + reasonCodes.length
+  const bytes = Buffer.alloc(1 + variableByteIntegerSize(remaining) + remaining)
+  bytes[0] = 0x90
+  let at = writeVariableByteInteger(bytes, 1, remaining)
+  // [MQTT-3.8.4-2] [MQTT-2.3.1-7] The packet identifier is the one of the SUBSCRIBE.
+  bytes[at++] = packetIdentifier >>> 8
+  bytes[at++] = packetIdentifier & 0xff
+  if (version === 5) bytes[at++] = 0
+  // [MQTT-3.9.3-1] [MQTT-3.9.3-2] The codes are in the order of the filters, and before MQTT 5 every failure is 0x80.
+  for (const code of reasonCodes) bytes[at++] = version === 5 ? code : Math.min(code, 0x80)
+  return bytes
+}
 
 const bufferOf = (bytes: Uint8Array | undefined): Buffer | undefined =>
   bytes === undefined ? undefined : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

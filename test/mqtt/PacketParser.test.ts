@@ -1,6 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
-import { generate } from "mqtt-packet"
-import { copied, parsePacket } from "../../src/mqtt/PacketParser.ts"
+import { ByteReader } from "../../src/mqtt/ByteReader.ts"
+import { encodeUnsuback } from "../../src/mqtt/encodeControl.ts"
+import { parsePacket } from "../../src/mqtt/PacketParser.ts"
 import { bytes, frame } from "../support/bytes.ts"
 import { refuses } from "./codec.ts"
 
@@ -42,16 +43,16 @@ describe("parsePacket", () => {
 
   it("mqtt-packet builds no cache of 65,536 buffers", () => {
     const before = process.memoryUsage().heapUsed
-    generate({ cmd: "puback", messageId: 1 })
+    encodeUnsuback(1, [0], 5)
     assert.isTrue(process.memoryUsage().heapUsed - before < 4_000_000)
   })
+})
 
+describe("ByteReader.binary", () => {
   it("returns a copy with its own memory", () => {
-    const source = Buffer.from("abc")
-    const copy = copied(source)
+    const source = bytes('"abc"')
+    const copy = new ByteReader(source, 0, source.length).binary()
     source.fill(0)
     assert.deepStrictEqual(copy, new Uint8Array([0x61, 0x62, 0x63]))
-    assert.isUndefined(copied(undefined))
-    assert.deepStrictEqual(copied("é"), new Uint8Array([0xc3, 0xa9]))
   })
 })
