@@ -119,6 +119,16 @@ describe("what is no hash, or costs too much", () => {
 })
 
 describe("PasswordChecks", () => {
+  it.effect("cheap hashes need no place in the queue, and others do", () =>
+    Effect.gen(function* () {
+      const checks = new PasswordChecks({ hashesAtATime: 1, hashesWaiting: 0 }, new Counters())
+      const [right, wrong] = [Buffer.from("right"), Buffer.from("wrong")]
+      const together = (hash: PasswordHash) =>
+        Effect.forEach([right, wrong, right], (password) => checks.check(hash, password), { concurrency: "unbounded" })
+      assert.deepStrictEqual(yield* together(yield* hashPassword("mosquitto", right, 101)), [true, false, true])
+      assert.deepStrictEqual(yield* together(yield* hashPassword("mosquitto", right, 1_000)), [true, "busy", "busy"])
+    }))
+
   it.effect("so many at a time, so many that wait, the rest is told that there is no room", () =>
     Effect.gen(function* () {
       const counters = new Counters()

@@ -10,7 +10,7 @@ import { networkKey } from "../../addresses.ts"
 import type { AuthenticatorFailure, Deny } from "../Authenticator.ts"
 import { FairQueue } from "./FairQueue.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
-import { verifyPassword } from "./verifyPassword.ts"
+import { isCheap, verifyPassword } from "./verifyPassword.ts"
 
 export type PasswordLimits =
   & Pick<AuthenticationSettings, "hashesAtATime" | "hashesWaiting">
@@ -62,7 +62,9 @@ export class PasswordChecks {
    * CPU.
    */
   check(hash: PasswordHash, password: Uint8Array, address = ""): Effect.Effect<boolean | Busy, AuthenticatorFailure> {
-    return this.run(verifyPassword(hash, password), address)
+    const verify = verifyPassword(hash, password)
+    if (!isCheap(hash)) return this.run(verify, address)
+    return Effect.andThen(Effect.sync(() => this.counters.password_checks_total++), verify)
   }
 
   /** `work` has to run beside the event loop. */

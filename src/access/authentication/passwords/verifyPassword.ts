@@ -1,5 +1,5 @@
 // Derives and compares password hashes beside the event loop: bcrypt in a thread of the broker, all others in threads
-// of the runtime.
+// of the runtime. Only cheap hashes are computed at once.
 // Invariant: hashes are compared in constant time.
 import * as crypto from "node:crypto"
 import { Effect } from "effect"
@@ -31,6 +31,13 @@ export const hasArgon2id = argon2 !== undefined
 export const unsupported = (hash: PasswordHash): string | undefined =>
   hash._tag === "Argon2id" && !hasArgon2id ? "argon2id is not known to this runtime" : undefined
 
+/**
+ * True for hashes that cost about 0.1 ms at most, such as the 101 iterations of mosquitto_passwd. A thread would answer
+ * only once in each turn of the event loop, which is too slow for thousands of clients that connect together.
+ */
+export const isCheap = (hash: PasswordHash): boolean =>
+  hash._tag === "Sha512" || (hash._tag === "Pbkdf2" && hash.iterations <= 128)
+
 const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, AuthenticatorFailure> =>
   Effect.callback((resume) =>
     start((error, derived) =>
@@ -53,7 +60,9 @@ const derived = (
     case "Sha512":
       return Effect.sync(() => crypto.createHash("sha512").update(password).update(salt).digest())
     case "Pbkdf2":
-      return derive((done) => crypto.pbkdf2(password, salt, hash.iterations, length, hash.digest, done))
+      return isCheap(hash)
+        ? Effect.sync(() => crypto.pbkdf2Sync(password, salt, hash.iterations, length, hash.digest))
+        : derive((done) => crypto.pbkdf2(password, salt, hash.iterations, length, hash.digest, done))
     case "Scrypt": {
       const N = 2 ** hash.logN
       const r = hash.blockSize
