@@ -29,7 +29,7 @@ export class RetainedWalk {
     const first = filter === undefined ? undefined : this.levels[0]
     this.underWildcard = first === "#" ? allButDollar : first === "+" ? 1 : 0
     if (filter === undefined) this.push(root, everything)
-    else if (this.underWildcard === 0) this.push(root, 0)
+    else if (this.underWildcard === 0) this.descend(root)
     else this.pushChildren(root, this.underWildcard)
   }
 
@@ -54,6 +54,19 @@ export class RetainedWalk {
       return undefined
     }
     return this.enter(next.value, position)
+  }
+
+  /** Follows the levels before the first wildcard. Most filters match no retained topic, and their walk ends here. */
+  private descend(root: RetainedNode): void {
+    let node: RetainedNode | undefined = root
+    let position = 0
+    for (const level of this.levels) {
+      if (node === undefined || level === "+" || level === "#") break
+      node = node.child(level)
+      position++
+    }
+    if (node === undefined) this.done = true
+    else this.push(node, position)
   }
 
   private enter(from: RetainedNode, start: number): RetainedNode | undefined {

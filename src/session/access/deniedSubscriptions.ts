@@ -17,8 +17,9 @@ const known = new WeakMap<ClientConnection, Permissions>()
 
 /** Returns the permissions of the connection's client. All checks of its session share one object. */
 export const awaitedPermissions = (connection: ClientConnection): Permissions => {
-  const { asking, services: { rules }, subject } = connection
-  if (rules.authorization.awaits) return asking.permissions
+  const { services: { rules }, subject } = connection
+  // The connection makes `asking` when it is first read, and most connections never need it.
+  if (rules.authorization.awaits) return connection.asking.permissions
   const permissions = known.get(connection) ?? new Permissions(rules, subject, 0)
   known.set(connection, permissions)
   return permissions
