@@ -1,8 +1,9 @@
 // The settings that should be the same on all nodes of a cluster. If they differ, a client gets other rights, limits or
 // messages when it connects to another node. Pure.
 // Invariant: secrets, paths and addresses are not among them.
-import { settingsTree } from "./renderSettings.ts"
+import { Record, Schema } from "effect"
 import type { Settings } from "./Settings.ts"
+import { tableSchemas } from "./SettingsSchema.ts"
 import { isTree } from "./SettingsSource.ts"
 
 const uniformKeys = {
@@ -33,10 +34,9 @@ const namedTables = ["message_rules", "zones"] as const
 
 /** Values as texts, by keys such as "queue.capacity". */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
-  const tree = settingsTree(settings)
   const uniform = new Map<string, string>()
-  for (const [name, keys] of Object.entries(uniformKeys)) {
-    const table = tree[name]
+  for (const [name, keys] of Record.toEntries(uniformKeys)) {
+    const table = Schema.encodeSync(tableSchemas[name])(settings[name])
     if (isTree(table)) { for (const key of keys) uniform.set(`${name}.${key}`, String(table[key])) }
   }
   for (const table of namedTables) uniform.set(table, settings[table].map(({ name }) => name).sort().join())

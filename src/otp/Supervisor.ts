@@ -196,6 +196,11 @@ export class Supervisor {
     })
   }
 
+  /** In ms of the monotonic clock. */
+  private now(): number {
+    return Number(this.clock.monotonicTimeNanosUnsafe() / 1_000_000n)
+  }
+
   private up(): void {
     this.phase = "up"
     this.stopping = undefined
@@ -209,7 +214,7 @@ export class Supervisor {
   private begin(child: Child): void {
     const { start } = child.spec
     child.status = "running"
-    if (child.recovery !== undefined) child.recovery.startedAt = this.clock.currentTimeMillisUnsafe()
+    if (child.recovery !== undefined) child.recovery.startedAt = this.now()
     const fiber = this.fork(start instanceof Actor ? start.bareLife : Effect.scoped(start))
     child.fiber = fiber
     fiber.addObserver((exit) => {
@@ -242,7 +247,7 @@ export class Supervisor {
   }
 
   private recover(child: Child, cause: Cause.Cause<unknown> | undefined): void {
-    const now = this.clock.currentTimeMillisUnsafe()
+    const now = this.now()
     child.status = "restarting"
     if (!this.limit.allows(now)) {
       this.report(child, cause, "gave-up", 0)

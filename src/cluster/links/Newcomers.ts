@@ -1,5 +1,5 @@
 // The unauthenticated connections to this node's cluster port. Every program can open them, so their number is limited
-// for each network and in all. Used by Links.ts, and for TLS handshakes by clusterFiles.ts. Pure.
+// for each network and in all. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure.
 // Invariants: a new connection always gets a place. If there is none, the oldest connection of the network with the
 // most connections is closed. Within a network, silent connections are closed before those that are new or have sent a
 // Hello.
