@@ -66,6 +66,9 @@ const environmentGiven = (): string =>
       ""
     )
 
+const programsGiven = (): string =>
+  ["MOSQUITTO", "FLASHMQ"].flatMap((name) => process.env[name] === undefined ? [] : [`${name}=… `]).join("")
+
 const facts = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["facts"] => {
   const distribution = fs.existsSync("/etc/os-release")
     ? /^PRETTY_NAME="?([^"\n]+)/m.exec(fs.readFileSync("/etc/os-release", "utf8"))?.[1]
@@ -79,7 +82,7 @@ const facts = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["facts"] =
       } GiB, Linux ${os.release()}${distribution === undefined ? "" : `, ${distribution}`}`
     ],
     ["versions", `${chosen.map((broker) => broker.title).join(", ")}, Bun ${process.versions["bun"] ?? "-"}`],
-    ["command", `\`${environmentGiven()}make bench\``],
+    ["command", `\`${programsGiven()}${environmentGiven()}make bench\``],
     [
       "method",
       `medians of ${runs} run${
@@ -126,7 +129,7 @@ const main = async (): Promise<number> => {
   const frame: Frame = { brokers: chosen, scenarios: selected, rows, facts: facts(startedAt, chosen) }
   console.log(`\n${terminalReport(frame)}\n`)
   const isWhole = !quick && only.length === 0 &&
-    ["BROKERS", "EMQTTD", "FLASHMQ", "STORE_URL"].every((name) => process.env[name] === undefined)
+    ["BROKERS", "EMQTTD", "STORE_URL"].every((name) => process.env[name] === undefined)
   if (isWhole) writeSection("benchmarks.md", "bench", pageSection(frame))
   console.log(`${isWhole ? "wrote docs/benchmarks.md. " : ""}Raw results: ${path.relative(projectRoot, rawFile)}`)
   return rows.some((row) => typeof row.result["error"] === "string") ? 1 : 0

@@ -118,7 +118,7 @@ const written = (folder: string, name: string, lines: ReadonlyArray<string>): st
   return file
 }
 
-/** Writes a password file in the format of mosquitto_passwd, which both brokers read. */
+/** Writes a password file in the format of mosquitto_passwd, which all brokers read. */
 const passwordFile = (folder: string, users: Users): string => {
   const iterations = users === "cheap" ? 101 : 100_000
   const salt = randomBytes(12)
@@ -155,13 +155,14 @@ const mosquitto = (): Broker => {
     return {
       id: "mosquitto",
       title: `Mosquitto ${version}`,
-      lacks: ["ws"], // Debian builds Mosquitto without WebSocket support
+      lacks: /^(?:1|2\.0)\./.test(version) ? ["ws"] : [], // before 2.1, WebSocket depends on the build
       start: async (transport, keeping, _, users) => {
         const port = await freePort()
         const folder = scratchFolder()
         const tls = transport === "tls" ? testCertificate(folder) : undefined
         const file = written(folder, "mosquitto.conf", [
           `listener ${port} 127.0.0.1`,
+          ...(transport === "ws" ? ["protocol websockets"] : []),
           ...(tls === undefined ? [] : [`certfile ${tls.certificate}`, `keyfile ${tls.key}`]),
           ...(users === "none" ? ["allow_anonymous true"] : [`password_file ${passwordFile(folder, users)}`]),
           // Mosquitto always writes all of its state at once, at most every second.
@@ -248,11 +249,11 @@ export const startEmqttd = async (options: {
 /** Waits until all workers listen and have links to each other. */
 const linked = async (command: ReadonlyArray<string>, workers: number): Promise<void> => {
   const [program = "", ...args] = command
-  for (const deadline = Date.now() + 15_000;;) {
-    const { stdout } = spawnSync(program, args, { cwd: projectRoot, encoding: "utf8" })
+  for (const deadline = Date.now() + 120_000;;) {
+    const { stdout } = spawnSync(program, args, { cwd: projectRoot, encoding: "utf8", maxBuffer: 2 ** 26 })
     const { members = [] } = JSON.parse(stdout || "{}") as { members?: ReadonlyArray<{ link: string }> }
     if (members.length === workers && members.every(({ link }) => link !== "down")) return
-    if (Date.now() > deadline) throw new Error("the workers did not connect to each other within 15 seconds")
+    if (Date.now() > deadline) throw new Error("the workers did not connect to each other within two minutes")
     await pause(50)
   }
 }
@@ -276,22 +277,24 @@ const emqttd = (): Broker => {
 }
 
 const flashmq = (program: string): Broker => {
-  const version = firstMatch(program, ["--version"], /FlashMQ v?(\S+)/i) ?? "of unknown version"
+  const version = firstMatch(program, ["--version"], /FlashMQ Version (\S+)/i) ?? "of unknown version"
   return {
     id: "flashmq",
     title: `FlashMQ ${version}`,
-    lacks: ["tls", "ws"], // this script does not configure FlashMQ for these
-    start: async () => {
+    lacks: [],
+    start: async (transport, _keeping, _seconds, users) => {
       const port = await freePort()
       const folder = scratchFolder()
+      const tls = transport === "tls" ? testCertificate(folder) : undefined
       const file = written(folder, "flashmq.conf", [
         "listen {",
-        "  protocol mqtt",
+        `  protocol ${transport === "ws" ? "websockets" : "mqtt"}`,
+        ...(tls === undefined ? [] : [`  fullchain ${tls.certificate}`, `  privkey ${tls.key}`]),
         `  port ${port}`,
         "  inet_protocol ip4",
         "  inet4_bind_address 127.0.0.1",
         "}",
-        "allow_anonymous true",
+        users === "none" ? "allow_anonymous true" : `mosquitto_password_file ${passwordFile(folder, users)}`,
         "quiet true",
         `log_file ${path.join(folder, "flashmq.log")}`
       ])

@@ -8,7 +8,7 @@ import { projectRoot, type RunningBroker } from "./brokers.ts"
 export type Result = Readonly<Record<string, number | string>>
 
 const sources = path.join(projectRoot, "scripts/bench/loadgen")
-const program = path.join(projectRoot, "node_modules/.cache/loadgen/loadgen")
+export const program = path.join(projectRoot, "node_modules/.cache/loadgen/loadgen")
 
 const modifiedAt = (file: string): number => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0
 

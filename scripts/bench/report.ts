@@ -59,6 +59,10 @@ const shown = (value: number | undefined, figure: Figure): string =>
 const ratioOf = (ours: number | undefined, theirs: number | undefined): number | undefined =>
   ours === undefined || theirs === undefined || theirs === 0 ? undefined : ours / theirs
 
+/** Above 1 if emqttd is better, also for times and sizes. */
+const leadOf = ({ better }: Figure, ours: number | undefined, theirs: number | undefined): number | undefined =>
+  better === "higher" ? ratioOf(ours, theirs) : ratioOf(theirs, ours)
+
 /** Compares each run with the run of the scenario `beside` in the same round. Returns the median of the ratios. */
 const besideRatio = (frame: Frame, scenario: Scenario, { key }: Figure): number | undefined =>
   median(
@@ -80,8 +84,6 @@ const barText = (bar: Bar | undefined, figure: Figure): string => {
       return `≥ ${shown(bar.least, { ...figure })}`
     case "at most":
       return `≤ ${shown(bar.most, figure)}`
-    case "no worse":
-      return "no worse"
     case "own": {
       const times = bar.times === 1 ? "" : `${bar.times} × `
       return `${figure.better === "higher" ? "≥" : "≤"} ${times}\`${bar.scenario}\`${
@@ -108,10 +110,8 @@ export const isMet = (
   }
   if (bar.kind === "at least") return ours >= bar.least
   if (bar.kind === "at most") return ours <= bar.most
-  const ratio = ratioOf(ours, theirs)
-  if (ratio === undefined) return undefined
-  if (bar.kind === "times") return ratio >= bar.least
-  return figure.better === "higher" ? ratio >= 1 : ratio <= 1
+  const lead = leadOf(figure, ours, theirs)
+  return lead === undefined ? undefined : lead >= bar.least
 }
 
 const verdict = (met: boolean | undefined): string => met === undefined ? "" : met ? "yes" : "NO"
@@ -133,13 +133,13 @@ const linesOf = (frame: Frame): ReadonlyArray<Line> =>
     scenario.figures.map((figure) => {
       const value = (broker: string) => figureOf(frame, scenario, broker, figure)
       const ours = value("emqttd")
-      const theirs = value("mosquitto")
-      const ratio = scenario.beside === undefined ? ratioOf(ours, theirs) : besideRatio(frame, scenario, figure)
+      const others = frame.brokers.flatMap(({ id }) => id === "emqttd" ? [] : value(id) ?? [])
+      const theirs = others.toSorted((a, b) => a - b).at(figure.better === "higher" ? -1 : 0)
+      const ratio = scenario.beside === undefined ? leadOf(figure, ours, theirs) : besideRatio(frame, scenario, figure)
       const to = scenario.beside === undefined ? "" : ` \`${scenario.beside}\``
       const cells = [
         ...frame.brokers.map((broker) => shown(value(broker.id), figure)),
-        ratio === undefined ? "" : `${ratio.toFixed(2)} ×${to}`,
-        figure.flashmq === undefined ? "" : shown(figure.flashmq, figure)
+        ratio === undefined ? "" : `${ratio.toFixed(2)} ×${to}`
       ]
       return { scenario, figure, cells, ours, theirs }
     })
@@ -147,8 +147,7 @@ const linesOf = (frame: Frame): ReadonlyArray<Line> =>
 
 const columns = (frame: Frame): ReadonlyArray<string> => [
   ...frame.brokers.map(({ title }) => title),
-  "ratio",
-  "FlashMQ 1.26.2"
+  "to the best other"
 ]
 
 /** Makes the section of docs/benchmarks.md: the conditions of the measurement, and the main figures. */

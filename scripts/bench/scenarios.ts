@@ -1,12 +1,10 @@
 // Defines the scenarios of the benchmarks: the load, and the figures to read from the result. `bar` is the value that
-// emqttd has to reach. `flashmq` is the figure of FlashMQ 1.26.2, measured on another machine with the same load
-// generator.
+// emqttd has to reach.
 
 export type Bar =
-  | { readonly kind: "times"; readonly least: number } // at least `least` times Mosquitto's figure in the same run
+  | { readonly kind: "times"; readonly least: number } // `least` times as good as the best other broker in the same run
   | { readonly kind: "at least"; readonly least: number }
   | { readonly kind: "at most"; readonly most: number }
-  | { readonly kind: "no worse" } // no worse than Mosquitto's figure
   /** The figure of emqttd in another scenario, multiplied by `times` and increased by `plus`. */
   | { readonly kind: "own"; readonly scenario: string; readonly times: number; readonly plus: number }
 
@@ -28,7 +26,6 @@ export interface Figure {
   readonly better: "higher" | "lower"
   readonly unit: "" | "µs" | "ms" | "bytes"
   readonly bar?: Bar
-  readonly flashmq?: number
   /** True for a figure that only the report for the terminal shows. */
   readonly isDetail?: true
 }
@@ -54,14 +51,13 @@ export interface Scenario {
 
 export const benchUser = { name: "ann", password: "sesame" }
 
-const perCpu = (bar?: Bar, flashmq?: number): ReadonlyArray<Figure> => [
+const perCpu = (bar?: Bar): ReadonlyArray<Figure> => [
   {
     key: "msgs_per_broker_cpu_s",
     title: "messages per CPU second",
     better: "higher",
     unit: "",
-    ...(bar && { bar }),
-    ...(flashmq && { flashmq })
+    ...(bar && { bar })
   },
   { key: "delivered_per_s", title: "messages per second", better: "higher", unit: "", isDetail: true }
 ]
@@ -70,18 +66,15 @@ const pubsub = (
   id: string,
   title: string,
   options: string,
-  bar: Bar | undefined,
-  flashmq: number | undefined
-): Scenario => ({ id, title, load: ["pubsub", ...options.split(" ")], timed: true, figures: perCpu(bar, flashmq) })
+  bar?: Bar
+): Scenario => ({ id, title, load: ["pubsub", ...options.split(" ")], timed: true, figures: perCpu(bar) })
 
 /** The same scenario on two nodes. The bar is the figure of one node. */
 const acrossNodes = (id: "qos0" | "qos1" | "qos2", options: string): Scenario => ({
   ...pubsub(
     `cluster-${id}`,
     `100 pairs, QoS ${id.slice(3)}, across two nodes`,
-    options,
-    undefined,
-    undefined
+    options
   ),
   nodes: 2,
   beside: id,
@@ -95,7 +88,7 @@ const onWorkers = (scenario: Scenario): Scenario => ({
   title: `${scenario.title}; two workers`,
   workers: 2,
   beside: scenario.id,
-  figures: scenario.figures.map(({ bar: _bar, flashmq: _flashmq, ...figure }) => figure)
+  figures: scenario.figures.map(({ bar: _bar, ...figure }) => figure)
 })
 
 const times = (least: number): Bar => ({ kind: "times", least })
@@ -113,54 +106,61 @@ const loopFigures: ReadonlyArray<Figure> = [
   }
 ]
 
+const offline = (id: string, place: string, keeping: Keeping): Scenario => ({
+  id,
+  title: `100,000 messages for 1,000 absent clients, ${place}`,
+  keeping,
+  load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 2000".split(" ")],
+  timed: false,
+  figures: [
+    { key: "store_per_s", title: "messages stored per second", better: "higher", unit: "" },
+    { key: "drain_per_s", title: "messages drained per second", better: "higher", unit: "", bar: times(1) }
+  ]
+})
+
+/** The broker has just started. A client that is refused tries again after a second. */
+const storm = (id: string, how: string, ...options: ReadonlyArray<string>): Scenario => ({
+  id,
+  title: `15,000 clients connect ${how}`,
+  load: ["fleet", ..."--conns 15000 --sources 1000 --qos 1 --keepalive 600".split(" "), ...options],
+  timed: false,
+  figures: [
+    { key: "served_ms", title: "time until all have subscribed", better: "lower", unit: "ms", bar: times(0.8) },
+    { key: "retries", title: "refused attempts", better: "lower", unit: "", isDetail: true }
+  ]
+})
+
 const single: ReadonlyArray<Scenario> = [
-  pubsub("qos0", "100 pairs, QoS 0", "--pubs 100 --subs 100 --qos 0 --outstanding 20", times(5), 957_000),
+  pubsub("qos0", "100 pairs, QoS 0", "--pubs 100 --subs 100 --qos 0 --outstanding 20", times(2.5)),
   pubsub(
     "qos0-1k",
     "100 pairs, QoS 0, 1 KiB",
     "--pubs 100 --subs 100 --qos 0 --outstanding 20 --size 1024",
-    undefined,
-    601_000
+    times(1.6)
   ),
-  pubsub("qos1", "100 pairs, QoS 1", "--pubs 100 --subs 100 --qos 1 --window 20 --outstanding 20", times(4), 449_000),
-  pubsub("qos2", "100 pairs, QoS 2", "--pubs 100 --subs 100 --qos 2 --window 20 --outstanding 20", times(5), 276_000),
+  pubsub("qos1", "100 pairs, QoS 1", "--pubs 100 --subs 100 --qos 1 --window 20 --outstanding 20", times(2)),
+  pubsub("qos2", "100 pairs, QoS 2", "--pubs 100 --subs 100 --qos 2 --window 20 --outstanding 20", times(1.5)),
   acrossNodes("qos0", "--pubs 100 --subs 100 --qos 0 --outstanding 20"),
   acrossNodes("qos1", "--pubs 100 --subs 100 --qos 1 --window 20 --outstanding 20"),
   acrossNodes("qos2", "--pubs 100 --subs 100 --qos 2 --window 20 --outstanding 20"),
-  pubsub(
-    "fanout",
-    "fan-out, 1 to 1,000, QoS 0",
-    "--layout fanout --pubs 1 --subs 1000 --outstanding 20",
-    times(8),
-    542_000
-  ),
+  pubsub("fanout", "fan-out, 1 to 1,000, QoS 0", "--layout fanout --pubs 1 --subs 1000 --outstanding 20", times(2.5)),
   pubsub(
     "fanout-qos1",
     "fan-out, 1 to 1,000, QoS 1",
-    "--layout fanout --pubs 1 --subs 1000 --outstanding 20 --qos 1 --window 20",
-    undefined,
-    404_000
+    "--layout fanout --pubs 1 --subs 1000 --outstanding 20 --qos 1 --window 20"
   ),
-  pubsub(
-    "fanin",
-    "fan-in, 1,000 to 1, QoS 0",
-    "--layout fanin --pubs 1000 --subs 1 --outstanding 2",
-    times(1.5),
-    365_000
-  ),
+  pubsub("fanin", "fan-in, 1,000 to 1, QoS 0", "--layout fanin --pubs 1000 --subs 1 --outstanding 2", times(1.5)),
   pubsub(
     "shared",
     "fan-in, 1,000 to a shared group of 4, QoS 0",
     "--layout shared --pubs 1000 --subs 4 --outstanding 2",
-    undefined,
-    263_000
+    times(1.5)
   ),
   pubsub(
     "wildcard",
     "1,000 subscribers with wildcards, QoS 0",
     "--layout wild --pubs 10 --subs 1000 --outstanding 200",
-    times(2),
-    262_000
+    times(1.5)
   ),
   // Before emqttd acknowledges a message, the message is on disk or its subscribers have acknowledged it. Mosquitto
   // acknowledges at once and writes all of its state every second.
@@ -194,23 +194,8 @@ const single: ReadonlyArray<Scenario> = [
       ...loopFigures
     ]
   },
-  {
-    id: "offline",
-    title: "100,000 messages for 1,000 absent clients, on disk",
-    keeping: "kept",
-    load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 2000".split(" ")],
-    timed: false,
-    figures: [
-      { key: "store_per_s", title: "messages stored per second", better: "higher", unit: "" },
-      {
-        key: "drain_per_s",
-        title: "messages drained per second",
-        better: "higher",
-        unit: "",
-        bar: { kind: "at least", least: 200_000 }
-      }
-    ]
-  },
+  offline("offline", "on disk", "kept"),
+  offline("offline-off", "in memory", "nothing"),
   {
     id: "recovery",
     title: "start with 1,000,000 queued messages",
@@ -244,18 +229,16 @@ const single: ReadonlyArray<Scenario> = [
         title: "latency, p50",
         better: "lower",
         unit: "µs",
-        bar: { kind: "no worse" },
-        flashmq: 183
+        bar: times(1)
       },
       {
         key: "latency_p99_us",
         title: "latency, p99",
         better: "lower",
         unit: "µs",
-        bar: { kind: "no worse" },
-        flashmq: 45_000
+        bar: times(1)
       },
-      { key: "latency_p99_9_us", title: "latency, p99.9", better: "lower", unit: "µs", flashmq: 47_000, isDetail: true }
+      { key: "latency_p99_9_us", title: "latency, p99.9", better: "lower", unit: "µs", isDetail: true }
     ]
   },
   {
@@ -269,27 +252,20 @@ const single: ReadonlyArray<Scenario> = [
         title: "memory per connection",
         better: "lower",
         unit: "bytes",
-        bar: { kind: "at most", most: 6 * 1024 },
-        flashmq: 5_500
+        bar: times(1.1)
       },
       {
         key: "conns_per_broker_cpu_s",
         title: "connections per CPU second",
         better: "higher",
         unit: "",
-        flashmq: 32_000
+        bar: times(0.8)
       }
     ]
   },
   // These use TLS 1.3 and an ECDSA certificate (P-256), because the brokers and OpenSSL choose that by default.
   {
-    ...pubsub(
-      "tls-qos0",
-      "100 pairs, QoS 0, over TLS",
-      "--tls --pubs 100 --subs 100 --qos 0 --outstanding 20",
-      undefined,
-      undefined
-    ),
+    ...pubsub("tls-qos0", "100 pairs, QoS 0, over TLS", "--tls --pubs 100 --subs 100 --qos 0 --outstanding 20"),
     transport: "tls"
   },
   {
@@ -303,16 +279,14 @@ const single: ReadonlyArray<Scenario> = [
       { key: "conns_per_broker_cpu_s", title: "connections per CPU second", better: "higher", unit: "" }
     ]
   },
-  // Debian's Mosquitto does not support WebSocket, so the bars are emqttd's own figures over TCP.
+  // The bars for WebSocket are emqttd's own figures over TCP.
   {
     ...pubsub(
       "ws-qos0",
       "100 pairs, QoS 0, WebSocket, a frame for each write",
       "--ws /mqtt --pubs 100 --subs 100 --qos 0 --outstanding 20",
-      { kind: "own", scenario: "qos0", times: 0.6, plus: 0 },
-      undefined
+      { kind: "own", scenario: "qos0", times: 0.6, plus: 0 }
     ),
-    beside: "qos0",
     transport: "ws"
   },
   {
@@ -320,10 +294,8 @@ const single: ReadonlyArray<Scenario> = [
       "ws-qos0-each",
       "100 pairs, QoS 0, WebSocket, a frame for each packet",
       "--ws /mqtt --ws-each --pubs 100 --subs 100 --qos 0 --outstanding 20",
-      { kind: "own", scenario: "qos0", times: 0.6, plus: 0 },
-      undefined
+      { kind: "own", scenario: "qos0", times: 0.6, plus: 0 }
     ),
-    beside: "qos0",
     transport: "ws"
   },
   {
@@ -331,7 +303,6 @@ const single: ReadonlyArray<Scenario> = [
     title: "15,000 idle clients over WebSocket",
     load: ["conn", "--ws", "/mqtt", "--conns", "15000", "--per-conn", "1", "--hold", "5", "--keepalive", "60"],
     timed: false,
-    beside: "idle",
     transport: "ws",
     figures: [
       {
@@ -358,7 +329,7 @@ const single: ReadonlyArray<Scenario> = [
         bar: { kind: "at most", most: 50 }
       },
       { key: "suback_p50_ms", title: "time until SUBACK, median of 20", better: "lower", unit: "ms" },
-      { key: "subscribe_per_s", title: "subscriptions added per second", better: "higher", unit: "" }
+      { key: "subscribe_per_s", title: "subscriptions added per second", better: "higher", unit: "", bar: times(1) }
     ]
   },
   {
@@ -372,11 +343,17 @@ const single: ReadonlyArray<Scenario> = [
         title: "sent to a new subscriber per second",
         better: "higher",
         unit: "",
-        bar: { kind: "at least", least: 400_000 },
-        flashmq: 216_000
+        bar: { kind: "at least", least: 400_000 }
       },
-      { key: "store_per_s", title: "stored per second", better: "higher", unit: "", flashmq: 394_000 }
+      { key: "store_per_s", title: "stored per second", better: "higher", unit: "" }
     ]
+  },
+  storm("storm", "at once"),
+  // With more handshakes at a time, the load generator is too slow for the time-outs of the brokers.
+  { ...storm("tls-storm", "over TLS, 1,000 at a time", "--tls", "--at-once", "1000"), transport: "tls" },
+  {
+    ...storm("storm-users", "at once with a password", "--user", benchUser.name, "--password", benchUser.password),
+    users: "cheap"
   },
   {
     id: "churn",
@@ -389,8 +366,7 @@ const single: ReadonlyArray<Scenario> = [
         title: "cycles per CPU second",
         better: "higher",
         unit: "",
-        bar: { kind: "at least", least: 10_000 },
-        flashmq: 19_000
+        bar: times(0.8)
       },
       { key: "cycles_per_s", title: "cycles per second", better: "higher", unit: "", isDetail: true }
     ]

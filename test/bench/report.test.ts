@@ -24,6 +24,18 @@ describe("the report of make bench", () => {
     assert.include(page, "| messages per CPU second | 100,000 | 1,250,000 | 12.50 × |")
   })
 
+  it("compares with the best other broker, and a ratio below 1 is a loss for times too", () => {
+    const brokers = ["mosquitto", "emqttd", "flashmq"]
+    const page = pageSection({
+      brokers: brokers.map((id) => ({ id, title: id })),
+      scenarios: [scenarioNamed("qos0"), scenarioNamed("storm")],
+      rows: brokers.flatMap((id, at) => [run("qos0", id, 100 << at), run("storm", id, 0, { served_ms: 100 << at })]),
+      facts: []
+    })
+    assert.include(page, "| 100 | 200 | 400 | 0.50 × |")
+    assert.include(page, "| 100 ms | 200 ms | 400 ms | 0.50 × |")
+  })
+
   it("quotes no run that lost messages, and names it in the terminal", () => {
     const frame = frameOf([run("qos0", "emqttd", 1_250_000), run("fanin", "emqttd", 870_000, { lost: 12_000 })])
     assert.notInclude(pageSection(frame), "fanin")

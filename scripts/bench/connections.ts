@@ -1,0 +1,136 @@
+// `make bench-connections`: 500,000 clients with a subscription each on one machine, and then a message to each of them.
+// Workers and load generators have at most 19,000 connections each, so a limit of 20,000 open files is enough. It needs
+// about 12 GiB. Environment: CLIENTS=500000, WORKERS. Only a run without them writes docs/benchmarks.md.
+import { execFile, spawn } from "node:child_process"
+import * as fs from "node:fs"
+import * as os from "node:os"
+import * as path from "node:path"
+import { text } from "node:stream/consumers"
+import { setTimeout as pause } from "node:timers/promises"
+import { promisify } from "node:util"
+import { freePort, projectRoot, scratchFolder, startEmqttd } from "./brokers.ts"
+import { buildLoadGenerator, program, type Result } from "./loadGenerator.ts"
+import { ProbeClient } from "./ProbeClient.ts"
+import { median } from "./report.ts"
+import { writeSection } from "./writtenSection.ts"
+
+const clients = Number(process.env["CLIENTS"] ?? 500_000)
+const generators = Math.ceil(clients / 19_000)
+const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
+const executable = process.env["EMQTTD"] ?? path.join(projectRoot, "dist/emqttd")
+/** So many clients of all generators wait for their CONNACK at the same time. */
+const atOnce = 2_000
+
+/** The resident memory and the CPU time of all workers. */
+const usageOf = (parent: number) => {
+  const sum = { bytes: 0, seconds: 0 }
+  for (const pid of fs.readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
+    try {
+      const fields = fs.readFileSync(`/proc/${pid}/stat`, "utf8").replace(/^.*\) /, "").split(" ").map(Number)
+      if (fields[1] !== parent) continue
+      sum.seconds += ((fields[11] ?? 0) + (fields[12] ?? 0)) / 100
+      sum.bytes += Number(/VmRSS:\s*(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024
+    } catch {
+      // This process has just ended.
+    }
+  }
+  return sum
+}
+
+const startGenerator = (index: number, port: number) => {
+  const options = {
+    port,
+    conns: Math.floor((clients + index) / generators),
+    network: index + 1,
+    sources: 100,
+    prefix: `fleet${index}`,
+    qos: 1,
+    window: 100,
+    keepalive: 3_600,
+    "at-once": Math.ceil(atOnce / generators),
+    "max-secs": 1_800
+  }
+  const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)])
+  const child = spawn(program, ["fleet", "--wait", "--json", ...args])
+  let said = ""
+  child.stderr.on("data", (chunk) => (said += chunk))
+  const says = async (word: string) => {
+    for (; !said.includes(word); await pause(100)) if (child.exitCode !== null) throw new Error(`loadgen: ${said}`)
+  }
+  return { child, says, output: text(child.stdout) }
+}
+
+const secondsOf = async (work: () => Promise<unknown>): Promise<number> => {
+  const began = performance.now()
+  await work()
+  return (performance.now() - began) / 1000
+}
+
+buildLoadGenerator()
+const data = scratchFolder()
+const httpPort = await freePort()
+const broker = await startEmqttd({ command: [executable], workers, data, more: ["[http]", `port = ${httpPort}`] })
+const questions = Object.entries({
+  "`emqttd ctl status`": () => promisify(execFile)(executable, ["ctl", "status", "--data", data]),
+  "`/metrics`": async () => {
+    const answer = await fetch(`http://127.0.0.1:${httpPort}/metrics`)
+    if (!(await answer.text()).includes("emqttd_")) throw new Error(`/metrics: status ${answer.status}`)
+  },
+  "one more CONNECT": async () => (await ProbeClient.connect(broker.port, "probe", 0)).client.socket.destroy()
+})
+
+/** Asks each question once. A question without an answer counts as Infinity. */
+const askAll = async (): Promise<ReadonlyArray<number>> => {
+  const times: Array<number> = []
+  for (const [, ask] of questions) times.push(await secondsOf(ask).catch(() => Infinity))
+  return times
+}
+
+let fleet: ReadonlyArray<ReturnType<typeof startGenerator>> = []
+try {
+  // The first question loads the code that answers it.
+  await askAll()
+  await pause(3_000)
+  const idle = usageOf(broker.pid)
+  fleet = Array.from({ length: generators }, (_, index) => startGenerator(index, broker.port))
+  const served = secondsOf(() => Promise.all(fleet.map(({ says }) => says("served"))))
+  const meanwhile: Array<ReadonlyArray<number>> = []
+  while (await Promise.race([served, pause(10_000)]) === undefined) meanwhile.push(await askAll())
+  const { seconds } = usageOf(broker.pid)
+  await pause(15_000)
+  const { bytes } = usageOf(broker.pid)
+  const afterwards = await askAll()
+  for (const { child } of fleet) child.stdin.write("\n")
+  const delivered = await secondsOf(() => Promise.all(fleet.map(({ says }) => says("delivered"))))
+  for (const { child } of fleet) child.stdin.end()
+  const results = await Promise.all(fleet.map(async ({ output }): Promise<Result> => JSON.parse(await output)))
+  const total = (key: string) => results.reduce((sum, result) => sum + Number(result[key]), 0).toLocaleString("en")
+  const shown = (time = Infinity) => time === Infinity ? "no answer" : `${time.toFixed(2)} s`
+  const table = [
+    `${
+      os.cpus()[0]?.model
+    }, ${os.cpus().length} cores shared by ${workers} workers and ${generators} load generators; \`make bench-connections\`.`,
+    "",
+    `| ${clients.toLocaleString("en")} clients with a subscription each | |`,
+    "| --- | ---: |",
+    `| time until all have subscribed | ${(await served).toFixed(0)} s |`,
+    `| refused attempts; lost connections | ${total("retries")}; ${total("conn_lost")} |`,
+    `| CPU time of the broker for each client | ${((seconds - idle.seconds) / clients * 1e6).toFixed(0)} µs |`,
+    `| memory for each client, beyond idle workers | ${((bytes - idle.bytes) / clients / 1000).toFixed(1)} KB |`,
+    `| resident memory of all workers | ${(bytes / 1e9).toFixed(1)} GB |`,
+    `| one QoS 1 message to each client; missing messages | ${delivered.toFixed(0)} s; ${total("lost")} |`,
+    ...questions.map(([name], at) => {
+      const times = meanwhile.map((one) => one[at] ?? Infinity)
+      const cells = [median(times), Math.max(0, ...times), afterwards[at]].map((time) => shown(time))
+      return `| ${name}: median and longest while they connect; afterwards | ${cells.join("; ")} |`
+    })
+  ].join("\n")
+  console.log(table)
+  if (["CLIENTS", "WORKERS", "EMQTTD"].every((name) => process.env[name] === undefined)) {
+    writeSection("benchmarks.md", "bench-connections", table)
+  }
+} finally {
+  for (const { child } of fleet) child.kill()
+  await broker.stop()
+  fs.rmSync(data, { recursive: true, force: true })
+}
