@@ -128,7 +128,8 @@ describe("the password file", () => {
 
   it.effect("without room to find out: server busy", () =>
     Effect.gen(function* () {
-      const { users } = parsePasswordFile(`ann:${hashes.pw1}\n`)
+      // Only costly hashes need room.
+      const { users } = parsePasswordFile(`ann:${hashes.pw1.replace("$101$", "$1001$")}\n`)
       const checks = new PasswordChecks({ hashesAtATime: 1, hashesWaiting: 0 }, new Counters())
       const gate = yield* Deferred.make<void>()
       const other = yield* Effect.forkChild(checks.run(Deferred.await(gate)))
