@@ -63,6 +63,8 @@ export const FrameKind = {
   FactsQuestion: 0x55,
   FactsAnswer: 0x56,
   Wills: 0x57,
+  /** A claim that only the holder of the client id answers. */
+  Search: 0x58,
   /** Retained and other replicas. 0x60 to 0x6f */
   RetainedDelta: 0x60,
   RetainedDigest: 0x61,

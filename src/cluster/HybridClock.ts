@@ -42,3 +42,6 @@ export class HybridClock {
 
 /** In ms since 1970. */
 export const millisOfStamp = (stamp: number): number => Math.floor(stamp / perMillisecond)
+
+/** The distance between two stamps that are so many ms apart. */
+export const stampsIn = (millis: number): number => Math.floor(millis * perMillisecond)

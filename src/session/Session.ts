@@ -673,7 +673,6 @@ export class Session extends Actor
   stay(done: () => void): void {
     const { move } = this
     move.isLeaving = move.isLingering = false
-    if (move.receipts !== null) move.accepts = null
     this.willChanges()
     this.setTimer()
     this.owner.stays(this, done)

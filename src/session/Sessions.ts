@@ -108,9 +108,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   remote: RemoteSessions | null = null
   /**
    * CONNECTs that wait until the cluster has granted their client id: the one for which it was claimed, and the last
-   * one.
+   * one. `askedAt` is a token from the arrival of the last one.
    */
-  private readonly claiming = new Map<string, { readonly first: Open; last: Open }>()
+  private readonly claiming = new Map<string, { readonly first: Open; last: Open; askedAt: number }>()
   /** Sessions that are leaving for another node. */
   private readonly departing = new Set<Session>()
 
@@ -222,8 +222,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     switch (message._tag) {
       case "Open":
         this.opening = message.connection
-        if (this.remote !== null && !this.remote.holds(message.clientId)) this.claim(this.remote, message)
-        else this.open(message)
+        if (this.remote !== null && (this.claiming.has(message.clientId) || !this.remote.holds(message.clientId))) {
+          this.claim(this.remote, message)
+        } else this.open(message)
         this.opening = null
         return
       case "Claimed":
@@ -372,8 +373,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return session
   }
 
-  private claim(remote: RemoteSessions, message: Open): void {
+  private claim(remote: RemoteSessions, message: Open, since?: number): void {
     const { clientId } = message
+    const askedAt = since ?? this.services.cluster.reconciler?.arrivalToken() ?? 0
     const waiting = this.claiming.get(clientId)
     if (waiting !== undefined) {
       // If two users wait, the first one gets the session. If one user waits twice, the later connection gets it.
@@ -382,17 +384,17 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       }
       waiting.last.connection.post(superseded)
       waiting.last = message
+      waiting.askedAt = askedAt
       return
     }
     if (this.refused(message)) return
-    this.claiming.set(clientId, { first: message, last: message })
+    this.claiming.set(clientId, { first: message, last: message, askedAt })
     this.services.counters.sessions_claimed_total++
     // The session has to come here even if it only has to end, because this node checks its user.
     const byUser = isByUser(message.connection)
+    const mark = byUser ? userMark(userOf(message.connection)) : null
     remote.claim(
-      clientId,
-      !message.connect.cleanStart || byUser,
-      byUser ? userMark(userOf(message.connection)) : null,
+      { clientId, resume: !message.connect.cleanStart || byUser, mark, askedAt },
       (claimed) => this.cast({ _tag: "Claimed", clientId, claimed })
     )
   }
@@ -404,7 +406,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (claimed._tag !== "Granted") {
       if (message === undefined) return
       // Another CONNECT has come after the claim, so it needs a claim of its own.
-      if (waiting?.first !== message && this.remote !== null) return this.claim(this.remote, message)
+      if (waiting?.first !== message && this.remote !== null) return this.claim(this.remote, message, waiting?.askedAt)
       return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
     }
     const { state } = claimed
@@ -417,7 +419,13 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     }
     if (message === undefined) return
     this.opening = message.connection
-    this.open(message, claimed.token)
+    const askedAt = waiting?.askedAt ?? 0
+    // The client may have given this CONNECT up long ago. Its new session must not count as later than one that the
+    // client has used since.
+    const { reconciler } = this.services.cluster
+    const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
+    if (isLate && reconciler.isSuperseded(clientId, askedAt)) message.connection.post(superseded)
+    else this.open(message, isLate ? askedAt : claimed.token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
   }

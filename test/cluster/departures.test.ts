@@ -37,6 +37,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     session: 3,
     hasUnread: false,
     lingers: () => {},
+    seal: () => said.push("seal"),
     read: (reply) => reply([], false),
     mark: () => said.push("mark"),
     accepts: (origin) => said.push(`accepts ${["", "a", "b", "c", "d"].filter(origin).join()}`),
@@ -79,7 +80,7 @@ describe("Departures", () => {
     departures.taken("c", 8, routes)
     departures.taken("c", 9, routes)
     network.advance(10)
-    assert.deepStrictEqual(take(), ["accepts a,c,d", "accepts ", "mark", "part late last"])
+    assert.deepStrictEqual(take(), ["accepts a,c,d", "seal", "mark", "part late last"])
     assert.strictEqual(departures.size, 1)
     departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
@@ -109,7 +110,7 @@ describe("Departures", () => {
     departures.fencePassed("c", "c", 9)
     departures.tick(network.now)
     network.advance(10)
-    assert.deepStrictEqual(take(), ["accepts ", "mark", "part late last"])
+    assert.deepStrictEqual(take(), ["seal", "mark", "part late last"])
     departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
   })

@@ -2,7 +2,7 @@
 // nodes are restored before the first link is up.
 import { Effect } from "effect"
 import type { Cluster } from "../../cluster/Cluster.ts"
-import { ClusterRoutes, peerKind } from "../../cluster/routes/ClusterRoutes.ts"
+import { ClusterRoutes, groupKind, peerKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { filledKind, gapKind } from "../../cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
 import type { Links } from "../../cluster/links/Links.ts"
@@ -92,5 +92,6 @@ export const restoreClusterRoutes = Effect.fnUntraced(function* (
   })
   yield* eachRecord(engine, filledKind, ({ key }) => routes.filler.restore(key))
   yield* eachRecord(engine, peerKind, ({ key }) => routes.expect(key))
+  yield* eachRecord(engine, groupKind, ({ key }) => routes.expectGroup(key))
   if (damaged > 0) log.error("cluster: records in the store cannot be read", { records: damaged })
 })

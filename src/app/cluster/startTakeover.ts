@@ -70,6 +70,8 @@ export const startTakeover = (
         moveMillis: takeoverTimeoutMillis,
         expectsPeers,
         onYield,
+        onFound: () => reconciler.absences.trouble(),
+        hasSession: (clientId) => !reconciler.isConsulting && sessions.get(clientId)?.isOutdated === false,
         post: (task) => cluster.post(task),
         counts: services.counters,
         judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => takeover.post(() => reply(may)))

@@ -22,6 +22,8 @@ export interface Target {
 export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 export const mostHops = 3
+/** A node without any member passes a message on beyond `mostHops`, as far as a frame can count. */
+export const mostHopsInFrame = 7
 
 /** Stands in place of a group's key, and means the sessions that have this gap (gapFrames.ts). */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")

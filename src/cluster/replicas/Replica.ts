@@ -6,7 +6,7 @@
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
-import { type HybridClock, millisOfStamp } from "../HybridClock.ts"
+import { type HybridClock, millisOfStamp, stampsIn } from "../HybridClock.ts"
 import {
   beginChanges,
   type Change,
@@ -82,7 +82,7 @@ export class Replica<A> implements BusPart {
     const { bus, clock, rememberMillis, wake } = this.options
     const now = clock.next()
     // The peers would ignore a deletion that is older than they remember.
-    const oldest = Math.floor(now * (1 - rememberMillis / 2 / millisOfStamp(now)))
+    const oldest = now - stampsIn(rememberMillis / 2)
     const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.stamps.get(key)?.stamp ?? 0) + 1)
     const stamp = { stamp: at, node: bus.self.name }
     this.set(key, stamp, content === null)

@@ -25,6 +25,12 @@ export type RetainedReplicaOptions =
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
   /** The message of another node that is being passed to the retainer. */
   private incoming: Message | undefined
+  /**
+   * The changes of this tick and of the one before. The retainer applies a change in its own turn. Until then it would
+   * return the old message, and a peer would get that with the new stamp.
+   */
+  private recent = new Map<string, Message>()
+  private earlier = new Map<string, Message>()
   private readonly backdated = new WeakMap<Message, number>()
 
   constructor(options: RetainedReplicaOptions) {
@@ -37,7 +43,10 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         request: FrameKind.RetainedRequest
       },
       stampKind: retainedStampKind,
-      get: (topic) => retainer.get(topic),
+      get: (topic) => {
+        const message = this.recent.get(topic) ?? this.earlier.get(topic) ?? retainer.get(topic)
+        return message?.payloadLength === 0 ? undefined : message
+      },
       take: (topic, message) => {
         this.incoming = message ?? deletion(topic, options.now())
         const taken = retainer.store(this.incoming)
@@ -67,7 +76,13 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
     this.backdated.set(will, connectedAt)
   }
 
+  override tick(now: number): void {
+    if (this.recent.size + this.earlier.size > 0) [this.earlier, this.recent] = [this.recent, new Map()]
+    super.tick(now)
+  }
+
   taken(message: Message): void {
+    this.recent.set(message.topic, message)
     if (message === this.incoming) return
     // The message waits for a turn, so it must not keep the received chunk in memory.
     message.detach()

@@ -11,7 +11,15 @@ import type { GroupElsewhere } from "../../router/GroupElsewhere.ts"
 import { type ForwardResult, type Place, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import type { BusPart, Members } from "../Bus.ts"
-import { isGapKey, mostHops, originalPosition, type PeerMessage, type Target, toRoutes } from "../forward/Entry.ts"
+import {
+  isGapKey,
+  mostHops,
+  mostHopsInFrame,
+  originalPosition,
+  type PeerMessage,
+  type Target,
+  toRoutes
+} from "../forward/Entry.ts"
 import { GapFiller } from "../forward/GapFiller.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
 import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
@@ -62,6 +70,8 @@ const noRouter: LocalRouter = {
  * these peers.
  */
 export const peerKind = "cluster_peer"
+/** The kind of the records that name shared groups with members on other nodes. */
+export const groupKind = "cluster_group"
 /** A member from before the start counts as dead after this time without a sign of life. */
 const silentMillis = 10_000
 /**
@@ -194,6 +204,16 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.routes.expect(name)
   }
 
+  /**
+   * The store has a record of this shared group. Until its routes arrive, each expected peer counts as having a member.
+   * A peer without one passes the messages on.
+   */
+  expectGroup(key: string): void {
+    const { expected, routes } = this
+    for (const name of expected) routes.table.set(routes.numberOf(name), key, groupState(0, 1))
+    if (expected.size === 0) this.options.journal.deleteRecordLazily(groupKind, key)
+  }
+
   /** True if some members from before the start have given no sign of life yet. */
   get expectsPeers(): boolean {
     return this.expected.size > 0
@@ -303,6 +323,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   private remoteGroup(group: RemoteGroup, there: boolean): void {
+    const { journal } = this.options
+    if (there) journal.putRecordLazily(groupKind, group.key, new Uint8Array(1))
+    else journal.deleteRecordLazily(groupKind, group.key)
     const own = this.groups.get(group.key)
     if (there) this.link(group.key)
     else if (own !== undefined) own.elsewhere = undefined
@@ -480,7 +503,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       return null
     }
     const sequence = forwarder.nextSequence()
-    const storeFirst = message.qos === 2
+    // No peer waits for a message that a session or an outbox of this node gives up, and its record there is deleted.
+    const storeFirst = message.qos === 2 || forwarder.origin === null
     return forwarder.keep(stream, { message, target, level, sequence, given: undefined, forward: null, storeFirst })
   }
 
@@ -536,8 +560,18 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       }
     }
     const waiting = own?.pickHere(message)
-    if (waiting === undefined) this.options.counts.forward_nobody_total++
-    else waiting.subscriber.deliver(message, waiting)
+    if (waiting !== undefined) {
+      waiting.subscriber.deliver(message, waiting)
+      return null
+    }
+    // The only members may be on the node that is down. Then the message waits for it.
+    const last = remote === undefined || hops >= mostHopsInFrame
+      ? undefined
+      : this.shared.node(remote, 0, message, { notHere: true })
+    if (last !== undefined) {
+      return this.hand(last, message, { routes: false, groups: [key], hops: hops + 1 }, RouteLevel.Durable)
+    }
+    this.options.counts.forward_nobody_total++
     return null
   }
 }

@@ -61,7 +61,7 @@ interface PeerRoutes {
   isCurrent: boolean
   readonly digest: Digest
   rows: number
-  /** The number of rows with level Durable. */
+  /** The number of rows with level Durable, and of shared groups. */
   durableRows: number
   /** The last value that `onDurable` got. */
   hasDurable: boolean
@@ -493,7 +493,8 @@ export class Routes implements BusPart, MembersListener {
 
 const everything = "#"
 
-const owedBy = (key: string, state: number): number => state === RouteLevel.Durable && !isGroupKey(key) ? 1 : 0
+const owedBy = (key: string, state: number): number =>
+  (isGroupKey(key) ? state !== 0 : state === RouteLevel.Durable) ? 1 : 0
 
 const checked = (key: string, state: number): number => {
   if (state > 0x7f && !isGroupKey(key)) throw new FrameMalformed("the state of a route")

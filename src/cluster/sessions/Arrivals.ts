@@ -33,7 +33,7 @@ type MoveName = Pick<Move, "clientId" | "peer" | "token">
 export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
   readonly sessions: Pick<Sessions, "adopt" | "get" | "with">
-  readonly directory: Pick<Directory, "isClaiming" | "settled">
+  readonly directory: Pick<Directory, "isClaiming" | "settled" | "tokenOf">
   readonly journal: Journal
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
@@ -175,7 +175,8 @@ export class Arrivals {
   private checkComplete(move: Arrival): void {
     const { directory, hasEnded } = this.options
     const { answer, clientId, head, isComplete, phase } = move
-    if (phase !== "receiving" || !isComplete || (answer === null && directory.isClaiming(clientId))) return
+    if (phase !== "receiving" || !isComplete) return
+    if (answer === null && directory.isClaiming(clientId) && move.token > directory.tokenOf(clientId)) return
     this.moves.fire(
       move,
       head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : "complete"
@@ -206,6 +207,10 @@ export class Arrivals {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
         return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? refuse(name) : taken(0))
+      }
+      // The session here may belong to another user. So the copy has to come again with its head.
+      if (isSettled && deliveries.length > 0 && !found.hasTaken({ node: peer, session })) {
+        return post(() => refuse(name))
       }
       found.arrive({ node: peer, session }, deliveries, taken)
       if (isSettled) found.release()
@@ -243,8 +248,9 @@ export class Arrivals {
         sessions.with(clientId, (session) => session?.release())
       },
       settle: ({ answer, clientId, token }) => {
-        directory.settled(clientId, token)
+        // The registry has to open the session before the next claim can take it away.
         answer?.({ _tag: "Granted", token, state: null })
+        directory.settled(clientId, token)
       }
     }
   }

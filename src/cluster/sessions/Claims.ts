@@ -17,9 +17,11 @@ export interface OpenClaim {
   readonly wanted: Wanted
   /** The mark of the user who may get the session. Null: any user may. */
   readonly mark: string | null
-  /** The member that was asked last. */
+  /** The member that was asked last. "": only the holder is asked. */
   member: string
   readonly deadline: number
+  /** When all peers are asked, because the member has not answered. Infinity: never. */
+  searchAt: number
   readonly done: (granted: Granted) => void
 }
 
@@ -29,9 +31,18 @@ export interface ClaimsOptions {
   readonly claimMillis: number
   readonly memberFor: (clientId: string) => string
   readonly ask: (request: number, member: string) => void
+  /** Sends the claim to all peers. The one that holds the client id answers it. */
+  readonly search: (request: number) => void
   /** Answers the claim on this node, at once. */
   readonly serveAlone: (request: number) => void
 }
+
+/** A member that does not answer for this long may be frozen, while the holder is well. In ms. */
+const patienceMillis = 500
+/** How long a claim waits that only the holder can answer, in ms. */
+const searchMillis = 300
+/** A search goes to all peers. Without a limit, searches would add to an overload that delays the answers. */
+const searchesPerTick = 20
 
 export class Claims {
   /** The number of claims that this node answered itself, because the member did not. */
@@ -41,6 +52,7 @@ export class Claims {
   /** The number of open claims of each client id. */
   private readonly counts = new Map<string, number>()
   private last = 0
+  private searchesLeft = searchesPerTick
 
   constructor(options: ClaimsOptions) {
     this.options = options
@@ -49,10 +61,26 @@ export class Claims {
   open(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
     const { ask, claimMillis, memberFor, now } = this.options
     const member = memberFor(clientId)
+    // The holder would not check the user.
+    const searchAt = mark === null ? now() + patienceMillis : Infinity
+    ask(this.add({ clientId, wanted, mark, member, deadline: now() + claimMillis, searchAt, done }), member)
+  }
+
+  /** Opens a claim that only the holder can answer. Returns false if there are too many searches. */
+  search(clientId: string, wanted: Wanted, done: (granted: Granted) => void): boolean {
+    const { now, search } = this.options
+    if (this.searchesLeft-- <= 0) return false
+    search(
+      this.add({ clientId, wanted, mark: null, member: "", deadline: now() + searchMillis, searchAt: Infinity, done })
+    )
+    return true
+  }
+
+  private add(claim: OpenClaim): number {
     const request = this.last = (this.last + 1) >>> 0
-    this.claims.set(request, { clientId, wanted, mark, member, deadline: now() + claimMillis, done })
-    this.counts.set(clientId, (this.counts.get(clientId) ?? 0) + 1)
-    ask(request, member)
+    this.claims.set(request, claim)
+    this.counts.set(claim.clientId, (this.counts.get(claim.clientId) ?? 0) + 1)
+    return request
   }
 
   has(clientId: string): boolean {
@@ -95,10 +123,13 @@ export class Claims {
   }
 
   tick(now: number): void {
-    // The claims are in the order of their deadlines.
-    for (const [request, { deadline }] of this.claims) {
-      if (now < deadline) return
-      this.options.serveAlone(request)
+    this.searchesLeft = searchesPerTick
+    for (const [request, claim] of this.claims) {
+      if (now >= claim.deadline) this.options.serveAlone(request)
+      else if (now >= claim.searchAt && this.searchesLeft-- > 0) {
+        claim.searchAt = now + 2 * patienceMillis
+        this.options.search(request)
+      }
     }
   }
 }

@@ -12,6 +12,7 @@ import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
 import type { DepartureAction, Move } from "./step.ts"
+import { isBridgeZone } from "../../config/bridgeNames.ts"
 
 interface Leaving extends Move {
   wanted: Wanted
@@ -231,7 +232,9 @@ export class Departures {
   private mayAwaitAbsent({ departure, peer, relaysUntil }: Leaving): boolean {
     const { bus, now } = this.options
     if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > mostRelays) return false
-    return departure?.head.received !== undefined && reconciles(bus.peers.get(peer))
+    // A copy of the session of a bridge would look like a second bridge.
+    return departure?.head.received !== undefined && !isBridgeZone(departure.head.row.zone ?? "") &&
+      reconciles(bus.peers.get(peer))
   }
 
   private awaitsOnlyAbsent({ unfenced }: Leaving): boolean {
@@ -299,7 +302,7 @@ export class Departures {
         this.checkFences(move)
       },
       sendLast: ({ clientId, departure, fenced, peer, sender }) => {
-        departure?.accepts(() => false)
+        departure?.seal()
         gaps?.leaves(clientId, fenced, peer)
         sender?.sendLate()
       },

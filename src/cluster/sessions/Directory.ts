@@ -3,11 +3,11 @@
 // table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of the
 // registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does not
 // answer, this node serves the client, and announces the session as soon as there is a link.
-import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
 import { Claims, type Granted } from "./Claims.ts"
-import { type Claim, type DirectoryOrders, DirectoryTable, type Wanted } from "./DirectoryTable.ts"
+import { type Claim, type DirectoryOrders, DirectoryTable, Wanted } from "./DirectoryTable.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
   type Question,
@@ -45,6 +45,10 @@ export interface DirectoryOptions {
   readonly moveMillis: number
   /** True if this node was started with addresses of other nodes. */
   readonly expectsPeers?: () => boolean
+  /** True if this node has a session that the client may resume. */
+  readonly hasSession?: (clientId: string) => boolean
+  /** This node answers a search. The responsible member may give another answer to the same claim. */
+  readonly onFound?: () => void
   /** This node has to give a session up. */
   readonly onYield: (order: Yield) => void
   /**
@@ -63,6 +67,7 @@ export interface DirectoryOptions {
 export class Directory implements BusPart, DirectoryOrders {
   readonly kinds = [
     FrameKind.Claim,
+    FrameKind.Search,
     FrameKind.ClaimAnswer,
     FrameKind.Yield,
     FrameKind.Announce,
@@ -126,6 +131,7 @@ export class Directory implements BusPart, DirectoryOrders {
       claimMillis: options.claimMillis,
       memberFor: (clientId) => this.memberFor(clientId),
       ask: (request, member) => this.askMember(request, member),
+      search: (request) => this.askAll(request),
       serveAlone: (request) => this.answerHere(request)
     })
   }
@@ -167,6 +173,31 @@ export class Directory implements BusPart, DirectoryOrders {
    */
   claim(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
     this.claims.open(clientId, wanted, mark, done)
+  }
+
+  /** Claims a session from its holder, which the responsible member does not know. Returns false if this is not possible now. */
+  search(clientId: string, done: (granted: Granted) => void): boolean {
+    return this.claims.search(clientId, Wanted.State, done)
+  }
+
+  private askAll(request: number): void {
+    const claim = this.claims.get(request)
+    if (claim === undefined) return
+    const { bus } = this.options
+    for (const peer of bus.peers.values()) {
+      if (peer.name !== claim.member && reconciles(peer)) {
+        bus.send(peer.name, FrameKind.Search, writeClaim({ ...claim, request }))
+      }
+    }
+  }
+
+  private onSearch(claim: Claim): void {
+    const { claimant, clientId, wanted } = claim
+    if (this.options.hasSession?.(clientId) !== true) return
+    this.options.onFound?.()
+    const token = this.options.clock.next()
+    this.answer(claim, token, this.self)
+    this.yielding({ clientId, token, to: claimant, wanted })
   }
 
   private askMember(request: number, member: string): void {
@@ -344,9 +375,14 @@ export class Directory implements BusPart, DirectoryOrders {
     switch (kind) {
       case FrameKind.Claim:
         return this.ask({ ...readClaim(body), claimant: peer.name })
+      case FrameKind.Search:
+        return this.onSearch({ ...readClaim(body), claimant: peer.name })
       case FrameKind.ClaimAnswer: {
         const { clientId, from, request, token } = readAnswer(body)
-        return this.answered(request, clientId, token, from)
+        this.answered(request, clientId, token, from)
+        // The responsible member does not know of an answer to a search.
+        if (token > 0 && peer.name !== this.memberFor(clientId)) this.announce(clientId)
+        return
       }
       case FrameKind.Question:
         return this.onQuestion(readQuestion(body))
@@ -438,7 +474,7 @@ export class Directory implements BusPart, DirectoryOrders {
   private answerHere(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
-    this.claims.unanswered++
+    if (claim.member !== "") this.claims.unanswered++
     const { clientId } = claim
     const token = this.options.clock.next()
     this.answered(request, clientId, token, "")

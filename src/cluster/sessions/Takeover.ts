@@ -3,7 +3,7 @@
 // (Departures.ts). A part of the cluster that runs in its turns. The registry sees it as RemoteSessions. Invariants:
 // every claim is answered, with the session if it arrives in time. A session leaves only when all of its parts have
 // arrived here.
-import type { Claimed, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
+import type { Claimed, ClaimRequest, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
@@ -22,6 +22,7 @@ import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import type { Move, MoveEvent, Phase } from "./step.ts"
 import { UnlistedSessions } from "./UnlistedSessions.ts"
 import { readSessionPart } from "./sessionFrames.ts"
+import type { Granted } from "./Claims.ts"
 
 /** Late messages are refused if their session has moved on from here. This is remembered for this many client ids. */
 const movedRemembered = 10_000
@@ -51,7 +52,7 @@ export interface TakeoverOptions {
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
-  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts">
+  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts" | "isSuperseded">
 }
 
 export class Takeover implements BusPart, RemoteSessions {
@@ -183,25 +184,39 @@ export class Takeover implements BusPart, RemoteSessions {
     return token
   }
 
-  claim(clientId: string, resume: boolean, mark: string | null, done: (claimed: Claimed) => void): void {
+  claim({ askedAt, clientId, mark, resume }: ClaimRequest, done: (claimed: Claimed) => void): void {
     const { reconciler } = this.options
-    const ask = () => {
-      const { unanswered } = this.directory
-      this.directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, ({ from, refused, token }) => {
-        if (this.directory.unanswered > unanswered) reconciler?.absences.trouble()
-        if (refused === true) return done({ _tag: "Refused" })
-        if (token === 0) return done({ _tag: "Superseded" })
-        this.arrivals.granted(clientId, token, from, (claimed) => {
-          done(claimed)
-          if (claimed._tag === "Granted" && claimed.state === null) this.post(() => this.departures.recall(clientId))
-        })
+    const { directory } = this
+    const { unanswered } = directory
+    const answered = (maySearch: boolean) => ({ from, refused, token }: Granted) => {
+      if (refused === true) return done({ _tag: "Refused" })
+      if (token === 0) return done({ _tag: "Superseded" })
+      if (maySearch && directory.unanswered > unanswered) reconciler?.absences.trouble()
+      this.arrivals.granted(clientId, token, from, (claimed) => {
+        if (claimed._tag !== "Granted" || claimed.state !== null) return done(claimed)
+        const searches = maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
+        if (searches && directory.search(clientId, answered(false))) return
+        done(claimed)
+        this.post(() => this.departures.recall(clientId))
       })
+    }
+    const ask = () => {
+      if (reconciler?.isSuperseded(clientId, askedAt) === true) done({ _tag: "Superseded" })
+      else directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, answered(true))
     }
     this.post(() => {
       if (this.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {
         reconciler?.consultation.afterwards(ask)
       } else ask()
     })
+  }
+
+  /** A claim has brought no session from the node `from`. In an unsettled cluster the directory may be out of date. */
+  private mayBeElsewhere(clientId: string, from: string): boolean {
+    const { bus, reconciler } = this.options
+    if (reconciler?.absences.isUnsettled !== true) return false
+    const { endedBefore, node, token } = reconciler.facts.get(clientId)
+    return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from))
   }
 
   installed({ from, row: { clientId } }: SessionState, token: number, batch: number): void {

@@ -15,11 +15,13 @@ import type { SessionDeparture, SessionHead } from "./RemoteSessions.ts"
 import type { SessionMove } from "./SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import type { Subscriber } from "../../router/Subscriber.ts"
+import { isShared } from "../subscriptions/isShared.ts"
 
 const pageSize = 128
 
 /** The session, as its departure sees it. */
-export interface DepartingSession {
+export interface DepartingSession extends Subscriber {
   readonly clientId: string
   readonly userName: string | null | undefined
   readonly expiresAt: number
@@ -51,7 +53,7 @@ export class Departure implements SessionDeparture {
   readonly head: SessionHead
   readonly session: number
   private readonly departing: DepartingSession
-  private readonly services: Pick<SessionServices, "journal" | "reads">
+  private readonly services: Pick<SessionServices, "journal" | "reads" | "router">
   /** For a durable session, the sequence of the last delivery that was read out. */
   private after = 0
   /** Deliveries up to this sequence are read out. */
@@ -60,8 +62,10 @@ export class Departure implements SessionDeparture {
   private last: Delivery | undefined
   private begun = false
   private over = false
+  /** Steps that wait until the session has left its shared groups. */
+  private afterSeal: Array<() => void> | null = null
 
-  constructor(session: DepartingSession, services: Pick<SessionServices, "journal" | "reads">) {
+  constructor(session: DepartingSession, services: Pick<SessionServices, "journal" | "reads" | "router">) {
     this.head = headOf(session)
     this.session = session.durable?.number ?? 0
     this.departing = session
@@ -100,9 +104,24 @@ export class Departure implements SessionDeparture {
     this.step(() => this.departing.outdate())
   }
 
+  seal(): void {
+    const { departing } = this
+    this.accepts(() => false)
+    const shared = departing.subscriptions?.topicFilters().filter(isShared) ?? []
+    if (this.over || shared.length === 0) return
+    this.afterSeal = []
+    this.services.router.unsubscribe(departing, shared, () => {
+      const steps = this.afterSeal ?? []
+      this.afterSeal = null
+      for (const run of steps) this.step(run)
+    })
+  }
+
   get hasUnread(): boolean {
     const { durable, outgoing } = this.departing
-    return durable === null ? outgoing.queue.toArray().at(-1) !== this.last : durable.lastSequence > this.after
+    return durable === null
+      ? outgoing.queue.size > 0 && outgoing.queue.toArray().at(-1) !== this.last
+      : durable.lastSequence > this.after
   }
 
   lingers(): void {
@@ -126,6 +145,7 @@ export class Departure implements SessionDeparture {
   }
 
   private step(run: () => void): void {
+    if (this.afterSeal !== null) return void this.afterSeal.push(run)
     this.departing.command({
       _tag: "Step",
       run: () => {

@@ -26,19 +26,32 @@ export interface WillCopy {
   readonly delayMillis: number
 }
 
+export interface WillOrigin {
+  /** The token of the will's connection. */
+  readonly token: number
+  /** True if that connection may have been on another node, because the will has waited for its delay there. */
+  readonly hasMoved: boolean
+}
+
 export interface Reconciler {
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
   /** True while this node may have missed facts. */
   readonly isConsulting: boolean
   readonly receipts: ReceiptKeepers
+  /** The token of a CONNECT that has just been read. After a pause of the process, it may be as old as the pause. */
+  arrivalToken(): number
+  /** True if a CONNECT with this token has waited so long that its client may have connected to another node. */
+  hasWaitedLong(token: number): boolean
+  /** True if the client has connected to another node after a CONNECT with this token. */
+  isSuperseded(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact
   /** Both record a fact for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void
-  /** Calls `publish` now or after the consultation, unless the will is outdated. `token` is that of its connection. */
-  passWill(will: Message, token: number, publish: () => void): void
+  /** Calls `publish` now or after the consultation, unless the will is outdated. */
+  passWill(will: Message, origin: WillOrigin, publish: () => void): void
   /** Identifies the message that the router is delivering. Undefined: it has no position, as with QoS 0. */
   readonly placeOf: (message: Message) => Place | undefined
 }

@@ -25,7 +25,7 @@ export interface SessionHead {
   /** The deliveries that it has taken from sessions that other nodes may still have. */
   readonly taken: ReadonlyArray<TakenRange>
   /**
-   * Exactly which messages it has got. This replaces the three estimates above. Sessions in memory, sessions of bridges
+   * Exactly which messages it has got. This replaces the three estimates above. Sessions in memory
    * and those from a node of protocol 1 do not have it.
    */
   readonly received?: ReceiptsState | undefined
@@ -57,6 +57,8 @@ export interface SessionDeparture {
    * "" is this node.
    */
   accepts(origin: (name: string) => boolean): void
+  /** The session takes no more messages, not even those of its shared groups. */
+  seal(): void
   /** The other node has all of the session, so it ends here. `done` gets the batch that has its end. */
   finish(done?: (batch: number) => void): void
   /**
@@ -64,6 +66,16 @@ export interface SessionDeparture {
    * has the session again.
    */
   abort(done: () => void): void
+}
+
+export interface ClaimRequest {
+  readonly clientId: string
+  /** True if the state is wanted. Otherwise the session only has to end where it is. */
+  readonly resume: boolean
+  /** Names the user who must own the session (userMark.ts). Null: any user. */
+  readonly mark: string | null
+  /** The token from the arrival of the CONNECT. */
+  readonly askedAt: number
 }
 
 export type Claimed =
@@ -87,11 +99,7 @@ export interface RemoteSessions {
    * node has.
    */
   attached(clientId: string): number
-  /**
-   * With `resume` the state is wanted; otherwise the session only has to end where it is. `mark` names the user who
-   * must own the session (userMark.ts). Null: any user.
-   */
-  claim(clientId: string, resume: boolean, mark: string | null, done: (claimed: Claimed) => void): void
+  claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
   /** The state that came with a claim is in a session. The store has it once this batch is committed. */
   installed(state: SessionState, token: number, batch: number): void
   /** The session is over on all nodes. */

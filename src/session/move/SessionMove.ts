@@ -51,6 +51,8 @@ export class SessionMove {
   private held: Set<string> | null = null
   /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
   isHolding = false
+  /** True if the session holds for another node, and not only for a merge on this one. */
+  awaitsNode = false
   /**
    * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
    * its new node. The origin "" is this node. Null: the session takes messages of all nodes. It may be set in any turn.
@@ -121,8 +123,8 @@ export class SessionMove {
 
   /** The session records its messages from now on, if it does not do so already. `state` has those that it has had. */
   keepReceipts(state?: ReceiptsState): void {
-    const { durable, isOfClient } = this.session
-    if (durable === null || !isOfClient) return
+    const { durable, isOfClient, keepsExchanges } = this.session
+    if (durable === null || !(isOfClient || keepsExchanges)) return
     const { cluster: { reconciler }, journal } = this.services
     if (reconciler === null) return
     reconciler.receipts.add(this)
@@ -143,6 +145,11 @@ export class SessionMove {
     this.receipts = null
   }
 
+  /** True if this session has taken that one in. Nothing is remembered of a session that is in no store. */
+  hasTaken({ node, session }: TakenFrom): boolean {
+    return session === 0 || this.takenRanges.some((range) => range.node === node && range.session === session)
+  }
+
   /** True if this session continues that one. */
   descendsFrom({ node, session }: TakenFrom): boolean {
     return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
@@ -161,7 +168,7 @@ export class SessionMove {
     this.note(taken, from, deliveries, true)
     const behind = this.services.router.remote.behind(seen)
     if (behind.length > 0 && this.receipts === null) this.seen = behind
-    this.isHolding = true
+    this.isHolding = this.awaitsNode = true
   }
 
   /** Takes what came to the other node after the client had left it. `done` gets the batch of the store that has it. */
@@ -187,7 +194,10 @@ export class SessionMove {
   merge(state: SessionState, done: (batch: number) => void): void {
     const { deliveries, from, isPartial, received, restored, subscriptions, taken } = state
     const { session } = this
-    if (!session.isFinished && !this.isLeaving) this.isHolding = true
+    if (!session.isFinished && !this.isLeaving) {
+      this.isHolding = true
+      if (from.node !== this.services.settings.node.name) this.awaitsNode = true
+    }
     if (this.defers(() => this.merge(state, done))) return
     if (!session.isFinished && !session.startedClean) {
       this.taken?.offered(from, restored)
@@ -242,7 +252,7 @@ export class SessionMove {
 
   /** The session takes the messages that it holds with it, even if others are still missing. */
   stopHolding(): void {
-    this.isHolding = false
+    this.isHolding = this.awaitsNode = false
     this.held = null
   }
 
@@ -334,7 +344,7 @@ export class SessionMove {
     descends: boolean
   ): void {
     const sequence = rows[rows.length - 1]?.sequence ?? 0
-    const isFrom = from.session > 0 && (sequence > 0 || descends)
+    const isFrom = from.session > 0
     if (known.length === 0 && !isFrom) return
     this.taken ??= new TakenDeliveries([])
     for (const one of known) this.taken.add(one, one.sequence, descends && one.descends)

@@ -26,9 +26,15 @@ export const mergeOnNode = ({ isCurrent, merge, newer, older }: MergeOnNode): vo
         whenCommitted(journal, batch, () => {
           // The newer session may have got its subscriptions only with the first page.
           const readsAgain = isFirst && departure.head.received !== undefined
-          if (readsAgain) departure.mark()
+          if (readsAgain) {
+            if (!isCurrent()) return departure.abort(() => {})
+            departure.seal()
+            departure.mark()
+          }
           if (more || readsAgain) return mergePage(departure, false)
-          inNewer(() => newer.move.release())
+          inNewer(() => {
+            if (!newer.move.awaitsNode) newer.move.release()
+          })
           departure.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => newer.move.forgetTaken(from))))
         }))
     })

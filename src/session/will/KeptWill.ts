@@ -20,14 +20,18 @@ export class KeptWill {
   /** Returns null if there is no will or no store. */
   static of(
     { journal, zone }: Pick<SessionServices, "journal" | "zone">,
-    { clientId, userName }: { readonly clientId: string; readonly userName: string | null | undefined },
+    { clientId, token, userName }: {
+      readonly clientId: string
+      readonly token: number
+      readonly userName: string | null | undefined
+    },
     lastWill: LastWill | null
   ): KeptWill | null {
     const will = journal.enabled ? lastWill?.row(clientId) ?? null : null
     if (will === null) return null
     const kept = new KeptWill(journal)
     const ends = { expiresAt: Infinity, expiryMillis: 0, connected: true }
-    journal.sessionLazily({ session: kept.session, clientId, will, zone, ...ends, ...userNameColumn(userName) })
+    journal.sessionLazily({ session: kept.session, clientId, will, zone, token, ...ends, ...userNameColumn(userName) })
     return kept
   }
 

@@ -38,7 +38,8 @@ export class LastWill {
   private readonly mountpoint: string
 
   /** In a cluster, the token of the will's connection. */
-  private readonly token: number
+  readonly token: number
+  hasMoved = false
 
   /**
    * `subject` is the client of the will, for the access rules. Undefined: only the client id is known. The topic
@@ -78,6 +79,7 @@ export class LastWill {
     )
     will.packet = row.packet
     will.dueAt = row.dueAt
+    will.hasMoved = row.dueAt < Infinity
     return will
   }
 
@@ -166,7 +168,7 @@ export class LastWill {
       })
     const { reconciler } = services.cluster
     if (reconciler === null) publish()
-    else reconciler.passWill(message, this.token, publish)
+    else reconciler.passWill(message, this, publish)
   }
 
   private published(

@@ -3,12 +3,12 @@
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
 import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
-import type { ClientFact, Reconciler, WillCopy } from "../../../session/move/Reconciler.ts"
+import type { ClientFact, Reconciler, WillCopy, WillOrigin } from "../../../session/move/Reconciler.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { LastWill } from "../../../session/will/LastWill.ts"
 import type { BusPart, Members } from "../../Bus.ts"
-import type { HybridClock } from "../../HybridClock.ts"
+import { type HybridClock, stampsIn } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { ClientFacts } from "./ClientFacts.ts"
@@ -28,6 +28,9 @@ export interface ClusterReconcilerOptions extends AbsencesOptions {
   readonly post: (task: () => void) => void
 }
 
+/** Without a failure, a take-over needs less than this, in ms. */
+const takeoverMillis = 250
+
 export class ClusterReconciler implements Reconciler, BusPart {
   readonly kinds = []
   /** The cluster has to run these, before the directory. */
@@ -39,6 +42,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly placeOf: Reconciler["placeOf"]
   private readonly options: ClusterReconcilerOptions
   private readonly copies: WillCopies
+  /** The lost node whose will is being published. */
+  private executesFor: string | undefined
 
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
@@ -63,7 +68,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const executor = new WillExecutor({
       ...options,
       absences,
-      publish: (clientId, will) => this.execute(clientId, will)
+      publish: (node, clientId, will) => this.execute(node, clientId, will)
     })
     this.parts = [absences, facts, this.consultation, this.copies, executor, this]
   }
@@ -88,6 +93,19 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return this.consultation.isOpen
   }
 
+  arrivalToken(): number {
+    return this.options.clock.next() - stampsIn(this.consultation.inputAgeMillis)
+  }
+
+  hasWaitedLong(token: number): boolean {
+    return this.options.clock.next() - token > stampsIn(takeoverMillis)
+  }
+
+  isSuperseded(clientId: string, token: number): boolean {
+    const fact = this.facts.get(clientId)
+    return fact.node !== this.options.bus.self.name && fact.token > token
+  }
+
   factOf(clientId: string): ClientFact {
     return this.facts.get(clientId)
   }
@@ -104,11 +122,12 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.copies.willChanged(clientId)
   }
 
-  passWill(will: Message, token: number, publish: () => void): void {
+  passWill(will: Message, { hasMoved, token }: WillOrigin, publish: () => void): void {
     const hasWaited = this.isConsulting
+    const node = hasMoved ? "" : this.executesFor ?? this.options.bus.self.name
     this.consultation.afterwards(() => {
       const { retained, services } = this.options
-      if (this.isOutdated(will, token, hasWaited)) return void services.counters.wills_outdated_total++
+      if (this.isOutdated(will, token, node, hasWaited)) return void services.counters.wills_outdated_total++
       if (this.isUnsettled) this.facts.record(will.publisher, { willsBefore: token + 1 })
       if (will.retain) retained()?.backdate(will, token)
       publish()
@@ -123,8 +142,9 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (!this.isUnsettled) this.receipts.endOld()
   }
 
-  private isOutdated(will: Message, token: number, hasWaited: boolean): boolean {
-    const { bus, members, retained, services: { retainer } } = this.options
+  /** `node` is where the connection of the will was. "": this is not known. */
+  private isOutdated(will: Message, token: number, node: string, hasWaited: boolean): boolean {
+    const { bus, retained, services: { retainer } } = this.options
     const fact = this.facts.get(will.publisher)
     // A take-over on this node publishes the former will at once, before the new connection can publish anything.
     if (fact.token > token && (hasWaited || fact.node !== bus.self.name)) return true
@@ -134,19 +154,26 @@ export class ClusterReconciler implements Reconciler, BusPart {
     // The client's own retained message is still in force. An executor may have missed it. Or it is from a later
     // connection on a node whose facts do not get here, because retained messages also travel by way of third nodes.
     const change = retained()?.stamps.get(will.topic)
-    if (change === undefined || change.stamp <= token || change.node === bus.self.name) return false
-    return this.absences.absent.has(change.node) && members.present.includes(change.node)
+    return change !== undefined && node !== "" && change.node !== node &&
+      change.stamp > token + stampsIn(takeoverMillis)
   }
 
   /** Publishes the will of a client whose node is lost. */
-  private execute(clientId: string, { by, packet, token }: WillCopy): void {
+  private execute(node: string, clientId: string, { by, isArmed, packet, token }: WillCopy): void {
     const { services } = this.options
     const fact = this.facts.get(clientId)
     if (fact.token > token || fact.willsBefore > token) return
     this.absences.trouble()
-    LastWill.restore({ packet, by, delaySeconds: 0, dueAt: 0 }, { clientId, token }, services)?.publish(
-      services,
-      clientId
+    const will = LastWill.restore(
+      { packet, by, delaySeconds: 0, dueAt: isArmed ? 0 : Infinity },
+      { clientId, token },
+      services
     )
+    this.executesFor = node
+    try {
+      will?.publish(services, clientId)
+    } finally {
+      this.executesFor = undefined
+    }
   }
 }

@@ -9,6 +9,9 @@ import type { ClientFacts } from "./ClientFacts.ts"
 const longestMillis = 3_000
 /** Without a tick for this long, the process was paused, and its clients may have gone to other nodes. In ms. */
 const pauseMillis = 1_500
+/** After a pause, the sockets are read within this time, in ms. */
+const rereadMillis = 200
+const tickMillis = 100
 
 export interface ConsultationOptions {
   readonly bus: Bus
@@ -26,6 +29,7 @@ export class Consultation implements BusPart {
   /** 0: there is no consultation. Infinity: its time runs from the next tick. */
   private endsAt = Infinity
   private tickedAt = Infinity
+  private pause = { from: 0, until: -Infinity }
   private readonly answered = new Set<string>()
   /** The rounds of the peers that wait for an answer. */
   private readonly questions = new Map<string, number>()
@@ -43,6 +47,13 @@ export class Consultation implements BusPart {
   /** After a pause, the links may be broken although they look intact. */
   get followsPause(): boolean {
     return this.isOpen && this.round > 0
+  }
+
+  /** How long the data that is read now may have waited in its socket, in ms. */
+  get inputAgeMillis(): number {
+    this.noticePause()
+    const now = this.options.now()
+    return now - this.pause.until < rereadMillis ? now - this.pause.from : 0
   }
 
   /** Calls `run` at once if there is no consultation. */
@@ -94,6 +105,8 @@ export class Consultation implements BusPart {
   private noticePause(): void {
     const { bus, now } = this.options
     if (now() - this.tickedAt < pauseMillis) return
+    // The process has run for up to one more tick.
+    this.pause = { from: this.tickedAt + tickMillis, until: now() }
     this.tickedAt = this.endsAt = Infinity
     this.round++
     this.answered.clear()

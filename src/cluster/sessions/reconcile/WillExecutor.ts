@@ -13,7 +13,7 @@ export interface WillExecutorOptions {
   readonly absences: Pick<Absences, "absent">
   readonly now: () => number
   /** The caller drops the will if the facts say that its client has connected again. */
-  readonly publish: (clientId: string, will: WillCopy) => void
+  readonly publish: (node: string, clientId: string, will: WillCopy) => void
 }
 
 interface KeptCopy {
@@ -104,7 +104,7 @@ export class WillExecutor implements BusPart {
       const will = readWill(Buffer.from(bytes, "latin1"))
       if (now < (will.isArmed ? receivedAt : estate.lostAt) + will.delayMillis + margin) continue
       estate.wills.delete(clientId)
-      this.options.publish(clientId, will)
+      this.options.publish(estate.peer.name, clientId, will)
     }
   }
 }

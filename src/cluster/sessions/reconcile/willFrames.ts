@@ -4,9 +4,12 @@ import type { WillCopy } from "../../../session/move/Reconciler.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import type { BodyWriter } from "../../BodyWriter.ts"
 
+/** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties lead to this. */
+const mostWillBytes = 128 * 1024
+
 export const writeWill = (to: BodyWriter, clientId: string, copy: WillCopy | undefined): void => {
   const start = to.text(clientId).uint32(0).length
-  if (copy === undefined) return
+  if (copy === undefined || copy.packet.length > mostWillBytes) return
   to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
     copy.packet
   )
