@@ -18,6 +18,8 @@ export class Run {
   readonly machines: ReadonlyArray<Machine>
   readonly publishers: ReadonlyArray<Client>
   readonly subscribers: ReadonlyArray<Client>
+  /** The members of one shared subscription. */
+  readonly members: ReadonlyArray<Client>
   /** They publish a retained "online", and have a retained will "offline". */
   readonly devices: ReadonlyArray<Client>
   /** They subscribe once, and later end their session with a clean start. */
@@ -40,10 +42,12 @@ export class Run {
     const clients = (role: string, length: number) =>
       Array.from({ length }, (_, index) => new Client(`${role}${index}`, network, names))
     this.publishers = clients("pub", 6)
-    this.subscribers = clients("sub", 7)
-    this.devices = clients("dev", 5)
+    this.subscribers = clients("sub", 6)
+    this.members = clients("mem", 2)
+    for (const member of this.members) member.topicFilter = "$share/group/data/pub0"
+    this.devices = clients("dev", 4)
     this.quitters = clients("quit", 2)
-    this.clients = [...this.publishers, ...this.subscribers, ...this.devices, ...this.quitters]
+    this.clients = [...this.publishers, ...this.subscribers, ...this.members, ...this.devices, ...this.quitters]
     for (const client of [...this.subscribers, ...this.quitters]) {
       client.topicFilter = `data/${world.pick(this.publishers).id}`
     }

@@ -4,7 +4,14 @@ import type { Client, Receipt, Sent, Visit } from "./Client.ts"
 import type { Run } from "./Run.ts"
 
 /** The first column of that table. */
-export const limits = ["new session", "older session", "moving publisher", "lost disk", "clock set"] as const
+export const limits = [
+  "new session",
+  "older session",
+  "interrupted move",
+  "moving publisher",
+  "lost disk",
+  "clock set"
+] as const
 type Limit = (typeof limits)[number]
 
 export interface Finding {
@@ -23,6 +30,7 @@ export const check = (run: Run): ReadonlyArray<Finding> => [
   ...run.unrest === undefined ? [] : [{ kind: "stuck", text: run.unrest } as const],
   ...[...run.publishers, ...run.subscribers].flatMap((client) => checkSession(run, client)),
   ...run.subscribers.flatMap((client) => checkMessages(run, client)),
+  ...checkGroup(run),
   ...run.quitters.flatMap((client) => checkEnd(run, client)),
   ...run.devices.flatMap((client) => checkStatus(run, client))
 ]
@@ -42,8 +50,12 @@ const isCutOff = ({ history }: Run, { visits }: Client, visit: Visit): boolean =
 const breaksOf = (run: Run, client: Client) => {
   const breaks: Array<{ visit: Visit; from: number; limit: Limit }> = []
   let from = Infinity
+  // A node may serve a CONNECT long after the client has given it up. Its session then replaces the client's own.
+  let doubtedUntil = 0
   for (const visit of client.visits) {
-    if (isCutOff(run, client, visit)) from = Math.min(from, visit.askedAt)
+    const isApart = isCutOff(run, client, visit)
+    if (isApart || visit.askedAt < doubtedUntil) from = Math.min(from, visit.askedAt)
+    if (isApart && visit.acceptedAt === Infinity) doubtedUntil = run.history.rests.find((at) => at > visit.askedAt) ?? 0
     if (visit.acceptedAt === Infinity) continue
     if (!visit.sessionPresent) breaks.push({ visit, from: Math.min(from, visit.askedAt), limit: "new session" })
     else if (from < Infinity) breaks.push({ visit, from, limit: "older session" })
@@ -51,6 +63,13 @@ const breaksOf = (run: Run, client: Client) => {
   }
   return breaks
 }
+
+/** True if the client took the message for a repetition, because another session had used its packet identifier. */
+const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
+  client.ignored.some((receipt) =>
+    receipt.payload === payload &&
+    breaksOf(run, client).some(({ from, limit }) => limit === "older session" && from <= receipt.at)
+  )
 
 const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
   accepted(client).flatMap((visit, index, all) => {
@@ -80,11 +99,8 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
         return "lost disk"
       }
     }
+    if (wasMistaken(run, client, sent.payload)) return "older session"
     for (const { from, limit, visit } of breaks) {
-      // The client takes another message for a repetition, because the other session has used its packet identifier.
-      if (
-        limit === "older session" && client.ignored.some(({ at, payload }) => payload === sent.payload && at >= from)
-      ) return limit
       if (limit !== "new session") continue
       const { subscribedAt } = client.visits.find((one) =>
         one.askedAt >= visit.askedAt && one.subscribedAt < Infinity
@@ -102,7 +118,15 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
     )
     if (broken !== undefined) return broken.limit
     const nodes = new Set([...earlier.visits, ...later.visits].map(({ node }) => node))
-    return nodes.size > 1 ? "moving publisher" : undefined
+    if (nodes.size > 1) return "moving publisher"
+    const since = history.rests.findLast((rest) => rest < earlier.at) ?? 0
+    const isInterrupted = client.visits.some(({ askedAt, node }, index, all) => {
+      const former = all[index - 1]?.node ?? node
+      if (former === node || askedAt < since || askedAt > at) return false
+      return history.wereApart(former, node, askedAt, at) ||
+        history.wereApart(former, earlier.visits[0].node, askedAt - catchUpMillis, at)
+    })
+    return isInterrupted ? "interrupted move" : undefined
   }
 
   for (const publisher of run.publishers) {
@@ -132,6 +156,21 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
     }
   }
   return findings
+}
+
+/** Some member of a shared group gets each message. */
+const checkGroup = (run: Run): ReadonlyArray<Finding> => {
+  const { history, members, publishers } = run
+  const received = new Set(members.flatMap((member) => member.received.map(({ payload }) => payload)))
+  return publishers[0].sent.flatMap(({ acknowledgedAt, payload }) => {
+    if (acknowledgedAt === Infinity || received.has(payload)) return []
+    const excuse = [...history.lost.values()].some((at) => acknowledgedAt > at - 5_000)
+      ? "lost disk"
+      : members.some((member) => wasMistaken(run, member, payload))
+      ? "older session"
+      : undefined
+    return [{ kind: "lost", text: `the shared group lacks ${payload}`, excuse }]
+  })
 }
 
 /** A session that its client has ended must not come back. */

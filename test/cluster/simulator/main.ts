@@ -53,6 +53,7 @@ while (played < seeds && !(SABOTAGE && failed > 0)) {
     history.count("seeds with a violation", kind)
   }
   if (violations.length > 0) failed++
+  if (played % 500 === 0 && played < seeds) console.log(`${played} seeds so far, ${failed} with a violation`)
   for (const { sent } of publishers) history.count("load", "messages published", sent.length)
   for (const { received } of subscribers) history.count("load", "messages received", received.length)
   for (const { visits } of run.clients) history.count("load", "connections", visits.length)
@@ -63,4 +64,7 @@ while (played < seeds && !(SABOTAGE && failed > 0)) {
 
 for (const key of [...totals.keys()].sort()) console.log(`${String(totals.get(key)).padStart(10)}  ${key}`)
 console.log(`${played} seeds, ${failed} with a violation, ${((realMillis() - began) / played).toFixed()} ms for each`)
-process.exit(failed > 0 ? 1 : 0)
+// The rarest step happens about once in 300 runs.
+const missed = played >= 3_000 && !FAULTS ? [...totals].filter(([, count]) => count === 0) : []
+for (const [key] of missed) console.log(`never happened: ${key}`)
+process.exit(failed + missed.length > 0 ? 1 : 0)

@@ -1,0 +1,131 @@
+// The limits and times of facts, receipts and copied wills, which the runs of the simulator are too small to reach.
+import { describe, expect, it } from "vitest"
+import { HybridClock } from "../../src/cluster/HybridClock.ts"
+import { ClientFacts } from "../../src/cluster/sessions/reconcile/ClientFacts.ts"
+import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
+import { WillExecutor } from "../../src/cluster/sessions/reconcile/WillExecutor.ts"
+import { Counters } from "../../src/metrics/Counters.ts"
+import { ReceiptKeepers } from "../../src/session/move/ReceiptKeepers.ts"
+import { Receipts } from "../../src/session/move/Receipts.ts"
+import { MemoryNetwork } from "./MemoryBus.ts"
+
+const busOf = (network: MemoryNetwork, name: string) => {
+  const bus = network.node(name)
+  Object.assign(bus.self, { version: 2 })
+  return bus
+}
+
+const journalOf = (rows: Map<string, Uint8Array>) => ({
+  putRecordLazily: (_, key, value) => rows.set(key, value),
+  deleteRecordLazily: (_, key) => rows.delete(key)
+})
+
+describe("ClientFacts", () => {
+  const nodeOf = (network: MemoryNetwork, name: string, mostFacts = 100_000) => {
+    const [bus, rows, counts] = [busOf(network, name), new Map(), new Counters()]
+    const clock = new HybridClock(() => network.now)
+    const quiet = { post: () => {}, onNews: () => {} }
+    const facts = new ClientFacts({
+      bus,
+      clock,
+      counts,
+      journal: journalOf(rows),
+      mostFacts,
+      rememberMillis: 60_000,
+      ...quiet
+    })
+    bus.add(facts)
+    return { facts, rows, counts }
+  }
+
+  it("reach a new peer in many frames after their author has died", () => {
+    const network = new MemoryNetwork({ delayMillis: 1 })
+    const [a, , c] = ["a", "b", "c"].map((name) => nodeOf(network, name))
+    network.connect("a", "b")
+    const clientIds = Array.from({ length: 12_000 }, (_, index) => `client-${index}`)
+    for (const clientId of clientIds) a.facts.record(clientId, { node: "a", token: 7 })
+    network.advance(300)
+    network.kill("a")
+    network.connect("b", "c")
+    network.advance(500)
+    expect(clientIds.filter((clientId) => c.facts.get(clientId).token !== 7)).toEqual([])
+  })
+
+  it("are limited in number and age, also in the store", () => {
+    const network = new MemoryNetwork({ delayMillis: 1 })
+    const { counts, facts, rows } = nodeOf(network, "a", 2)
+    for (const clientId of ["x", "y", "z"]) facts.record(clientId, { endedBefore: 5 })
+    network.advance(59_000)
+    expect([[...rows.keys()], counts.cluster_facts_dropped_total]).toEqual([["y", "z"], 1])
+    network.advance(2_000)
+    expect([rows.size, facts.get("z").endedBefore]).toEqual([0, 0])
+  })
+})
+
+describe("Receipts", () => {
+  it("forget the oldest messages at their limit, and leave nothing behind", () => {
+    const [rows, counts] = [new Map(), new Counters()]
+    const keepers = new ReceiptKeepers(() => 0, 2, counts)
+    const receipts = new Receipts({ before: [], blocks: [] }, 1, journalOf(rows), keepers)
+    const add = (sequence: number) => receipts.add({ node: "a", epoch: 1, sequence })
+    receipts.save()
+    expect([1, 255, 256, 1, 255, 512, 256].map(add)).toEqual([true, true, true, false, false, true, false])
+    expect([counts.cluster_receipts_dropped_total, add(1)]).toEqual([1, true])
+    receipts.end()
+    expect([rows.size, keepers.blocks]).toEqual([0, 0])
+  })
+})
+
+describe("the executor of a dead node", () => {
+  const afterDeath = (absent: Set<string>) => {
+    const network = new MemoryNetwork({ delayMillis: 1 })
+    const [a, b] = [busOf(network, "a"), busOf(network, "b")]
+    const will = { token: 1, packet: Buffer.from([0x30, 0xff]), by: "", isArmed: false, delayMillis: 0 }
+    const wills = new Map([["plain", will], ["delayed", { ...will, delayMillis: 60_000 }], ["cancelled", will]])
+    const copies = new WillCopies({
+      bus: a,
+      clientIds: () => wills.keys(),
+      willOf: (id) => wills.get(id),
+      post: () => {}
+    })
+    const published: Array<string> = []
+    const publish = (_, clientId, copy) => {
+      expect(copy).toEqual(wills.get(clientId))
+      published.push(clientId)
+    }
+    a.add(copies)
+    b.add(
+      new WillExecutor({
+        bus: b,
+        members: { status: () => "dead" },
+        absences: { absent },
+        now: () => network.now,
+        publish
+      })
+    )
+    network.connectAll()
+    network.advance(200)
+    wills.delete("cancelled")
+    copies.willChanged("cancelled")
+    network.advance(200)
+    network.kill("a")
+    return (millis: number) => {
+      network.advance(millis)
+      return published.splice(0)
+    }
+  }
+
+  it("publishes each will once, after the time to reconnect and after its delay", () => {
+    expect([9_000, 2_000, 48_000, 2_000, 60_000].map(afterDeath(new Set(["a"])))).toEqual([[], ["plain"], [], [
+      "delayed"
+    ], []])
+  })
+
+  it("waits while it sees less than half of the members", () => {
+    const absent = new Set(["a", "c"])
+    const after = afterDeath(absent)
+    expect(after(30_000)).toEqual([])
+    absent.delete("c")
+    expect(after(11_000)).toEqual(["plain"])
+  })
+})
