@@ -11,8 +11,10 @@ export const mostBranches = 200
 
 export const Branch = Schema.Struct({
   topic: Schema.String,
-  /** The names in the next level. There may be more if some are only retained, or on other nodes. */
+  /** The names in the next level. */
   children: Schema.Int,
+  /** False if there may be more of them: several nodes know some, or there are too many to compare. */
+  children_exact: Schema.Boolean,
   /** Of this topic and all below it, like `last_at`. */
   messages_per_second: Schema.Finite,
   last_at: Schema.NullOr(Schema.Finite),

@@ -184,7 +184,7 @@ export const texts = {
     noMatch: "No topic contains this text.",
     hint: "The broker counts messages while somebody looks. Retained topics are always listed.",
     rate: (rate: string) => `${rate}/s`,
-    more: (count: number) => `${numberText(count)} more. Use the search to find them.`,
+    more: (count: number) => `At least ${numberText(count)} more. Use the search to find them.`,
     leftOut: (count: number) =>
       `The topics of ${
         counted(count, "message")

@@ -65,7 +65,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
       username: hostile,
       password: hostile,
       will,
-      properties: { userProperties, sessionExpiryInterval: 3_600 }
+      properties: { userProperties, sessionExpiryInterval: 200_000 }
     }
     await broker.api("POST", "users", { name: hostile, password: hostile })
     await broker.api("POST", "rules", { rule: { effect: "deny", user: hostile, topics: [hostile] } })

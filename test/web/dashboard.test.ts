@@ -1,12 +1,14 @@
 // What the broker answers to the dashboard, without a browser: files, rights, limits, and the answers of two workers.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as net from "node:net"
 import * as path from "node:path"
 import { gzipSync } from "node:zlib"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { eventually } from "../support/eventually.ts"
-import { basic } from "../support/httpBroker.ts"
+import { basic, startHttpBroker } from "../support/httpBroker.ts"
+import { programAt } from "../support/serverProcess.ts"
 
 const settings = "http.max_streams = 1\n"
 
@@ -62,6 +64,8 @@ describe("the broker behind the dashboard", () => {
     const many = Array.from({ length: 300 }, (_, number) => message(`many/${number + 100}/v`))
     await broker.api("POST", "publish", [message("a/both"), message("a/live"), ...many])
     assert.deepStrictEqual(await topics("parent=a"), ["a/both", "a/kept", "a/live"])
+    const first = (await broker.api("GET", "topics/tree")).branches
+    assert.include(first.find(({ topic }) => topic === "a"), { children: 3, children_exact: true })
     assert.deepStrictEqual(await topics("parent="), ["/x"])
     const { branches, total } = await broker.api("GET", "topics/tree?parent=many")
     assert.deepStrictEqual([branches.length, total], [200, 300])
@@ -171,6 +175,38 @@ describe("the broker behind the dashboard", () => {
     for (const query of ["publish&topic=%23", "subscribe&topic=a%23", "publish&topic=a&address=x"]) {
       assert.strictEqual((await ask(`action=${query}`)).status, 400)
     }
+  })
+})
+
+it("a browser that opens http.path without a slash is sent to the page", async (context) => {
+  const { stop, url } = await startHttpBroker((all) => ({ ...all, http: { ...all.http, path: "/tools/mqtt" } }))
+  context.onTestFinished(stop)
+  const answer = await fetch(`${url}/tools/mqtt`, { headers: { accept: "text/html" } })
+  assert.strictEqual(answer.url, `${url}/tools/mqtt/`)
+  assert.include(await answer.text(), `src="dashboard/page.js"`)
+})
+
+it("names a certificate that expires, a faulty plugin, a bridge without its peer, and a reached limit", async (context) => {
+  context.skip(programAt("openssl") === undefined, "openssl not found")
+  const peer = net.createServer((socket) => socket.destroy())
+  await new Promise((resolve) => peer.listen(0, "127.0.0.1", resolve))
+  context.onTestFinished(() => void peer.close())
+  const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 20 -subj /CN=test -keyout -"
+  const pem = execFileSync("openssl", request.split(" "), { encoding: "utf8", stdio: "pipe" })
+  const [key, certificate] = pem.split(/(?=-----BEGIN CERTIFICATE)/)
+  const { api, connect, stop } = await startBroker(
+    `
+listeners.tcp.max_connections = 1
+listeners.tls = { address = "127.0.0.1", port = 0, certificate = "certificate", key = "key" }
+plugins = { directory = "plugins", on_failure = "pass" }
+bridges.cloud = { addresses = ["mqtt://127.0.0.1:${peer.address().port}"], topics = [{ filter = "up" }] }`,
+    { key, certificate, "plugins/broken.js": "export default 1" }
+  )
+  context.onTestFinished(stop)
+  const expected = "listeners.tcp.max_connections,cloud,broken,listeners.tls.certificate"
+  await eventually(expected, async () => {
+    await connect("").catch(() => {})
+    return (await api("GET", "attention")).concerns.map(({ subject }) => subject).join().startsWith(expected)
   })
 })
 

@@ -8,6 +8,7 @@ const combinedBranch = (one: Branch, other: Branch): Branch => {
   return {
     ...newer,
     children: Math.max(one.children, other.children),
+    children_exact: one.children + other.children === 0,
     messages_per_second: one.messages_per_second + other.messages_per_second,
     retained: one.retained || other.retained,
     preview: newer.preview ?? older.preview

@@ -82,15 +82,19 @@ export const adminTopicTree = (
     for (const place of places) {
       const last = lastAt(place, shortValueBytes)
       const at = Math.max(place.counted?.lastAt ?? 0, last?.at ?? 0)
+      const count = childCountOf(place)
+      const isInBoth = place.counted?.children !== undefined && (place.retained?.childCount ?? 0) > 0
+      const compares = isInBoth && count <= mostBranches
       rows.push({
         topic: place.topic ?? "",
-        children: childCountOf(place),
+        children: compares ? [...childrenOf(place)].filter(Boolean).length : count,
+        children_exact: compares || !isInBoth,
         messages_per_second: watch.rateOf(place.counted),
         last_at: at === 0 ? null : timeOf(at),
         retained: retainedAt(place) !== undefined,
         preview: withPayloads && last !== undefined ? previewOf(last) : null
       })
-      yield costOfRow
+      yield costOfRow + (compares ? 2 * count : 0)
     }
     return rows
   }

@@ -93,10 +93,10 @@ export const Clients = () => {
                 { title: c.client, sort: "client_id", cell: (row) => <ClientLink id={row.client_id} /> },
                 { title: c.user, kind: "minor", cell: (row) => <Name of={row.user_name ?? "–"} /> },
                 { title: c.address, kind: "minor", cell: (row) => row.peer },
-                subject === undefined && clients?.[0]?.node !== undefined &&
-                { title: c.node, kind: "minor", cell: (row) => row.node },
-                subject === undefined &&
-                { title: c.protocol, kind: "minor", cell: (row) => protocolText(row.protocol) },
+                clients?.[0]?.node !== undefined &&
+                { title: c.node, kind: "extra", cell: (row) => row.node },
+
+                { title: c.protocol, kind: "extra", cell: (row) => protocolText(row.protocol) },
                 { title: c.rate, kind: "number", sort: "rate", cell: (row) => row.messages_per_second ?? 0 },
                 { title: c.waiting, kind: "number", sort: "owed", cell: (row) => row.owed },
                 {

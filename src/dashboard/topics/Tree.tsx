@@ -143,7 +143,7 @@ const Item = (
       <div class="branch" onClick={choose}>
         <span class="arrow" />
         <span class="level">{name === "" ? <i>{t.emptyLevel}</i> : <Text of={name} most={60} />}</span>
-        {children > 0 && <span class="count">{numberText(children)}</span>}
+        {children > 0 && <span class="count">{numberText(children)}{!branch.children_exact && "+"}</span>}
         <code aria-hidden>{preview !== null && <Text of={preview.replace(/[\r\n]\s*/g, " ")} />}</code>
         {retained && <span class="count">{t.isRetained}</span>}
         <span class="rate quiet" aria-hidden>

@@ -14,8 +14,8 @@ export interface Column<Row> {
   readonly title: string
   /** Texts and numbers get their usual format. */
   readonly cell: (row: Row) => ComponentChildren
-  /** Narrow tables leave out "minor" columns. */
-  readonly kind?: "number" | "minor" | "number minor" | "actions"
+  /** Narrow tables leave out "minor" columns, and only wide ones have "extra" columns. */
+  readonly kind?: "number" | "minor" | "number minor" | "extra" | "actions"
   readonly sort?: string
 }
 

@@ -77,6 +77,8 @@ export const liveAnswers = ({ api, counters, settings }: LiveParts) => {
   }
 }
 
+const tooLong = JSON.stringify({ message: "The names in this list are too long for the page. Use the search." })
+
 type Send = (status: number, json: string) => Promise<void>
 
 const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSignal): Promise<void> => {
@@ -86,12 +88,11 @@ const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSig
     const response = await ask()
     const type = response.headers.get("content-type") ?? ""
     if (type.startsWith("text/event-stream") && response.body !== null) return passOn(response.body, send, signal)
-    const json = await response.text()
+    const text = await response.text()
     const took = performance.now() - begun
-    if (!type.includes("json") || json.length > longestAnswer) {
-      return send(406, JSON.stringify({ message: "This answer is too long for the page, or it is not JSON." }))
-    }
-    if (json !== sent) await send(response.status, sent = json)
+    if (!type.includes("json")) return send(406, JSON.stringify({ message: "This answer is not JSON." }))
+    const [status, json] = text.length > longestAnswer ? [406, tooLong] : [response.status, text]
+    if (json !== sent) await send(status, sent = json)
     const pause = Math.min(longestPause, Math.max(shortestPause, Math.min(took, tookBefore) * pauseFactor))
     tookBefore = took
     await sleep(pause, undefined, { ref: false })
