@@ -160,7 +160,7 @@ groups:
           description: emqttd ctl message-rules refused shows them. Retry or discard them.
 
       - alert: EmqttdRuleDropsResults
-        expr: increase(emqttd_message_rule_dropped_total[10m]) > 0
+        expr: increase(emqttd_message_rule_dropped_total{reason!="expired"}[10m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: message rule {{ $labels.rule }} has dropped {{ $value | humanize }} results"

@@ -71,12 +71,17 @@ export class MessageRulesApi extends HttpApiGroup.make("messageRules").add(
   HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedMessageRule, error: NotFound }).annotateMerge(
     about("Show a message rule", "Answers with the same fields as the list.")
   ),
-  HttpApiEndpoint.get("setAside", "/:name/set-aside", { ...name, success: SetAsideList, error: NotFound })
+  HttpApiEndpoint.get("setAside", "/:name/set-aside", {
+    ...name,
+    query: { skip: Schema.optional(Schema.FiniteFromString) },
+    success: SetAsideList,
+    error: NotFound
+  })
     .annotate(ShowsPayloads, true)
     .annotateMerge(
       about(
         "List the refused results of a rule",
-        "Answers with the results that the sink refuses for good, at most 1,000."
+        "Answers with the results that the sink refuses for good, at most 1,000 of each node. skip leaves out so many of the oldest on each node."
       )
     ),
   HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: SetAsideCount, error: NotFound })

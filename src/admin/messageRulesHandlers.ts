@@ -15,7 +15,8 @@ export const messageRulesHandlers = ({ messageRules: rules, name: node }: AdminN
       list: () => Effect.map(rules.list, (all) => ({ node, rules: all })),
       show: ({ params: { name } }) =>
         Effect.flatMap(rules.list, (all) => orMissing(name)(all.find((one) => one.name === name))),
-      setAside: ({ params: { name } }) => Effect.suspend(() => orMissing(name)(rules.setAside(name))),
+      setAside: ({ params: { name }, query: { skip = 0 } }) =>
+        Effect.suspend(() => orMissing(name)(rules.setAside(name, Math.max(0, skip)))),
       retry: ({ params: { name } }) =>
         rules.retry(name).pipe(Effect.flatMap(orMissing(name)), Effect.map((results) => ({ results }))),
       discard: ({ params: { name } }) =>

@@ -193,13 +193,7 @@ export class Broker {
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)
 
-      // 5. Bridges, message rules and plugins
-      const bridges = yield* startBridges(foundation, core, sys, clusteredNode)
-
-      for (const fault of yield* messageRules.apply(settings)) {
-        return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
-      }
-
+      // 5. Plugins, message rules and bridges. A bridge brings messages in at once, and these must pass the other two.
       const plugins = yield* preparePlugins(core, store)
       for (const fault of yield* plugins.apply(settings)) {
         // The messages of a plugin that cannot be loaded are unknown. So only "pass" can be kept without it.
@@ -208,6 +202,12 @@ export class Broker {
         }
         core.services.log.error("plugin not loaded", { fault })
       }
+
+      for (const fault of yield* messageRules.apply(settings)) {
+        return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
+      }
+
+      const bridges = yield* startBridges(foundation, core, sys, clusteredNode)
 
       // 6. Listeners
       const shutdown = { isAnnounced: false, hasBegun: false }

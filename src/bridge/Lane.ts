@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util"
 import { bridgeClientId } from "../config/bridgeNames.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { limitQueue } from "../consumer/limitQueue.ts"
 import type { ConsumerParts } from "../consumer/SessionClient.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 import { PacketType } from "../mqtt/Packet.ts"
@@ -146,6 +147,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   change(parts: LaneParts): void {
     this.parts = parts
     this.services = parts.services
+    limitQueue(parts)
     this.address = 0
     this.tried = 0
     this.ways = waysTo(parts.settings)

@@ -1,7 +1,8 @@
 // The settings of one zone: those of the node, except values that [zones.<name>] changes. Pure.
 import { bridgeZone, isBridgeZone } from "./bridgeNames.ts"
-import { ruleZone } from "./ruleNames.ts"
+import { isRuleZone, ruleZone } from "./ruleNames.ts"
 import { bridgeDefaults } from "./sections/bridges.ts"
+import { messageRuleDefaults } from "./sections/messageRules.ts"
 import type { Settings } from "./Settings.ts"
 
 /**
@@ -28,8 +29,8 @@ const bridgeSettings = (settings: Settings, zone: string): Settings => {
 
 /** The reader of a rule takes many results at a time, because a sink writes them in batches. */
 const ruleSettings = (settings: Settings, zone: string): Settings => {
-  const rule = settings.message_rules.find(({ name }) => ruleZone(name) === zone)
-  if (rule === undefined) return bridgeSettings(settings, zone)
+  if (!isRuleZone(zone)) return bridgeSettings(settings, zone)
+  const rule = settings.message_rules.find(({ name }) => ruleZone(name) === zone) ?? messageRuleDefaults
   const { queueBytes: maxBytes, queueMessages: capacity, whenFull } = rule
   return {
     ...settings,

@@ -1,6 +1,7 @@
 // Takes the results of a rule out of its session and hands them on. A result stays in the session until its `done` is
 // called, also over a restart of the broker. Invariant: at most `window` results are out at a time.
 import { outletFor } from "../connection/ConnectionServices.ts"
+import { limitQueue } from "../consumer/limitQueue.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { Delivery } from "../mqtt/Delivery.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
@@ -81,6 +82,7 @@ export class ResultReader extends SessionClient {
         reason: reasonName(reasonCode)
       })
     }
+    limitQueue(this.parts)
     this.accepting = true
     this.connectedAt = this.scheduler.now
     this.session?.wake()

@@ -52,6 +52,11 @@ export class RuleSession extends Session {
     for (const result of results) super.deliver(result, Route.of(this, events, undefined))
   }
 
+  protected override receive(): void {
+    super.receive()
+    if (this.inbox.messageCount === 0) this.lazyOutgoing?.leaveLongQueueOnDisk()
+  }
+
   /** Without this, a session in memory would end when another reader takes it over. That reader sets its expiry again. */
   outliveReader(): void {
     this.expiryMillis = Math.max(1, this.expiryMillis)

@@ -2,6 +2,7 @@
 // new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
 // names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
 import { isBridgeZone } from "../config/bridgeNames.ts"
+import { isRuleZone } from "../config/ruleNames.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -159,7 +160,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   keptOfClients(): ReadonlyArray<string> {
     const found: Array<string> = []
     for (const { clientId, connected, expiryMillis, services: { zone } } of this.byClientId.values()) {
-      if (connected && expiryMillis > 0 && !isBridgeZone(zone)) found.push(clientId)
+      if (connected && expiryMillis > 0 && !isBridgeZone(zone) && !isRuleZone(zone)) found.push(clientId)
     }
     return found
   }

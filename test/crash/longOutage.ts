@@ -7,10 +7,10 @@ import type { Publisher } from "./clients.ts"
 export const rounds = Number(process.env["CRASH_ROUNDS"] ?? 3)
 export const stored = Number(process.env["STORED"] ?? (rounds >= 30 ? 1_000_000 : 3_000))
 
-/**
- * The allowed growth of memory after the first quarter of the messages. Kept in memory, 750,000 messages need more than
- * 400 MB.
- */
+// vitest.config.ts turns the optimising compiler off for brokers that live for seconds. These live for minutes.
+if (stored >= 100_000) delete process.env["BUN_JSC_useDFGJIT"]
+
+/** The allowed growth of memory after the first quarter of the messages. A message in memory needs about 500 bytes. */
 export const mostGrowthMegabytes = 150
 
 /** The highest memory of a process so far. 0 on systems without /proc. */

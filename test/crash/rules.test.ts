@@ -21,7 +21,7 @@ import {
 } from "./longOutage.ts"
 
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
-const timeout = 120_000 + rounds * 30_000 + stored
+const timeout = 120_000 + rounds * 30_000 + stored * 3
 
 const settingsOf = (url: string): string => `
 [message_rules.r]
@@ -45,7 +45,7 @@ describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL
 
   /** Waits until the rule has written all messages. Their ids ensure that each QoS 2 message has one row. */
   const findings = async () => {
-    while (status().stored > 0) await delay(200)
+    for (let left = status().stored; left > 0; left = status().stored) await delay(200 + left / 50)
     const last = Number(database.query("SELECT max(at) FROM public.t"))
     const page = 50_000
     const payloads = Array.from(
@@ -63,7 +63,7 @@ describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL
       "DROP TABLE IF EXISTS public.t; CREATE TABLE public.t (at serial, id text PRIMARY KEY, payload text)"
     )
     broker = await RestartedBroker.start("emqttd", settingsOf(database.url("public")))
-    publishers = Array.from({ length: 10 }, (_, index) => new Publisher(`p${index}`, index < 8 ? 1 : 2))
+    publishers = Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2))
     await connect()
   })
   afterEach(async () => {

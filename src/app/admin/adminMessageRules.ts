@@ -29,11 +29,11 @@ export const adminMessageRules = ({ log, messageRules }: Parts): AdminMessageRul
         () => (messageRules.current?.list() ?? []).map(rowOf)
       )
     ),
-    setAside: (name) => {
+    setAside: (name, skip) => {
       const refused = messageRules.current?.setAsideOf(name)
       return refused === undefined ? undefined : {
         total: refused.length,
-        results: refused.slice(0, mostListed).map(({ at, reason, result }) => ({
+        results: refused.slice(skip, skip + mostListed).map(({ at, reason, result }) => ({
           id: result.id,
           at,
           reason,

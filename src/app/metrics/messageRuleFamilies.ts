@@ -3,6 +3,9 @@
 import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
 import { counter, type Family, gauge } from "../../metrics/Family.ts"
 
+/** Prometheus sees the first increase of a counter only if it was 0 before. */
+const noDrops = { queue_full: 0, mailbox_full: 0, expired: 0, too_large: 0, discarded: 0 }
+
 export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyArray<Family> => {
   if (rules.length === 0) return []
   const each = (value: (rule: RuleStatus) => number) => rules.map((rule) => [{ rule: rule.name }, value(rule)] as const)
@@ -24,7 +27,9 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
     counter(
       "message_rule_dropped_total",
       "Results that were dropped because of a limit, or that the operator has deleted.",
-      each(({ dropped }) => Object.values(dropped).reduce((sum, count) => sum + count, 0))
+      rules.flatMap(({ dropped, name: rule }) =>
+        Object.entries({ ...noDrops, ...dropped }).map(([reason, count]) => [{ rule, reason }, count] as const)
+      )
     ),
     gauge("message_rule_set_aside", "Results that the sink refuses for good.", each(({ setAside }) => setAside)),
     gauge("message_rule_stored", "Results that wait for the sink.", each(({ stored }) => stored)),

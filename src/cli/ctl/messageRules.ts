@@ -74,10 +74,21 @@ const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =
     ...(total > results.length ? [`and ${total - results.length} more`] : [])
   ]
 
+/** Each node answers with at most so many refused results. */
+const refusedPage = 1_000
+
 export const ruleRefused = (target: Target, name: string): Told =>
   Effect.gen(function* () {
-    const all = yield* gathered(target, (node) => node.messageRules.setAside({ params: { name } }))
-    yield* print(target, combinedSetAside(all), refusedLines)
+    const page = (skip: number) =>
+      Effect.map(
+        gathered(target, (node) => node.messageRules.setAside({ params: { name }, query: { skip } })),
+        combinedSetAside
+      )
+    const { results: [...results], total } = yield* page(0)
+    // An export has all of them.
+    const wanted = target.json ? total : 0
+    for (let skip = refusedPage; skip < wanted; skip += refusedPage) results.push(...(yield* page(skip)).results)
+    yield* print(target, { results, total }, refusedLines)
   })
 
 export const ruleRetry = (target: Target, name: string): Told =>

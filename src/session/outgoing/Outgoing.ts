@@ -23,6 +23,9 @@ import { PacketWriter } from "./PacketWriter.ts"
 import { type MemoryHolder, type QueuedMemory, sizeOf } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
+const longQueue = 50_000
+const longQueueBytes = 64 * 1024 * 1024
+
 export class Outgoing implements MemoryHolder {
   readonly queue: OutgoingQueue
   private readonly exchanges: Exchanges
@@ -324,14 +327,26 @@ export class Outgoing implements MemoryHolder {
   private relieveMemory(): void {
     this.mustGiveBack = false
     if (this.memory.isFull && this.durable !== null) {
-      const { backlog, connection, durable, inflight, queue, services, session } = this
-      const isConnected = connection !== null
-      this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, isConnected })
+      this.leaveOnDisk(this.durable)
       this.drops.leftOnDisk(this.backlog?.size ?? 0)
     }
     // The remaining messages are not stored.
     if (this.memory.isFull) this.shorten(this.queue.bytes / 2, 0, "queue.max_memory")
     this.memory.answered(this)
+  }
+
+  /** For bridges and message rules, whose queues may have millions of messages. Call it at the end of a turn. */
+  leaveLongQueueOnDisk(): void {
+    const { backlog, durable, queue: { bytes, qos0Size, size } } = this
+    if (durable === null || backlog !== null) return
+    const stored = size - qos0Size
+    if (stored > longQueue || (bytes > longQueueBytes && stored > qos0Size)) this.leaveOnDisk(durable)
+  }
+
+  private leaveOnDisk(durable: DurableState): void {
+    const { backlog, connection, inflight, queue, services, session } = this
+    const isConnected = connection !== null
+    this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, isConnected })
   }
 
   /** The session does not need its messages any more. */

@@ -26,9 +26,10 @@ export interface Delivery {
 const noItems: Array<Delivery | undefined> = []
 
 export class OutgoingQueue {
-  readonly capacity: number
-  readonly whenFull: WhenFull
-  readonly maxBytes: number
+  // A reload can change the limits of bridges and message rules.
+  capacity: number
+  whenFull: WhenFull
+  maxBytes: number
   /** Size in bytes of the packets that wait. */
   bytes = 0
   private readonly memory: QueuedMemory

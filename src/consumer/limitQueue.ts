@@ -1,0 +1,12 @@
+// A session keeps the settings with which it was made. This gives the session of a bridge or a message rule the limits
+// of a reload. Messages that wait already stay.
+import type { ConsumerParts } from "./SessionClient.ts"
+
+export const limitQueue = ({ clientId, services, sessions }: ConsumerParts): void => {
+  const queue = sessions.get(clientId)?.outgoing.queue
+  if (queue === undefined) return
+  const { capacity, maxBytes, whenFull } = services.settings.queue
+  queue.capacity = capacity
+  queue.maxBytes = maxBytes
+  queue.whenFull = whenFull
+}

@@ -1,0 +1,37 @@
+// A bridge through a long outage: no acknowledged message is missing, nothing of QoS 2 comes twice, and each publisher's
+// messages keep their order.
+import { describe, expect, it } from "vitest"
+import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
+import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
+import { check, nothing } from "../cluster/History.ts"
+import { Publisher, Subscriber } from "./clients.ts"
+import { mostGrowthMegabytes, peakMegabytes, storeAll, stored } from "./longOutage.ts"
+
+describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
+  it(`stores ${stored} messages in constant memory while its peer is away`, async () => {
+    const far = await RestartedBroker.start("emqttd", "[connection]\nreceive_maximum = 1000")
+    far.link.cut()
+    const mappings = [{ filter: "load/#", direction: "out" }] as const
+    const settings = bridgeSettings("emqttd", { name: "far", port: far.link.port, protocol: "5", mappings })
+    const near = await RestartedBroker.start("emqttd", settings)
+    const publishers = Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2))
+    const subscriber = new Subscriber("far")
+    try {
+      await subscriber.connect(far.port)
+      await subscriber.subscribe("load/#", 2)
+      for (const publisher of publishers) await publisher.connect(near.port)
+      const early = await storeAll(publishers, near.pid)
+      expect(subscriber.order).toHaveLength(0)
+      far.link.restore()
+      await subscriber.seen(publishers.flatMap(({ acknowledged }) => [...acknowledged]), 60_000)
+      expect(check(publishers, [{ name: "far", payloads: subscriber.order, grantedQoS: 2 }])).toEqual(nothing)
+      const peak = peakMegabytes(near.pid)
+      process.stdout.write(`bridge, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB\n`)
+      expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+    } finally {
+      for (const { client } of [...publishers, subscriber]) client?.drop()
+      await near.stop()
+      await far.stop()
+    }
+  })
+})
