@@ -27,12 +27,10 @@ export const startTakeover = (
     sessions,
     now,
     expectsPeers,
-    others: () => [
-      ...routes.others(),
-      ...[...membership.table.members.keys()].filter((name) =>
-        name !== membership.self && membership.status(name) === "dead"
-      )
-    ],
+    others: () =>
+      [...routes.others(), ...membership.table.members.keys()].filter((name) =>
+        name !== membership.self && membership.table.get(name)?.status !== "left"
+      ),
     retained: () => later.retained,
     placeOf: (message) => routes.placeOf(message),
     post: (task) => takeover.post(task)

@@ -114,6 +114,8 @@ export class Routes implements BusPart, MembersListener {
   private readonly numbers = new Map<string, number>()
   private readonly names: Array<string> = []
   private readonly changed = new Set<string>()
+  /** Peers that have left and still have a link. Their last frames make them known again, until the link is down. */
+  private readonly gone = new Set<string>()
   private readonly writer = new RowsWriter()
   private nextDigests = 0
   /** The number of complete sets that have arrived, for tests and status. */
@@ -217,6 +219,7 @@ export class Routes implements BusPart, MembersListener {
   }
 
   linkDown({ name }: Peer): void {
+    if (this.gone.delete(name)) return this.memberChanged(name, "left")
     const known = this.peers.get(name)
     if (known === undefined) return
     known.asked = 0
@@ -253,7 +256,9 @@ export class Routes implements BusPart, MembersListener {
    * has left the cluster or is forgotten.
    */
   memberChanged(name: string, status: MemberStatus | "forgotten"): void {
+    if (status === "alive") this.gone.delete(name)
     if (status !== "left" && status !== "forgotten") return
+    if (this.bus.peers.has(name)) this.gone.add(name)
     const peer = this.peers.get(name)
     if (peer === undefined) return
     if (this.keepsRemoved()) {

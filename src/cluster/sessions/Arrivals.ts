@@ -15,6 +15,11 @@ import type { ArrivalAction, Move } from "./step.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const fenceMillis = 1_000
+/**
+ * A complete session waits this long for the answer to a claim, in ms. The responsible member may hold that answer back
+ * until this very move has ended.
+ */
+const answerMillis = 500
 
 interface Arrival extends Move {
   session: number
@@ -22,6 +27,8 @@ interface Arrival extends Move {
   subscriptions: Array<SessionHead["subscriptions"][number]>
   deliveries: Array<StoredDelivery>
   isComplete: boolean
+  /** When the last part has arrived, in ms. */
+  completeAt: number
   /** True if this node had a session of the client already. */
   merges: boolean
   /** Null: no claim waits for the session. */
@@ -56,6 +63,8 @@ export class Arrivals {
   late = 0
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
+  /** The tokens of moves that have gone on while a claim for their client id was open. */
+  private readonly unanswered = new Map<string, number>()
 
   constructor(options: ArrivalsOptions) {
     this.options = options
@@ -78,6 +87,7 @@ export class Arrivals {
    * session.
    */
   granted(clientId: string, token: number, from: string, answer: (claimed: Claimed) => void): void {
+    if (this.unanswered.get(clientId) === token) return answer({ _tag: "Granted", token, state: null })
     // The session may arrive before the answer, because the answer comes from another node. Or the answer was lost when
     // a member died, and the new responsible member does not know the session.
     const unclaimed = this.moves.of(clientId).filter((move) => move.phase === "receiving" && move.answer === null)
@@ -112,6 +122,7 @@ export class Arrivals {
     for (const delivery of deliveries) move.deliveries.push(delivery)
     if (none) move.head = null
     move.isComplete = last
+    move.completeAt = this.options.now()
     this.checkComplete(move)
   }
 
@@ -135,6 +146,9 @@ export class Arrivals {
   }
 
   tick(now: number): void {
+    for (const clientId of this.unanswered.keys()) {
+      if (!this.options.directory.isClaiming(clientId)) this.unanswered.delete(clientId)
+    }
     for (const move of this.moves.all) {
       this.checkComplete(move)
       if (now >= move.deadline) this.moves.fire(move, "failed")
@@ -166,6 +180,7 @@ export class Arrivals {
       subscriptions: [],
       deliveries: [],
       isComplete: false,
+      completeAt: 0,
       merges: false,
       answer: null
     })
@@ -176,7 +191,10 @@ export class Arrivals {
     const { directory, hasEnded } = this.options
     const { answer, clientId, head, isComplete, phase } = move
     if (phase !== "receiving" || !isComplete) return
-    if (answer === null && directory.isClaiming(clientId) && move.token > directory.tokenOf(clientId)) return
+    if (answer === null && directory.isClaiming(clientId) && move.token > directory.tokenOf(clientId)) {
+      if (this.options.now() - move.completeAt < answerMillis) return
+      this.unanswered.set(clientId, move.token)
+    }
     this.moves.fire(
       move,
       head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : "complete"

@@ -95,6 +95,7 @@ export class Run {
       if (links.peers.size !== running.length - 1) return `${name} has ${links.peers.size} links`
       if (later.takeover.moving > 0) return `sessions are moving on ${name}`
       if (sessions.departingCount > 0) return `sessions are leaving ${name}`
+      if (this.history.lost.size === 0 && later.takeover.departures.relaying > 0) return `${name} still relays`
       for (const peer of links.peers.keys()) {
         if (routes.forwarder.owedTo(peer).messages > 0) return `${name} has messages for ${peer}`
       }

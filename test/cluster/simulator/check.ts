@@ -180,7 +180,13 @@ const checkEnd = (run: Run, client: Client): ReadonlyArray<Finding> => {
   const next = accepted(client).find(({ askedAt }) => askedAt > end.askedAt)
   const receipt = client.received.find(({ visit }) => visit.askedAt >= end.askedAt)
   if (receipt === undefined && (end.terms.isDurable || next?.sessionPresent !== true)) return []
-  const isOlder = breaksOf(run, client).some(({ from }) => from > end.askedAt)
+  // A node that was cut off may serve an abandoned CONNECT after the end, and so begin an empty session.
+  const isEmpty = receipt === undefined &&
+    client.visits.some(({ acceptedAt, askedAt, node }) =>
+      acceptedAt === Infinity && askedAt < end.askedAt &&
+      run.history.wereApart(node, "*", end.askedAt - catchUpMillis, end.acceptedAt)
+    )
+  const isOlder = isEmpty || breaksOf(run, client).some(({ from }) => from > end.askedAt)
   const text = `${client.id} got ${receipt?.payload ?? "session present 1"} after the end of its session`
   return [{ kind: "revived", text, excuse: isOlder ? "older session" : clockExcuse(run) }]
 }
