@@ -425,8 +425,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     // client has used since.
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
-    if (isLate && reconciler.isSuperseded(clientId, askedAt)) message.connection.post(superseded)
-    else this.open(message, isLate ? askedAt : claimed.token)
+    const token = isLate ? askedAt : claimed.token
+    // If this very claim has ended the other session, one of the two connections has to stay.
+    const fact = reconciler?.factOf(clientId)
+    const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
+    if (isAlive && reconciler?.isSuperseded(clientId, token) === true) message.connection.post(superseded)
+    else this.open(message, token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
   }

@@ -44,6 +44,8 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
   /** Asks the member to confirm as soon as it knows these routes of the other node. */
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
+  /** Tells the other node that the client has connected here after its claim. */
+  readonly tellNewer: (move: Move) => void
   /** The session stays here, if it has not ended. */
   readonly holdAgain: (clientId: string) => void
   /** The session has ended here. After `batch` it will not be sent again. */
@@ -257,6 +259,7 @@ export class Departures {
     const { absent, bus, detach, directory, gaps, holdAgain, now, onEnded, post } = this.options
     return {
       consider: (move) => this.consider(move),
+      tellNewer: this.options.tellNewer,
       sendNone: (move) => {
         bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body)
         // If this node has a newer session, the responsible member has to learn of it.

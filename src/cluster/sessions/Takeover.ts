@@ -115,6 +115,12 @@ export class Takeover implements BusPart, RemoteSessions {
       ...shared,
       absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
       isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId),
+      tellNewer: ({ clientId, peer }) => {
+        const session = sessions.get(clientId)
+        if (session?.connected !== true || !session.isOfClient) return
+        reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
+        reconciler?.facts.remind(peer, clientId)
+      },
       detach: (clientId, ends, reply) => sessions.yieldTo(clientId, ends, reply),
       ask: (member, { clientId, peer, token }, { epoch, version }) => {
         const body = this.body.reset().uint64(token).text(clientId).text(peer).uint64(epoch).uint64(version).written()

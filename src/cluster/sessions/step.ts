@@ -4,7 +4,7 @@
 
 const departure = [
   ["ordered", "blocked", "waiting", []],
-  ["ordered", "overruled", "done", ["sendNone", "report"]],
+  ["ordered", "overruled", "done", ["tellNewer", "sendNone", "report"]],
   ["ordered", "no link", "unreachable", ["setAside", "report"]],
   ["ordered", "ready", "detaching", ["detach"]],
   ["waiting", "ready", "ordered", ["consider"]],
