@@ -48,7 +48,7 @@ const isCutOff = ({ history }: Run, { visits }: Client, visit: Visit): boolean =
 
 /** The connections on which the client may have got another session than it had before. */
 const breaksOf = (run: Run, client: Client) => {
-  const breaks: Array<{ visit: Visit; from: number; limit: Limit }> = []
+  const breaks: Array<{ visit: Visit; from: number; limit: Limit; isFork?: boolean }> = []
   let from = Infinity
   // A node may serve a CONNECT long after the client has given it up. Its session then replaces the client's own.
   let doubtedUntil = 0
@@ -58,7 +58,7 @@ const breaksOf = (run: Run, client: Client) => {
     if (isApart && visit.acceptedAt === Infinity) doubtedUntil = run.history.rests.find((at) => at > visit.askedAt) ?? 0
     if (visit.acceptedAt === Infinity) continue
     if (!visit.sessionPresent) breaks.push({ visit, from: Math.min(from, visit.askedAt), limit: "new session" })
-    else if (from < Infinity) breaks.push({ visit, from, limit: "older session" })
+    else if (from < Infinity) breaks.push({ visit, from, limit: "older session", isFork: isApart })
     from = Infinity
   }
   return breaks
@@ -143,7 +143,13 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
       }
       for (let index = 1; sent.qos === 2 && index < all.length; index++) {
         const excuse = breakWithin(breaks, all[index - 1].at + 0.001, all[index].at) ??
-          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt)
+          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt) ??
+          // A node that has not noticed a cut yet resumes its session without receipts.
+          breakWithin(
+            breaks.filter((one) => one.isFork),
+            history.rests.findLast((rest) => rest < sent.at) ?? 0,
+            all[index].at
+          )
         findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
       }
       const before = latest.get(sent.qos)

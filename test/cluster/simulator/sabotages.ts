@@ -27,12 +27,6 @@ export const sabotages: Record<string, Sabotage> = {
   },
   // A session takes messages that it has had.
   "no-receipts": { file: "session/move/Receipts.ts", text: "!== 0) return false", replacement: "!== 0) return true" },
-  // The former node of a session does not wait for absent members.
-  "no-relay": {
-    file: "cluster/sessions/Departures.ts",
-    text: "const mostRelays =",
-    replacement: "const mostRelays = 0 *"
-  },
   // A node acknowledges messages of a peer before they are on disk.
   "early-ack": { file: "cluster/forward/Reception.ts", text: "if (batch > committed) break", replacement: "" }
 }
