@@ -38,6 +38,11 @@ export class TopicTable {
     return this.intern(buffer, start, end, slot)
   }
 
+  /** The name in each slot, for the topic tree. An empty slot has the text "". */
+  get cached(): ReadonlyArray<TopicName> {
+    return this.names
+  }
+
   /** For names that are text already: wills, $SYS, HTTP. Throws the same errors as `lookup`. */
   of(text: string): TopicName {
     if (!text.isWellFormed()) throw notUtf8()
@@ -65,7 +70,7 @@ export class TopicName {
   readonly levels: number
   /** True for "$SYS" and the topics below it. */
   readonly isSystem: boolean
-  /** The router caches its answer here. Only the router uses this field. */
+  /** The router caches its answer here. Only the router sets this field. */
   route: unknown
   /** The cluster caches here which peers match. Only the cluster uses this field. */
   remote: { readonly table: object | undefined } | undefined

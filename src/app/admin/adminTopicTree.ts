@@ -102,6 +102,7 @@ export const adminTopicTree = (
   return {
     branches: ({ parent, search = "" }, withPayloads) =>
       Effect.gen(function* () {
+        yield* inSlices(() => watch.addKnownNames())
         const place = find(parent)
         const { rows, total } = yield* inSlices(() =>
           makePage({ limit: mostBranches, search }, {

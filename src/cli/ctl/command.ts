@@ -17,6 +17,7 @@ import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { traceCommand } from "./traceCommand.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
+import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { keysCommand } from "./keysCommand.ts"
 import { bansCommand } from "./bansCommand.ts"
 import { publishCommand } from "./publishCommand.ts"
@@ -175,6 +176,8 @@ export const ctlCommand = <R>(
     ]),
     Command.withSubcommands([
       status,
+      loadCommand(target).pipe(Command.withExamples([{ command: "emqttd ctl load" }])),
+      attentionCommand(target).pipe(Command.withExamples([{ command: "emqttd ctl attention" }])),
       reload,
       tree,
       listeners,

@@ -5,6 +5,7 @@ import { Argument, Command, Flag } from "effect/cli"
 import { logLevels } from "../../config/Settings.ts"
 import type { ExitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"
+import { logShowCommand } from "./overviewCommands.ts"
 
 const support = Effect.promise(() => import("./support.ts"))
 
@@ -12,6 +13,7 @@ export const logCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
   Command.make("log").pipe(
     Command.withDescription("Show or change what the running node logs"),
     Command.withSubcommands([
+      logShowCommand(target),
       Command.make("level", {
         level: Argument.Literals("level", logLevels).pipe(
           Argument.withDescription("The least important level that is logged"),

@@ -7,6 +7,7 @@ import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"
 import { given, listFlags, numberFlag, sortFlag, textFlag } from "./listFlags.ts"
 import { namedArgument } from "./namedArgument.ts"
+import { topicTreeCommand } from "./overviewCommands.ts"
 
 const lists = Effect.promise(() => import("./lists.ts"))
 const questions = Effect.promise(() => import("./clientQuestions.ts"))
@@ -33,8 +34,8 @@ export const topicsCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => 
     )
 
   return Command.make("topics").pipe(
-    Command.withDescription("List topic filters, and find the subscribers of a topic"),
-    Command.withSubcommands([list, match])
+    Command.withDescription("List topics and topic filters, and find the subscribers of a topic"),
+    Command.withSubcommands([list, match, topicTreeCommand(target)])
   )
 }
 

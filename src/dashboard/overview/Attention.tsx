@@ -5,7 +5,7 @@ import { useLive } from "../state/live.ts"
 import { go, type PartName } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { curl } from "../widgets/Copy.tsx"
+import { ctl } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 
@@ -50,7 +50,7 @@ export const Attention = () => {
     </button>
   )
   return (
-    <Card title={t.title} count={concerns.length} command={curl("attention")} tools={more}>
+    <Card title={t.title} count={concerns.length} command={ctl("attention")} tools={more}>
       <ul class="concerns">
         {concerns.slice(0, showsAll ? undefined : shownAtFirst).map((concern, index) => (
           <li key={concern.kind === "certificate" ? index : `${concern.kind} ${concern.subject}`}>

@@ -5,7 +5,7 @@ import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { curl } from "../widgets/Copy.tsx"
+import { ctl } from "../widgets/Copy.tsx"
 import { Search } from "../widgets/Form.tsx"
 import { Badge, Fault } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
@@ -28,7 +28,7 @@ const LogList = ({ initial }: { readonly initial: string }) => {
     <Card
       title={texts.parts.log}
       count={lines?.length}
-      command={curl("log")}
+      command={ctl("log", "show")}
       tools={
         <button aria-pressed={held !== undefined} onClick={() => setHeld(held ? undefined : value)}>
           {texts.values.hold}

@@ -1,11 +1,11 @@
 // The topic tree and the retained messages, with the values of the open topic beside them.
 import { useState } from "preact/hooks"
-import { login, withQuery } from "../state/api.ts"
+import { login } from "../state/api.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card, Details } from "../widgets/Card.tsx"
-import { ctl, curl } from "../widgets/Copy.tsx"
+import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { Retained } from "./Retained.tsx"
 import { Tree } from "./Tree.tsx"
@@ -22,7 +22,9 @@ export const Topics = () => {
     <div class="split">
       <Card
         title={texts.parts.topics}
-        command={isTree ? curl(withQuery("topics/tree", { search })) : ctl("retained", "list", "--", filter || "#")}
+        command={isTree
+          ? ctl("topics", "tree", ...search ? [`--search=${search}`] : [])
+          : ctl("retained", "list", "--", filter || "#")}
         tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
       >
         {isTree

@@ -1,6 +1,7 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
 // Invariant: two minutes after the last request a message costs one comparison again. After an hour the memory is free.
 import type { ConnectionServices } from "../../../connection/ConnectionServices.ts"
+import type { Work } from "../../../otp/inSlices.ts"
 import type { Meter } from "./Meter.ts"
 import { Traffic } from "./Traffic.ts"
 
@@ -10,13 +11,17 @@ const keepMillis = 60 * 60_000
 /** A full tree starts anew at this age, so that topics of the past do not keep the present ones out. */
 const renewMillis = 10 * 60_000
 
-type Services = Pick<ConnectionServices, "publish" | "scheduler" | "wheel">
+/** The cost of adding a topic (otp/inSlices.ts). */
+const costOfName = 5
+
+type Services = Pick<ConnectionServices, "publish" | "scheduler" | "topics" | "wheel">
 
 export class TrafficWatch {
   private traffic: Traffic | undefined
   private madeAt = 0
   private askedAt = 0
   private countsSince = 0
+  private namedSince = -1
   private readonly services: Services
   private readonly maxBytes: () => number
 
@@ -44,6 +49,19 @@ export class TrafficWatch {
     this.traffic.maxBytes = this.maxBytes()
     this.traffic.settle()
     return this.traffic
+  }
+
+  /** Adds the topics that the router has seen while nothing was counted, as far as its cache has them. */
+  *addKnownNames(): Work<void> {
+    const traffic = this.look()
+    if (this.namedSince === this.countsSince) return
+    this.namedSince = this.countsSince
+    for (const { isSystem, route, text } of this.services.topics.cached) {
+      // The topic of a denied message has no route.
+      const isNew = route !== undefined && !isSystem && !traffic.topics.has(text)
+      if (isNew) traffic.add(text)
+      yield isNew ? costOfName : 1
+    }
   }
 
   rateOf(meter: Meter | undefined): number {
