@@ -8,7 +8,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { setTimeout as delay } from "node:timers/promises"
-import { freePort, projectRoot, type RunningBroker, scratchFolder, startEmqttd, startProcess } from "./brokers.ts"
+import { freePort, type RunningBroker, scratchFolder, startEmqttd, startProcess } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { faultKeys, type Keeping } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
@@ -242,11 +242,4 @@ const section = [
   ...lines
 ].join("\n")
 console.log(`\n${section}`)
-if (runs > 0 && stored >= 1_000_000) {
-  const page = path.join(projectRoot, "docs/benchmarks.md")
-  const mark = "<!-- written by make bench-bridge -->"
-  if (!fs.readFileSync(page, "utf8").includes(mark)) {
-    fs.appendFileSync(page, `\n## Bridges\n\n${mark}\n\n<!-- end -->\n`)
-  }
-  writeSection("benchmarks.md", "bench-bridge", section)
-}
+if (runs > 0 && stored >= 1_000_000) writeSection("benchmarks.md", "bench-bridge", section)

@@ -6,7 +6,7 @@
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { createSecureContext, type SecureContext } from "node:tls"
-import { pemBlocks } from "./pem.ts"
+import { pemBlocks, privateKeyIn } from "./pem.ts"
 import { revokedIn } from "./revocation.ts"
 
 /** PEM texts, not file names. */
@@ -52,10 +52,11 @@ export const checkedPair = Effect.fnUntraced(function* (name: string, { certific
   const chain = pemBlocks(certificate, "CERTIFICATE")
   if (chain.length === 0) return yield* new TlsInvalid({ message: `${name}: there is no PEM certificate in it` })
   for (const one of chain) yield* judged(name, () => new X509Certificate(one))
-  if (!/-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(key)) {
+  const block = privateKeyIn(key)
+  if (block === undefined) {
     return yield* new TlsInvalid({ message: `key of ${name}: there is no PEM private key in it` })
   }
-  const secret = yield* judged(`key of ${name}`, () => createPrivateKey(key))
+  const secret = yield* judged(`key of ${name}`, () => createPrivateKey(block))
   const fits = yield* judged(name, () => new X509Certificate(chain[0] ?? "").checkPrivateKey(secret))
   if (!fits) return yield* new TlsInvalid({ message: `${name} and its key do not belong together` })
 })

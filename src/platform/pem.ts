@@ -13,5 +13,11 @@ export const pemBlocks = (text: string, label: string): ReadonlyArray<string> =>
   return found
 }
 
+/** The private key of a text that may have certificates too. Deno reads only the first block of a key file. */
+export const privateKeyIn = (text: string): string | undefined => {
+  const label = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----/.exec(text)?.[1]
+  return label === undefined ? undefined : pemBlocks(text, label)[0] ?? text
+}
+
 /** The binary content of a block. */
 export const derOf = (block: string): Buffer => Buffer.from(block.replace(/-----[^-\n]+-----/g, ""), "base64")

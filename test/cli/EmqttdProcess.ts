@@ -43,10 +43,12 @@ export class EmqttdProcess {
     const run = program === undefined ? broker : sourceProgram(program)
     const limited = unprivileged && process.getuid?.() === 0 ? withoutCapabilities : []
     const [command = run.command, ...all] = [...within, ...limited, run.command, ...run.args, ...args]
+    // All brokers would want the default port of the HTTP API. Release 0.1.0 does not know this setting.
+    const withoutHttp = executable === undefined ? { EMQTTD_HTTP__ENABLED: "false" } : {}
     this.#child = spawn(command, all, {
       cwd: cwd ?? projectRoot,
       // Otherwise all brokers would compete for the default port of the HTTP API.
-      env: { ...Object.fromEntries(own), EMQTTD_HTTP__ENABLED: "false", ...environment },
+      env: { ...Object.fromEntries(own), ...withoutHttp, ...environment },
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"]
     })
     this.#child.stdin?.end(input)

@@ -1,5 +1,7 @@
 // What `dial` says about the TLS of a peer: each failure names the fault in words.
 import { assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { checkedPair } from "../../src/platform/TlsContext.ts"
 import { afterAll } from "vitest"
 import { dial, type PeerPlace, type SeenCertificate } from "../../src/platform/dial.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
@@ -114,6 +116,12 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     const silent = await servers.listen("mqtt")
     const late = await new Dialed(`mqtts://127.0.0.1:${silent.port}`, trusting(), 200).failed()
     assert.deepStrictEqual([late.step, late.code, late.reason], ["tls", "ETIMEDOUT", "the peer does not answer"])
+  })
+
+  it("accepts one file with the certificate and its key", () => {
+    const { certificate, key } = certificates().pair("client")
+    const both = certificate + key
+    assert.doesNotThrow(() => Effect.runSync(checkedPair("certificate", { certificate: both, key: both })))
   })
 
   it("says which of its own files is wrong, before it connects", async () => {
