@@ -47,7 +47,6 @@ export class EmqttdProcess {
     const withoutHttp = executable === undefined ? { EMQTTD_HTTP__ENABLED: "false" } : {}
     this.#child = spawn(command, all, {
       cwd: cwd ?? projectRoot,
-      // Otherwise all brokers would compete for the default port of the HTTP API.
       env: { ...Object.fromEntries(own), ...withoutHttp, ...environment },
       stdio: [input === undefined ? "ignore" : "pipe", "pipe", "pipe"]
     })

@@ -1,6 +1,7 @@
 // Failures and changes of a cluster of real processes under load, with the history checker. They take minutes, so only
 // `make test-cluster` runs them. RELEASED names the executable of release 0.1.0 for the upgrade.
 import { afterEach, assert, describe, it } from "@effect/vitest"
+import { connectAsync } from "mqtt"
 import { rmSync } from "node:fs"
 import { join } from "node:path"
 import { setTimeout as pause } from "node:timers/promises"
@@ -149,6 +150,42 @@ describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`,
     const owed = acknowledged().filter((payload) => !before.has(payload))
     assert.isAtLeast(owed.length, 400)
     await eventually("all have arrived", () => owed.every((one) => members.some(({ received }) => received.has(one))))
+  })
+
+  it("devices that have moved stay online when their node returns, and lost ones go offline without it", async () => {
+    await begin()
+    const connect = ({ port }: ClusterNode, options = {}) =>
+      connectAsync({ host: "127.0.0.1", port, protocolVersion: 5, reconnectPeriod: 0, ...options })
+        .then((client) => client.on("error", () => {}))
+    const online = async (clientId: string, node: ClusterNode) => {
+      const will = { topic: `status/${clientId}`, payload: "offline", qos: 1, retain: true }
+      const client = await connect(node, { clientId, will, clean: false, properties: { sessionExpiryInterval: 600 } })
+      await client.publishAsync(will.topic, "online", { qos: 1, retain: true })
+    }
+    const watch = async (node: ClusterNode) => {
+      const status = new Map<string, string>()
+      const client = await connect(node)
+      client.on("message", (topic, payload) => status.set(topic.slice("status/".length), String(payload)))
+      await client.subscribeAsync("status/#", { qos: 1 })
+      return status
+    }
+    const moved = Array.from({ length: 36 }, (_, index) => `device-${index}`)
+    const node = run.pick()
+    for (const clientId of ["lost", ...moved]) await online(clientId, node)
+    await run.progress(500)
+    await run.kill(node)
+    await Promise.all(moved.map((clientId) => online(clientId, run.pick())))
+    const seen = await watch(run.pick())
+    await eventually("the will of the lost device", () => seen.get("lost") === "offline")
+    const back = await run.start(node)
+    await eventually(
+      "only the session of the lost device is left",
+      async () => JSON.parse((await back.ctl("status", "--json")).stdout).sessions === 1
+    )
+    for (const status of [seen, await watch(back)]) {
+      await eventually("all have a status", () => status.size === 37 && status.get("lost") === "offline")
+      assert.deepStrictEqual(moved.filter((clientId) => status.get(clientId) !== "online"), [])
+    }
   })
 
   it.runIf(released !== undefined)("a rolling upgrade from release 0.1.0 (RELEASED=/path/to/emqttd)", async () => {
