@@ -20,7 +20,7 @@ SUITE ?=
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-bridge bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-bridge bench-overload profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -117,7 +117,7 @@ bench-startup: build ## how fast dist/emqttd starts and its memory, into docs/be
 bench-costs: $(READY) ## what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
 	@$(BUN) scripts/bench/costs.ts
 
-bench-rules: $(READY) ## what message rules cost (RUNS=5 SECS=3 POSTGRES=postgres://user@host/database)
+bench-rules: $(READY) ## what message rules cost (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/messageRules.ts
 
 bench-plugins: $(READY) ## what plugins cost in a thread and in process (RUNS=5 SECS=3)
@@ -125,6 +125,12 @@ bench-plugins: $(READY) ## what plugins cost in a thread and in process (RUNS=5 
 
 bench-cluster: $(READY) ## take-over between nodes and the joining of a large one (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
+
+bench-failures: $(READY) ## how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
+	@$(BUN) scripts/bench/failures.ts
+
+bench-connections: build ## 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
+	@$(BUN) scripts/bench/connections.ts
 
 bench-bridge: $(READY) ## bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
 	@$(BUN) scripts/bench/bridge.ts

@@ -2,7 +2,7 @@
 // of filter. docs/cluster.md has the figures. Run it with: bun scripts/bench/routeMemory.ts. Each figure comes from a
 // new process, so that earlier ones do not affect its memory.
 import { spawnSync } from "node:child_process"
-import { OwnRoutes } from "../../src/cluster/routes/OwnRoutes.ts"
+import { AnnouncedFilters } from "../../src/cluster/routes/AnnouncedFilters.ts"
 import { RemoteTable } from "../../src/cluster/routes/RemoteTable.ts"
 import { RowsWriter } from "../../src/cluster/routes/routeFrames.ts"
 
@@ -25,7 +25,7 @@ const measure = (what: string, kind: string, count: number): string => {
   const before = memory()
   const began = performance.now()
   const table = new RemoteTable()
-  const own = new OwnRoutes(1)
+  const own = new AnnouncedFilters(1)
   for (let n = 0; n < count; n++) {
     if (what === "peer") table.set(0, nameOf(n), state)
     else own.set(nameOf(n), state)

@@ -7,7 +7,7 @@
 import type { SharedStrategy } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
-import { FilterRoutes } from "./FilterRoutes.ts"
+import { FilterSubscribers } from "./FilterSubscribers.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { groupsOf, type Leaf, mergedRoutes, searched } from "./mergedRoutes.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
@@ -121,7 +121,7 @@ export class RouteTable {
   *sharedGroups(): IterableIterator<SharedGroup> {
     for (const filter of this.trie.filters()) {
       const leaf = this.trie.get(filter)
-      if (leaf instanceof FilterRoutes) yield* leaf.groups
+      if (leaf instanceof FilterSubscribers) yield* leaf.groups
     }
   }
 
@@ -169,7 +169,7 @@ export class RouteTable {
     const parsed = parseSharedFilter(topicFilter)
     if (parsed?.group === undefined) return undefined
     const leaf = (parsed.local ? this.localTrie : this.trie).get(parsed.filter)
-    return leaf instanceof FilterRoutes ? leaf.group(parsed.group) : undefined
+    return leaf instanceof FilterSubscribers ? leaf.group(parsed.group) : undefined
   }
 
   /** Called when another table replaces this one. Invalidates all its answers. */
@@ -193,7 +193,7 @@ export class RouteTable {
         if (!local) this.remote.changed(filter)
         return true
       }
-      const several = new FilterRoutes()
+      const several = new FilterSubscribers()
       several.add(leaf)
       several.add(route)
       trie.set(filter, several)
@@ -222,11 +222,11 @@ export class RouteTable {
     subscription: Subscription
   ): boolean {
     const { filter, local } = subscription
-    let several: FilterRoutes
-    if (leaf instanceof FilterRoutes) {
+    let several: FilterSubscribers
+    if (leaf instanceof FilterSubscribers) {
       several = leaf
     } else {
-      several = new FilterRoutes()
+      several = new FilterSubscribers()
       if (leaf !== undefined) several.add(leaf)
       trie.set(filter, several)
     }
@@ -254,8 +254,8 @@ export class RouteTable {
     const leaf = trie.get(filter)
     if (leaf === undefined) return false
     if (parsed?.group !== undefined) {
-      const group = leaf instanceof FilterRoutes ? leaf.group(parsed.group) : undefined
-      if (!(leaf instanceof FilterRoutes) || group === undefined || !group.leave(subscriber)) return false
+      const group = leaf instanceof FilterSubscribers ? leaf.group(parsed.group) : undefined
+      if (!(leaf instanceof FilterSubscribers) || group === undefined || !group.leave(subscriber)) return false
       this.sharedSubscriptions--
       this.count(filter, -1)
       if (!local) this.remote.groupChanged(group)

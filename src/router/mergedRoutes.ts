@@ -1,13 +1,13 @@
 // Makes the answer for a topic that several filters match: one route for each subscriber, and all shared groups. Used
 // by the RouteTable. The cost is linear in the number of routes and groups, even if one client has thousands of
 // overlapping filters.
-import type { FilterRoutes } from "./FilterRoutes.ts"
+import type { FilterSubscribers } from "./FilterSubscribers.ts"
 import { noGroups, noRoutes } from "./Matches.ts"
 import { Route, type Subscriber } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
 /** The subscribers of one filter. Most filters have one subscriber and no group. Then this is only the route. */
-export type Leaf = Route | FilterRoutes
+export type Leaf = Route | FilterSubscribers
 
 /** Up to this many routes are searched one by one for a subscriber. */
 export const searched = 16
@@ -26,7 +26,7 @@ export const groupsOf = (found: ReadonlyArray<Leaf>): ReadonlyArray<SharedGroup>
  * other filters are merged into a copy of it. If the others have none, the base itself is returned.
  */
 export const mergedRoutes = (found: ReadonlyArray<Leaf>): ReadonlyArray<Route> => {
-  let base: FilterRoutes | undefined
+  let base: FilterSubscribers | undefined
   for (const leaf of found) {
     if (!(leaf instanceof Route) && leaf.size > (base?.size ?? 0)) base = leaf
   }

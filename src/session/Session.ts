@@ -473,7 +473,9 @@ export class Session extends Actor
       return
     }
     for (const subscription of replays) {
-      this.outgoing.replay(this.retained(subscription.filter), Route.of(this, subscription, undefined))
+      const cursor = this.retained(subscription.filter)
+      // A session that has nothing to send needs no `Outgoing`.
+      if (!cursor.done) this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
     }
     this.awaitsSuback = true
   }

@@ -1,11 +1,11 @@
 // The routes of all nodes over a network in memory: whatever is lost, each node ends with an equal copy of each node's set.
 import { assert, describe, it } from "@effect/vitest"
 import { type BusPart, FrameKind } from "../../src/cluster/Bus.ts"
-import { ExactRoutes, FilterHash } from "../../src/cluster/routes/ExactRoutes.ts"
-import { logLength } from "../../src/cluster/routes/OwnRoutes.ts"
+import { FilterHash, TopicHashTable } from "../../src/cluster/routes/TopicHashTable.ts"
+import { logLength } from "../../src/cluster/routes/AnnouncedFilters.ts"
 import { RemoteTable } from "../../src/cluster/routes/RemoteTable.ts"
 import { connectedOf, groupState, membersOf } from "../../src/cluster/routes/routeKey.ts"
-import { Routes } from "../../src/cluster/routes/Routes.ts"
+import { RouteExchange } from "../../src/cluster/routes/RouteExchange.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { MemoryNetwork, type MemoryNode } from "./MemoryBus.ts"
 
@@ -28,12 +28,12 @@ interface Node {
   readonly name: string
   readonly bus: MemoryNode
   readonly filters: Filters
-  readonly routes: Routes
+  readonly routes: RouteExchange
 }
 
 const started = (network: MemoryNetwork, name: string, epoch: number, filters = new Filters()): Node => {
   const bus = network.node(name, epoch)
-  const routes = new Routes({ bus, own: filters })
+  const routes = new RouteExchange({ bus, own: filters })
   bus.add(routes)
   routes.touchAll()
   routes.flush()
@@ -87,7 +87,7 @@ const expectEqual = (nodes: ReadonlyArray<Node>, label: string): void => {
   }
 }
 
-describe("Routes", () => {
+describe("RouteExchange", () => {
   it("converges after links that break, congest and stall, and nodes that restart (60 runs of 3 to 6 nodes)", () => {
     for (let seed = 1; seed <= 60; seed++) {
       const random = randomOf(seed)
@@ -233,7 +233,11 @@ describe("Routes", () => {
     for (const key of ["x/+", "y"]) set(a, key, 2)
     const told: Array<string> = []
     const bus = network.node("b", 1)
-    const routes = new Routes({ bus, own: new Filters(), onDurable: (name, owed) => told.push(`${name} ${owed}`) })
+    const routes = new RouteExchange({
+      bus,
+      own: new Filters(),
+      onDurable: (name, owed) => told.push(`${name} ${owed}`)
+    })
     bus.add(routes)
     routes.expect("a")
     const node = routes.numberOf("a")
@@ -267,11 +271,11 @@ describe("Routes", () => {
   })
 })
 
-describe("ExactRoutes", () => {
+describe("TopicHashTable", () => {
   it("against a map: set, delete, marks and sweeps (200 runs)", () => {
     for (let seed = 1; seed <= 200; seed++) {
       const random = randomOf(seed)
-      const table = new ExactRoutes()
+      const table = new TopicHashTable()
       const hash = new FilterHash()
       const model = new Map<string, { readonly state: number; readonly marked: boolean }>()
       for (let step = 0; step < 400; step++) {

@@ -1,8 +1,8 @@
 // Reads the files that `[cluster]` names, the secret and the certificates for TLS between nodes, and the local secret
 // in the data directory. A reload takes all the named files or, if one has a fault, none.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodePem } from "../../config/decodeText.ts"
+import { decodePem, decodeText } from "../../config/decodeText.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import type { ClientTls } from "../../platform/connect.ts"
@@ -27,9 +27,9 @@ const reasonOf = (error: unknown): string => {
   return reasons.get(code) ?? message
 }
 
-const read = (setting: string, file: string): Effect.Effect<string, ClusterFailed> =>
+const read = (setting: string, file: string): Effect.Effect<Buffer, ClusterFailed> =>
   Effect.try({
-    try: () => readFileSync(file, "utf8"),
+    try: () => readFileSync(file),
     catch: (error) => failed(setting, `${file}: ${reasonOf(error)}`)
   })
 
@@ -42,7 +42,9 @@ export const readSecrets = (
 ): Effect.Effect<ReadonlyArray<string>, ClusterFailed> =>
   secretFile === ""
     ? Effect.succeed(secret === "" ? [] : [secret])
-    : Effect.flatMap(read("secret_file", secretFile), (text) => {
+    : Effect.flatMap(read("secret_file", secretFile), (bytes) => {
+      // A secret may also be random bytes that are no text.
+      const text = Result.getOrElse(decodeText(bytes), () => bytes.toString())
       const fault = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
       const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
       const others = more.filter((line) => line !== "")
@@ -55,10 +57,7 @@ export const readSecrets = (
     })
 
 const readPem = Effect.fnUntraced(function* (setting: string, file: string): Effect.fn.Return<string, ClusterFailed> {
-  const bytes = yield* Effect.try({
-    try: () => readFileSync(file),
-    catch: (error) => failed(setting, `${file}: ${reasonOf(error)}`)
-  })
+  const bytes = yield* read(setting, file)
   return yield* Effect.mapError(
     Effect.fromResult(decodePem(bytes)),
     ({ line, message }) => failed(setting, `${file}:${line}: ${message}`)

@@ -27,7 +27,7 @@ import { SessionGaps } from "../forward/SessionGaps.ts"
 import type { RemoteGroup } from "./RemoteGroup.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
-import { type OwnFilters, Routes } from "./Routes.ts"
+import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
 import { setPlace } from "../../store/messagePlace.ts"
 
@@ -93,7 +93,7 @@ const countedAtMost = 4_096
 
 export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly kinds = []
-  readonly routes: Routes
+  readonly routes: RouteExchange
   readonly forwarder: Forwarder
   readonly filler: GapFiller
   readonly gaps: SessionGaps
@@ -127,7 +127,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const table = new RemoteTable(topicCache === undefined ? {} : { topicCache })
     table.onGroup = (group, there) => this.remoteGroup(group, there)
     this.startedAt = options.now()
-    this.routes = new Routes({
+    this.routes = new RouteExchange({
       bus,
       own: this,
       table,

@@ -1,11 +1,11 @@
-// The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by Routes and read on
+// The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by RouteExchange and read on
 // the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
 // tries. Invariant: a cached answer is what `match` would compute now.
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { isWildcard, TopicTrie } from "../../router/TopicTrie.ts"
-import { ExactRoutes, FilterHash } from "./ExactRoutes.ts"
+import { FilterHash, TopicHashTable } from "./TopicHashTable.ts"
 import { RemoteGroup } from "./RemoteGroup.ts"
 import { groupOf, isGroupKey } from "./routeKey.ts"
 
@@ -61,7 +61,7 @@ const formerly = 1 << 23
 const mostSets = 4_096
 
 export class RemoteTable {
-  private readonly exact = new ExactRoutes()
+  private readonly exact = new TopicHashTable()
   private readonly hash: FilterHash
   private readonly wildcards = new TopicTrie<WildcardRoute>()
   private readonly groupsByFilter = new TopicTrie<GroupsOfFilter>()

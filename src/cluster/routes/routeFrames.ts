@@ -1,4 +1,4 @@
-// The bodies of the frames of Routes.ts: the rows of a set, its version and its digest. Big-endian. Plain code.
+// The bodies of the frames of RouteExchange.ts: the rows of a set, its version and its digest. Big-endian. Plain code.
 // Received bodies are checked, although each peer has proved that it knows the secret. Invariant: a body with rows is
 // at most about `frameBytes` long.
 import { Buffer } from "node:buffer"

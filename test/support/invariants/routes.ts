@@ -26,7 +26,7 @@ export const checkTrie = (trie): void => {
   same(trie.size, values, "the number of filters")
 }
 
-/** For FilterRoutes and SharedGroup. */
+/** For FilterSubscribers and SharedGroup. */
 const checkMembers = ({ positions, routes }): void => {
   rule(new Set(routes.map((route) => route.subscriber)).size === routes.length, "a list has each subscriber once")
   if (positions === undefined) return

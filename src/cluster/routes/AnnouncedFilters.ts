@@ -1,5 +1,5 @@
 // The routes of this node as it has sent them to its peers, and a log of the latest changes. Plain code, owned by
-// Routes. Invariant: the digest matches the rows, and the log has the keys of the latest changes without a gap.
+// RouteExchange. Invariant: the digest matches the rows, and the log has the keys of the latest changes without a gap.
 import { Digest } from "./routeKey.ts"
 
 /**
@@ -8,7 +8,7 @@ import { Digest } from "./routeKey.ts"
  */
 export const logLength = 16_384
 
-export class OwnRoutes {
+export class AnnouncedFilters {
   /** Each start of the node has a greater epoch. */
   readonly epoch: number
   /** The number of changes so far. */

@@ -6,7 +6,7 @@
 import { Buffer } from "node:buffer"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
-import { OwnRoutes } from "./OwnRoutes.ts"
+import { AnnouncedFilters } from "./AnnouncedFilters.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {
   FrameMalformed,
@@ -98,12 +98,12 @@ interface Transfer {
 /** How many frames of a complete set are sent in one turn. */
 const framesAtATime = 8
 
-export class Routes implements BusPart, MembersListener {
+export class RouteExchange implements BusPart, MembersListener {
   readonly kinds = [FrameKind.RoutesDelta, FrameKind.RoutesDigest, FrameKind.RoutesRequest, FrameKind.RoutesWhole]
   readonly table: RemoteTable
   private readonly bus: Bus
   private readonly filters: OwnFilters
-  private readonly own: OwnRoutes
+  private readonly own: AnnouncedFilters
   private readonly digestMillis: number
   private readonly onDurable: (name: string, hasDurable: boolean) => void
   private readonly onCurrent: (name: string) => void
@@ -124,7 +124,7 @@ export class Routes implements BusPart, MembersListener {
   constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, own, table }: RoutesOptions) {
     this.bus = bus
     this.filters = own
-    this.own = new OwnRoutes(bus.self.epoch)
+    this.own = new AnnouncedFilters(bus.self.epoch)
     this.table = table ?? new RemoteTable()
     this.digestMillis = digestMillis ?? 10_000
     this.onDurable = onDurable ?? (() => {})

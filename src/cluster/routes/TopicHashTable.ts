@@ -104,7 +104,7 @@ class Shard {
   }
 }
 
-export class ExactRoutes {
+export class TopicHashTable {
   private readonly shards: Array<Shard | undefined> = new Array<Shard | undefined>(shardCount).fill(undefined)
   private rows = 0
 

@@ -9,7 +9,7 @@ import type { SharedGroup } from "./SharedGroup.ts"
 /** Up to this many subscribers are searched one by one. With more there is an index. */
 const searched = 8
 
-export class FilterRoutes {
+export class FilterSubscribers {
   private list: Array<Route> = []
   private positions: Map<Subscriber, number> | undefined
   private handedOut = false
