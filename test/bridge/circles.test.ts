@@ -4,6 +4,7 @@
 // messages came the other way before. test/bridge/loops.test.ts has more shapes, without trouble.
 import { setTimeout as delay } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
+import { eventually } from "../support/eventually.ts"
 import { BridgeTraffic } from "./support/BridgeTraffic.ts"
 import { type BridgeOptions, bridgeSettings } from "./support/bridgeSettings.ts"
 import { Link } from "./support/Link.ts"
@@ -54,6 +55,11 @@ describe("several ways between brokers", () => {
     }
     const [, second] = brokers
     try {
+      // A bridge that subscribes under load begins in the middle of the stream, and can overtake the other way.
+      await eventually(
+        "all bridges are connected",
+        () => brokers.every(({ log }, index) => log.split("bridge connected").length > bridges[index].length)
+      )
       await traffic.begin()
       traffic.publish()
       await delay(300)
