@@ -10,6 +10,7 @@ import { publishPropertiesOf } from "../mqtt/propertyList.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
 import type { OutletSocket } from "../session/outgoing/Outlet.ts"
 import { type Envelope, opened } from "./Envelope.ts"
+import { RuleSession } from "./RuleSession.ts"
 
 /** A result that has left its session for the sink. */
 export interface Taken {
@@ -35,11 +36,7 @@ class PacketSocket implements OutletSocket {
   readonly bufferedBytes = 0
   private readonly reader = new FrameReader(noMaximumPacketSize)
   acknowledge: (packetIdentifier: number) => void = () => {}
-  private readonly take: ReaderParts["take"]
-
-  constructor(take: ReaderParts["take"]) {
-    this.take = take
-  }
+  take: ReaderParts["take"] = () => {}
 
   write(buffer: Buffer, start: number, end: number): boolean {
     const taken: Array<Taken> = []
@@ -60,11 +57,17 @@ class PacketSocket implements OutletSocket {
 export class ResultReader extends SessionClient {
   readonly peer = "a sink"
   private readonly reader: ReaderParts
+  /** Results that wait for a batch of the store, oldest first. */
+  private readonly held: Array<{ readonly batch: number; readonly taken: ReadonlyArray<Taken> }> = []
 
   constructor(parts: ReaderParts) {
-    const socket = new PacketSocket(parts.take)
+    const socket = new PacketSocket()
     super("rule reader", outletFor(socket, parts.services), parts)
     socket.acknowledge = (packetIdentifier) => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
+    socket.take = (taken) => {
+      this.held.push({ batch: this.session instanceof RuleSession ? this.session.qos2Batch : 0, taken })
+      this.handOn()
+    }
     this.reader = parts
     this.receiveMaximum = parts.window
     this.openSession()
@@ -72,6 +75,17 @@ export class ResultReader extends SessionClient {
 
   protected receive(): void {
     this.takeEvents()
+    if (!this.ended) this.handOn()
+  }
+
+  /** While the store fails, results do not wait for it, because writing them may be what frees a full disk. */
+  private handOn(): void {
+    const { journal } = this.services
+    for (let next = this.held[0]; next !== undefined; next = this.held[0]) {
+      if (next.batch > journal.committed && journal.failing === null) return journal.wait(this)
+      this.held.shift()
+      this.reader.take(next.taken)
+    }
   }
 
   protected ready(refused: ReadonlyArray<RefusedFilter>): void {

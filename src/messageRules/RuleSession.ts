@@ -33,6 +33,11 @@ const events: Subscription = {
 
 export class RuleSession extends Session {
   readonly ruleName: string
+  /**
+   * The batch that stores the results of the last QoS 2 message. If a crash comes before it, the publisher sends the
+   * message again, and its results get new ids. So the sink must not have them earlier.
+   */
+  qos2Batch = 0
   private readonly resultsOf: ResultsOf
 
   constructor(clientId: string, services: SessionServices, owner: SessionOwner, resultsOf: ResultsOf) {
@@ -44,7 +49,10 @@ export class RuleSession extends Session {
   override deliver(message: Message, route: Route): void {
     // A message of another node comes here if a client of this node wants it. That node has run the rule already.
     if (this.services.router.remote.origin !== null) return
-    for (const result of this.resultsOf(this, message)) super.deliver(result, route)
+    for (const result of this.resultsOf(this, message)) {
+      super.deliver(result, route)
+      if (message.qos === 2 && this.durable !== null) this.qos2Batch = this.services.journal.barrier()
+    }
   }
 
   /** Takes results that do not come through the router: those of events, and those that are tried again. */
