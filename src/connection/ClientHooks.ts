@@ -5,9 +5,9 @@ import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import type { Refusal } from "./Refusal.ts"
 
 export interface ClientHooks {
-  /** Calls `done` once, at once or later. Null: no plugin wants to know. */
+  /** Calls `done` once, at once or later. Null: no plugin has this hook. */
   connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => void) | null
-  /** `done` gets the positions of the subscriptions that are refused. Null: no plugin wants to know. */
+  /** `done` gets the positions of the subscriptions that are refused. Null: no plugin has this hook. */
   subscribing:
     | ((
       client: Subject,

@@ -38,11 +38,11 @@ import type { Refusal } from "./Refusal.ts"
 import { RuleAsking } from "./RuleAsking.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
 
-/** Packets handled in one turn of one connection at most, so that a busy client leaves others their turn. */
+/** Limit of packets that one connection handles in one turn, so that a busy client does not delay the others. */
 const framesPerTurn = 512
 /** The cost of a small packet, for `Scheduler.spend`. The router adds the cost of matching and delivering. */
 const stepsPerFrame = 8
-/** A client that does not take its last bytes is cut off after this time, ms. */
+/** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
 const noSubject = nobodyKnown("")
@@ -91,7 +91,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private pings = 0
   private drained = false
   private socketGone = false
-  /** Bytes of a packet whose end has not come yet. */
+  /** Number of bytes received of an incomplete packet. */
   private begunBytes = 0
   /** CONNECT asked for a session that ends with this connection (section 3.14.2.2.2). */
   private endsWithSession = false
@@ -212,7 +212,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       if (!(error instanceof ProtocolError)) throw error
       return this.onProtocolError(error)
     }
-    // All that the client sent before it closed its socket is handled first. A DISCONNECT may be among it.
+    // The connection first handles all packets that arrived before the socket closed. One of them may be a DISCONNECT.
     if (this.socketGone && !this.busy && isAllRead) return this.finish()
     if (this.idle.hasFired) this.onDeadline()
   }
@@ -273,7 +273,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return isSent ? this.aliases?.topicOf(alias) : this.incoming?.topicOf(alias)
   }
 
-  /** Throws ProtocolError if the begun packets of all clients together take too much memory. */
+  /** Throws ProtocolError if the incomplete packets of all clients together take too much memory. */
   private keepBegun(bytes: number): void {
     if (bytes === this.begunBytes) return
     const { memory } = this.services

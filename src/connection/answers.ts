@@ -55,7 +55,7 @@ export const acceptance = (
 export const refusalConnack = (
   version: ProtocolVersion,
   { reason, reasonCode, told }: Refusal,
-  /** With these reason codes the client may be told another server. */
+  /** With these reason codes, the broker may redirect the client to another server. */
   settings?: Settings
 ): Connack => ({
   version,

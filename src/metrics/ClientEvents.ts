@@ -40,7 +40,7 @@ export interface EventFacts {
 
 export interface RecordedEvent {
   readonly facts: EventFacts
-  /** Times of the broker's clock. Equal events that follow each other become one, which happened first at `at`. */
+  /** Times of the broker's clock. Equal events that follow each other are merged; `at` is the time of the first. */
   readonly at: number
   until: number
   times: number
@@ -68,7 +68,7 @@ const comparedEvents = 3
 const textBytes = ({ by, peer, reason, topic }: EventFacts): number =>
   2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0))
 
-/** Only events that may come in floods become one. */
+/** Only events that can occur in floods are merged. */
 const isSame = (one: EventFacts, other: EventFacts): boolean =>
   one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
   one.event !== "connected" && one.event !== "disconnected"
@@ -209,8 +209,8 @@ export class ClientEvents {
   }
 
   /**
-   * Adds to the last event about dropped messages, which the caller keeps between calls, or records one. So a flood of
-   * dropped messages costs next to nothing.
+   * Adds to the last event about dropped messages, or records a new one. The caller keeps this event between calls, so
+   * a flood of dropped messages costs very little.
    */
   dropped(
     last: RecordedEvent | undefined,

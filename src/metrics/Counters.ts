@@ -136,7 +136,7 @@ export class Counters {
   traces_dropped_total = 0
   /** Repeated QoS 2 PUBLISH packets, which were not published again. */
   messages_duplicate_total = 0
-  /** Messages that came back over a bridge, or came a second time. They are acknowledged and go to nobody again. */
+  /** Messages that came back over a bridge, or came a second time. They are acknowledged but not delivered again. */
   messages_bridged_repeated_total = 0
 
   /** Dropped because of queue.capacity, queue.max_bytes or queue.max_memory. */

@@ -2,7 +2,7 @@
 // if there is one. Without such a rule this costs one comparison. Invariant: a follower never throws and never waits.
 import type { Message } from "../mqtt/Message.ts"
 
-/** What is known about a client when it connects or disconnects. */
+/** The facts about a client that connects or disconnects. */
 export interface FollowedClientFacts {
   readonly clientId: string
   readonly userName: string | undefined

@@ -19,8 +19,8 @@ export interface Family {
   /** One sentence. */
   readonly help: string
   /**
-   * What the workers of a node do with their values: add them up ("sum"), give the same ("same"), or show one for each
-   * worker with the label `worker` ("each").
+   * How the values of a node's workers are combined: add them up ("sum"), show their common value ("same"), or show one
+   * for each worker with the label `worker` ("each").
    */
   readonly across: "sum" | "same" | "each"
   readonly samples: ReadonlyArray<Sample>

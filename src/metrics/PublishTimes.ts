@@ -1,10 +1,10 @@
 // Measures how long messages take through the broker: from the arrival of a PUBLISH to the last write to its
 // subscribers, and to its PUBACK or PUBREC. It measures samples, not every message: reading the clock for each message
 // would cost more than counting it. At most one message every 10 ms is measured, so the cost does not grow with the
-// load, and a quiet broker still measures nearly every message. One of 64 messages or turns would be thousands of
-// samples a second on a busy broker, and hardly one an hour on a quiet one.
-// The times begin when the runtime hands over the received bytes. Time in which the event loop was busy before that is
-// in the histogram of the event loop delay.
+// load, and a quiet broker still measures nearly every message. Measuring every 64th message or turn would give
+// thousands of samples a second on a busy broker, and hardly one an hour on a quiet one. The times begin when the
+// runtime hands over the received bytes. Time in which the event loop was busy before that is in the histogram of the
+// event loop delay.
 import type { Message } from "../mqtt/Message.ts"
 import { Histogram } from "./Histogram.ts"
 
@@ -30,7 +30,7 @@ export class PublishTimes {
   readonly acknowledged = new Histogram()
   /** Null unless a collector of OpenTelemetry gets traces. */
   tracer: PublishTracer | null = null
-  /** Time of the scheduler from which on the next sample may begin. */
+  /** The earliest time for the next sample, by the scheduler's clock. */
   dueAt = 0
   /** When the first bytes of this round arrived, if a PUBLISH among them is to be measured; 0 = none is. */
   arrivedAt = 0

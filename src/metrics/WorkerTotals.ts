@@ -1,4 +1,4 @@
-// Adds up the metrics of a node's workers. A counter must never go down, because Prometheus takes that for a restart
+// Adds up the metrics of a node's workers. A counter must never go down, because Prometheus treats that as a restart
 // and counts the whole value again. So this class remembers what each worker has counted: when a worker restarts, its
 // former counts stay in the sum, and while it does not answer, its last ones do.
 // Invariant: no sum of counters goes down while the first worker runs.
@@ -11,7 +11,7 @@ interface Seen {
   startedAt: number
   /** The last counters and histograms of the running process. */
   last: Families
-  /** What its former processes have counted. */
+  /** The counts of the worker's former processes. */
   former: Families
 }
 

@@ -3,7 +3,7 @@
 import type { Family, Sample } from "./Family.ts"
 
 export interface WorkerFamilies {
-  /** From 1 on. */
+  /** The first worker has number 1. */
   readonly worker: number
   readonly families: ReadonlyArray<Family>
 }

@@ -5,7 +5,7 @@ import type { Counters } from "./Counters.ts"
 import type { Family, Labels, Sample } from "./Family.ts"
 import type { Histogram } from "./Histogram.ts"
 
-/** The group of a counter name becomes the values of these labels, in this order. */
+/** The captured parts of a counter's name become the values of these labels, in this order. */
 const labelled: ReadonlyArray<
   readonly [pattern: RegExp, family: string, labels: ReadonlyArray<string>, help: string]
 > = [

@@ -185,8 +185,8 @@ export class Message implements Frame, PublishBytes {
   }
 
   /**
-   * Returns the same message as a packet for a bridge gets it: under this topic, and with its mark. Like `withTopic`,
-   * the result must neither be published nor stored.
+   * Returns the message for a bridge, with this topic and its mark. Like `withTopic`, the result must neither be
+   * published nor stored.
    */
   forBridge(topicName: TopicName): Message {
     const { buffer, end, expiresAt, mark, payloadLength, publisher, receivedAt, start } = this

@@ -15,7 +15,7 @@ import {
  * changes a few of them.
  */
 
-// A PUBLISH with one of these cannot be copied as received.
+// A PUBLISH with one of these flags cannot be copied as received.
 const needsMore = Shape.Version5 | Shape.TopicAlias | Shape.Expiry | Shape.OtherTopic | Shape.Marked
 
 /**

@@ -11,7 +11,7 @@ export class RunningTask {
   private readonly numbers = new Map<object, number>()
   private last: object | undefined
 
-  /** Tasks of one class mostly follow each other, so this is one comparison. */
+  /** Consecutive tasks mostly have the same class, so this usually costs one comparison. */
   set({ constructor }: object): void {
     if (constructor === this.last) return
     this.last = constructor

@@ -1,12 +1,13 @@
-// What the publish step asks before a message goes on: the plugins of this node (plugin/MessageJudge.ts). Invariant:
-// without plugins the step is one comparison with null.
+// `publish` calls these hooks before it delivers a message. The plugins of this node implement them
+// (plugin/MessageJudge.ts).
+// Invariant: without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Source } from "./Source.ts"
 
 /**
- * The message as it goes on, which may be a changed one. A number: nobody gets the message, and this is the reason code
- * for its publisher. Undefined: the answer comes later.
+ * The message to deliver, which a plugin may have changed. A number means that the message is dropped, and is the
+ * reason code for its publisher. Undefined: the answer comes later.
  */
 export type Judged = Message | number | undefined
 

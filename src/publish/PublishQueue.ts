@@ -35,7 +35,7 @@ export class PublishQueue implements Task {
   /** `capacity`: how many messages may wait. */
   constructor(parts: PublishQueueParts, source: Source, capacity: number) {
     this.parts = parts
-    // Hooks know by the source who waits for them.
+    // Hooks identify a waiting publisher by its source.
     this.source = { ...source }
     this.capacity = capacity
   }

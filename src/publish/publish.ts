@@ -30,9 +30,11 @@ export interface PublishResult {
   readonly forward: Forward | null
   /** The access rule that refused the message. */
   readonly denied: Decision | undefined
-  /** A bridge has brought a message that was in this broker before. It counts as published, but goes to nobody again. */
+  /**
+   * A bridge has brought a message that was in this broker before. It counts as published, but is not delivered again.
+   */
   readonly isRepeated: boolean
-  /** Where the store has the message that went on. A plugin may have put it in place of the published one. */
+  /** The store's record of the delivered message. A plugin may have replaced the published message with this one. */
   readonly recorded: Recorded | undefined
 }
 
@@ -67,7 +69,7 @@ export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
 export const whenAnswered = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
   hooks.messages?.whenAnswered(source, done) ?? source.permissions?.fetch(done) ?? soon(done)
 
-/** The hook for which a source without permissions has waited is gone. */
+/** Used if a source without permissions has waited for a hook that no longer exists. */
 const soon = (done: () => void): () => void => {
   let isStopped = false
   queueMicrotask(() => {
@@ -110,7 +112,7 @@ export const makePublish = (parts: PublishParts): Publish => {
       if (!decision.allowed) return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
     }
 
-    // 2. Hooks: plugins may change the message or keep it from others.
+    // 2. Hooks: plugins may change the message or drop it.
     if (hooks.messages !== null) {
       const judged = hooks.messages.judge(message, source)
       if (judged === undefined) return later
@@ -129,15 +131,15 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
     const { changes } = journal
 
-    // 4. Bridges: a message comes once, even if it has come on several ways. Nothing refuses it from here on.
+    // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.
     if (message.mark !== undefined && !router.marks.enter(message, journal.batch)) {
       return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
     }
 
     if (hooks.counter !== null) hooks.counter.count(message)
 
-    // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] without RETAIN nothing is stored, removed or replaced
-    // `Sys` itself keeps the messages under `$SYS`.
+    // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
+    // keeps the messages under `$SYS`.
     if (message.retain && !message.topicName.isSystem && !retainer.store(message)) counters.retained_rejected_total++
 
     // 6. Router

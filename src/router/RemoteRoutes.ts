@@ -6,7 +6,7 @@ import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Forward } from "./Forward.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
-/** The highest need among the subscriptions with a filter. Shared subscriptions do not count. */
+/** The strongest delivery guarantee that the subscriptions of a filter need. Shared subscriptions do not count. */
 export const RouteLevel = {
   /** QoS 0 only: a message may get lost on its way. */
   QoS0: 1,
@@ -39,13 +39,13 @@ export interface ForwardResult {
 
 export interface RemoteRoutes {
   /**
-   * Where the message comes from that is being delivered: the name of a node, or null for this node. It is undefined if
+   * The origin of the message that is being delivered: the name of a node, or null for this node. It is undefined if
    * the message is only for one session or shared group.
    */
   readonly origin: string | null | undefined
   /** The position of the last message from each node that has arrived here, and the last position of this node. */
   places(): ReadonlyArray<Place>
-  /** As `places` while a node is away; null if all nodes are there. */
+  /** Returns `places` while a node is away, and null while all nodes are reachable. */
   placesInTrouble(): ReadonlyArray<Place> | null
   /** Returns the positions that this node has not reached yet. */
   behind(places: ReadonlyArray<Place>): ReadonlyArray<Place>

@@ -117,7 +117,7 @@ export class Router extends MailboxActor<Request> {
   readonly remote: RemoteRoutes
   /**
    * Requests to unsubscribe that met a full mailbox, oldest first. The router never refuses them, because their routes
-   * would stay for ever. There are never more than subscriptions.
+   * would stay for ever. Their number never exceeds the number of subscriptions.
    */
   private readonly overflow: Array<Unsubscribe> = []
   /**
@@ -239,8 +239,8 @@ export class Router extends MailboxActor<Request> {
   }
 
   /**
-   * Returns undefined if the publisher gets nothing of its own by this route. A message gets its mark before it goes to a
-   * bridge.
+   * Returns undefined if No Local keeps the publisher's own message from this route. A message gets its mark before it
+   * goes to a bridge.
    */
   private withNoLocal(route: Route, message: Message): Route | undefined {
     if (route.subscriber.clientId === message.publisher) return route.forOwn

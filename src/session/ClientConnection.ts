@@ -31,7 +31,7 @@ export type ConnectionEvent =
 export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the answer to the last one waits for the store. */
   readonly asksMore?: boolean
-  /** They have the settings of the listener's zone. A session that this connection creates keeps them. */
+  /** These services have the settings of the listener's zone. A session that this connection creates keeps them. */
   readonly services: SessionServices
   /** The client as the access rules know it. */
   readonly subject: Subject
@@ -59,7 +59,7 @@ export interface ClientConnection {
   readonly aliases: OutgoingAliases | undefined
   /** The session is no longer behind, so the connection may read on. */
   wake(): void
-  /** One push into the connection's mailbox. */
+  /** Adds an event to the connection's mailbox. */
   post(event: ConnectionEvent): void
 }
 

@@ -89,7 +89,7 @@ export class DurableState {
     return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, since)
   }
 
-  /** The session is over, and nobody waits until the store knows it. */
+  /** Ends the session in the store when no answer has to wait for the commit. */
   leave(): void {
     if (this.over) return
     this.over = true

@@ -56,7 +56,7 @@ export interface SessionOwner {
 const crashesAllowed = 3
 const consultAgainMillis = 200
 
-/** The connection that is attached gets this when its client connects again. */
+/** The attached connection gets this event when its client opens a new connection. */
 const sentAway = ({ peer }: ClientConnection): ConnectionEvent => ({
   _tag: "Close",
   reasonCode: ReasonCode.SessionTakenOver,
@@ -118,7 +118,7 @@ export class Session extends Actor
   /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
   token = 0
   /**
-   * How far the messages of all nodes had come when the client subscribed last while a node was away. Null: no node was
+   * The message positions of all nodes at the client's last SUBSCRIBE during the absence of a node. Null: no node was
    * away.
    */
   subscribedAt: ReadonlyArray<Place> | null = null
@@ -210,8 +210,8 @@ export class Session extends Actor
 
   /**
    * The inbox has reached `session.mailbox_capacity`. The session runs next, before any other sender gets a turn.
-   * Returns false at twice the capacity: the message is dropped. While the session holds messages during a move, they
-   * wait as in its queue, so as many may wait here.
+   * Returns false at twice the capacity: the message is dropped. During a move the inbox serves as the queue, so it may
+   * hold as many messages as the queue.
    */
   private makesRoom(message: Message, waiting: number): boolean {
     const { counters, log, settings: { queue, session: { mailboxCapacity } } } = this.services
@@ -264,7 +264,7 @@ export class Session extends Actor
   command(command: SessionCommand): void {
     if (this.isFinished) return this.refuse(command)
     this.inbox.addCommand(command)
-    // No part waits for a Detach. It stays before the commands of the client's next connection.
+    // A Detach is not urgent. It is still handled before the commands of the client's next connection.
     if (command._tag === "Detach") return this.wakeLast()
     // A request has to take effect before later packets of other clients, so this session runs next.
     this.wakeNext()
@@ -577,7 +577,7 @@ export class Session extends Actor
 
   // --- the move to another node, and from one ----------------------------------------------------------------------
 
-  /** Then the client does not want messages that another node still has for it. */
+  /** After a clean start, the client does not want messages that another node still has for it. */
   get startedClean(): boolean {
     return this.cleanToken !== null
   }
@@ -591,7 +591,7 @@ export class Session extends Actor
     return this.lazyMove?.isOutdated === true
   }
 
-  /** Of two sessions of one client, the one with the higher rank stays. */
+  /** If a client has two sessions, the one with the higher rank stays. */
   get rank(): number {
     return this.isOutdated ? 0 : this.token
   }

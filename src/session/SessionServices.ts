@@ -45,7 +45,7 @@ export interface SessionServices {
   readonly log: EventLog
   /** The cluster puts its part here before the broker listens. */
   readonly cluster: { reconciler: Reconciler | null }
-  /** What the sessions of bridges have dropped. */
+  /** Counts the messages that the sessions of bridges have dropped. */
   readonly zoneDrops: ZoneDrops
   /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */
   readonly drops: DropCounts | undefined

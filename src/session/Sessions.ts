@@ -108,8 +108,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
   /**
-   * CONNECTs that wait until the cluster has granted their client id: the one for which it was claimed, and the last
-   * one. `askedAt` is a token from the arrival of the last one.
+   * CONNECTs that wait until the cluster has granted their client id. Each entry has the CONNECT that caused the claim
+   * and the last CONNECT. `askedAt` is a token from the arrival of the last one.
    */
   private readonly claiming = new Map<string, { readonly first: Open; last: Open; askedAt: number }>()
   /** Sessions that are leaving for another node. */
@@ -421,8 +421,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (message === undefined) return
     this.opening = message.connection
     const askedAt = waiting?.askedAt ?? 0
-    // The client may have given this CONNECT up long ago. Its new session must not count as later than one that the
-    // client has used since.
+    // The client may have abandoned this CONNECT long ago. Its new session must not outrank a session that the client
+    // has used since then.
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token

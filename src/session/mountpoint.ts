@@ -10,8 +10,8 @@ import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { Translation } from "./Translation.ts"
 
 /**
- * Returns the mount point of one client. Undefined: its name cannot stand in a topic as one level, so it could be taken
- * for the mount point of another client.
+ * Returns the mount point of one client. Undefined: its name is not a single topic level, so the result could equal the
+ * mount point of another client.
  */
 export const mountpointFor = (template: string, clientId: string, userName: string | undefined): string | undefined => {
   if (!/%[cu]/.test(template)) return template

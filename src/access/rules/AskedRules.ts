@@ -1,5 +1,5 @@
 // The rules of one client that a service decides. The service is asked for each action and topic, and its answers are
-// kept for a while. The Permissions of a connection own this.
+// kept for a while. It belongs to the Permissions object of a connection.
 // Invariants: an expired answer is never used. The number of kept answers is bounded. An answer that the connection
 // waits for is kept until it was used, whatever the limit.
 import type { Action, Decision, Subject } from "./Rule.ts"
@@ -46,7 +46,7 @@ interface Kept {
 }
 
 export class AskedRules {
-  /** Answers have their own time and limit here, so Permissions remembers none of them. */
+  /** This class has its own cache, with an expiry and a size limit. So Permissions must not cache its answers. */
   readonly conditional = true
   private readonly source: AskedSource
   private readonly subject: Subject
@@ -80,7 +80,7 @@ export class AskedRules {
     return this.source.fetch(this.subject, questions, (question, answer) => this.keep(question, answer), done)
   }
 
-  /** Called when the answers that were waited for have been used. */
+  /** Called after the connection has used the answers for which it waited. */
   settle(): void {
     this.taken.clear()
   }

@@ -1,5 +1,5 @@
 // The rules of one client in a database. They are fetched when the client first needs one, and kept while it is
-// connected. They are fetched again after a reload and after `acl_refresh`, if that is set. All clients share one
+// connected. They are also fetched after a reload and after `acl_refresh`, if that is set. All clients share one
 // FetchedSource, and each connection has its own FetchedRules.
 // Invariants: no decision is made before the rules arrive. If a fetch fails, the former rules stay. If there are none,
 // `acl_on_failure` decides. A client has one fetch at a time.
@@ -17,7 +17,7 @@ const renewedAgainMillis = 10_000
 interface Known {
   /** The source that fetched the rules. After a reload there is a new one. */
   readonly by: FetchedSource
-  /** A decision stands here if the rules could not be fetched. Undefined means that the next source is asked. */
+  /** The rules, or a fixed decision if the fetch failed. Undefined means that the next source is asked. */
   readonly answer: ClientRules | Decision | undefined
   readonly until: number
 }

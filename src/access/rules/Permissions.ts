@@ -95,7 +95,7 @@ export class Permissions {
     return this.rules.some((rules) => "wanting" in rules && rules.wanting)
   }
 
-  /** Called when the fetched answers have been used. From here on, only answers that are kept for a while count. */
+  /** Called when the fetched answers have been used. From now on, only cached answers are used. */
   settle(): void {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()
   }

@@ -91,7 +91,7 @@ export interface Subject {
   readonly by?: string | undefined
 }
 
-/** Returns a subject of which only the client id is known. */
+/** Returns a subject that has only a client id. */
 export const nobodyKnown = (clientId: string): Subject => ({
   clientId,
   userName: undefined,

@@ -142,7 +142,7 @@ export class RuleDatabase {
     return true
   }
 
-  /** Returns a place before the rule at `index` and after the one before it. */
+  /** Returns a place between the rule at `index` and the previous rule. */
   private placeAt(index: number): number {
     const below = this.rules[index - 1]?.place ?? 0
     const above = this.rules[index]?.place ?? below + 2 * step

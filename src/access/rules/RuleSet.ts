@@ -191,7 +191,7 @@ const addPrefixes = (who: Who, prefixes: Set<number>): void => {
   for (const one of who._tag === "And" ? who.all : who._tag === "Or" ? who.any : []) addPrefixes(one, prefixes)
 }
 
-/** True if a client that uses the table meets the whole condition already. */
+/** True if every client of the table meets the whole condition, so it needs no further check. */
 const isSaidByPlace = (who: Who): boolean => {
   switch (who._tag) {
     case "And":

@@ -1,7 +1,7 @@
 // Finds rules by topic among thousands: a tree of the levels of their filters, shared by all clients. A level with %u
 // or %c is compared with the names of the client in question.
 // Invariants: it finds the same as TopicList among the same entries (test/property/accessRules.test.ts). It skips
-// whatever cannot come before the best entry so far.
+// branches that cannot have an earlier rule than the best match so far.
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"

@@ -49,7 +49,7 @@ interface Part {
   readonly linesBefore: number
 }
 
-/** Yields what stands before the first [[rules]], then each table. */
+/** Yields the text before the first [[rules]], then each table. */
 function* partsOf(text: string): Generator<Part> {
   let start = 0
   let linesBefore = 0

@@ -12,7 +12,7 @@ export const isPersonal = ({ filter, placeholders }: TopicSpec): boolean =>
 export const isPersonalLevel = (level: string, placeholders: TopicSpec["placeholders"]): boolean =>
   placeholders === "anywhere" ? /%[uc]/.test(level) : placeholders === "levels" && (level === "%u" || level === "%c")
 
-/** Returns null if a name is missing, or if it would be more than a part of one level. */
+/** Returns null if a name is missing or does not fit into one level. */
 export const putLevel = (level: string, subject: Subject): string | null => putNames(level, subject, true)
 
 /**

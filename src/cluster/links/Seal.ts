@@ -15,7 +15,7 @@ const mostBytes = 64 * 1024
 /** The longest record, as FrameCutter counts: kind, bytes and tag. */
 export const longestRecord = 1 + mostBytes + tagBytes
 
-/** A number of 96 bits that is used only once for each key. */
+/** A 96-bit number that is used only once for each key. */
 class Nonce {
   readonly bytes = Buffer.alloc(12)
   private count = 0

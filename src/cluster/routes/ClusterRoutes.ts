@@ -72,23 +72,24 @@ const noRouter: LocalRouter = {
 export const peerKind = "cluster_peer"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
-/** A member from before the start counts as dead after this time without a sign of life. */
+/** A member that was known before this node started counts as dead after this time without a sign of life. */
 const silentMillis = 10_000
 /**
  * On a new link, messages with a position wait for the routes and gaps of all nodes. They wait at most this long, in
  * ms.
  */
 const closedAtMost = 3_000
-/** How long they wait for a node that counts as dead, in ms. The peer may know that it lives. */
+/** How long these messages wait for a node that counts as dead, in ms. The peer may know that the node is alive. */
 const closedForDead = 500
 /**
- * They wait at least this long if this node has kept messages for the peer, because one of its sessions may be moving.
+ * These messages wait at least this long if this node has kept messages for the peer, because one of its sessions may
+ * be moving.
  */
 const closedAtLeast = 200
 
 /** How many members of shared groups one tick checks for clients that came or went. */
 const membersATick = 4_096
-/** Larger counts of connected members are not exact. */
+/** Counting of connected members stops at this number. */
 const countedAtMost = 4_096
 
 export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
@@ -503,7 +504,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       return null
     }
     const sequence = forwarder.nextSequence()
-    // No peer waits for a message that a session or an outbox of this node gives up, and its record there is deleted.
+    // This message comes from a session or an outbox of this node, which deletes its record. No peer waits for it.
     const storeFirst = message.qos === 2 || forwarder.origin === null
     return forwarder.keep(stream, { message, target, level, sequence, given: undefined, forward: null, storeFirst })
   }

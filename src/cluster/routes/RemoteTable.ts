@@ -53,8 +53,8 @@ const noNumbers: ReadonlyArray<number> = []
 const noLevels: ReadonlyArray<RouteLevel> = []
 const noGroups: ReadonlyArray<RemoteGroup> = []
 /**
- * This bit is added to the number of a node. It marks rows that the node has removed. They still count as rows of this
- * node, until this node knows which other node may have them now.
+ * This bit is added to the number of a node. It marks rows that the node has removed. Such rows stay in use until it is
+ * known whether their sessions have moved to another node.
  */
 const formerly = 1 << 23
 /** How many different sets of nodes are kept for reuse. */
@@ -121,12 +121,12 @@ export class RemoteTable {
     return before
   }
 
-  /** The node has removed the filter. It still counts as its filter until `release`. */
+  /** The node has removed the filter, but it still gets matching messages until `release`. */
   keep(node: number, filter: string): void {
     this.set(node | formerly, filter, RouteLevel.Durable)
   }
 
-  /** Does the same for all filters of durable sessions of this node that have no mark. O(all routes). */
+  /** Like `keep`, for all unmarked filters of the node's durable sessions. O(all routes). */
   keepUnmarked(node: number): void {
     const former = node | formerly
     this.exact.give(node, RouteLevel.Durable, former)
@@ -183,7 +183,7 @@ export class RemoteTable {
   /** Like `match`, but takes only two reads if the topic still has a valid answer. */
   matchName(topicName: TopicName): RemoteAnswer {
     const memo = topicName.remote
-    // No other kind of answer has this table.
+    // Only answers that this class has made refer to this table.
     if (memo !== undefined && memo.table === this) return memo as RemoteAnswer
     const answer = this.match(topicName.text)
     topicName.remote = answer

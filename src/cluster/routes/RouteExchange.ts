@@ -114,7 +114,10 @@ export class RouteExchange implements BusPart, MembersListener {
   private readonly numbers = new Map<string, number>()
   private readonly names: Array<string> = []
   private readonly changed = new Set<string>()
-  /** Peers that have left and still have a link. Their last frames make them known again, until the link is down. */
+  /**
+   * Peers that have left the cluster but still have a link. Their last frames can add them again, until the link is
+   * down.
+   */
   private readonly gone = new Set<string>()
   private readonly writer = new RowsWriter()
   private nextDigests = 0

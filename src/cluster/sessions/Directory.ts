@@ -113,7 +113,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.waitingClaims = new WaitingClaims({
       now,
       claimMillis: options.claimMillis,
-      // A node that claims a client id although it holds it is not sure of it. So its own entry does not count.
+      // A node claims a client id that it holds only if its session may be outdated. So its own entry does not count.
       isKnown: (clientId, claimant) => {
         const holder = table.holder(clientId)
         return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)

@@ -66,7 +66,9 @@ interface Move {
   readonly to: string
   readonly token: number
   readonly deadline: number
-  /** The node `to` does not expect a merge, so it does not report that the session stays away. */
+  /**
+   * True for a merge. The node `to` does not expect the session, so it reports nothing if the session never arrives.
+   */
   readonly isMerge: boolean
   /** At most one claim of each node, the oldest first. */
   waiting: Array<Claim>
@@ -93,7 +95,7 @@ export class DirectoryTable {
     this.moveMillis = moveMillis
   }
 
-  /** Void ones among them, until they are swept. */
+  /** Includes void entries until `sweep` removes them. */
   get size(): number {
     return this.entries.size
   }
@@ -115,7 +117,7 @@ export class DirectoryTable {
     return this.entryOf(clientId)?.token ?? 0
   }
 
-  /** Void ones among them. */
+  /** Includes the client ids of void entries. */
   clientIds(): IterableIterator<string> {
     return this.entries.keys()
   }

@@ -70,7 +70,7 @@ export class ConnectAttempt {
   private answer: Verdict | EnhancedStep | undefined = undefined
   private chain: Authentication | undefined = undefined
   private awaited: Awaited | undefined = undefined
-  /** The question to the plugins, once it was asked. `waits`: the checks go on when the answer is there. */
+  /** Set once the plugins have been asked. `waits` is true if the checks continue when their answer arrives. */
   private asked: AskedPlugins | undefined = undefined
 
   constructor(packet: Connect, listener: ListenerSettings, connection: Connecting) {
@@ -88,7 +88,7 @@ export class ConnectAttempt {
     return this.asOfNow(this.answer)
   }
 
-  /** Asks the plugins whether the client may come in. The check calls this again when a later answer is there. */
+  /** Asks the plugins whether the client may connect. The check calls this again when a later answer is there. */
   askPlugins(): Refusal | Awaited | undefined {
     const { clientHooks } = this.connection.services
     if (this.asked === undefined) {

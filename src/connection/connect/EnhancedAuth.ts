@@ -30,7 +30,7 @@ interface Claims {
   readonly credentials: Credentials
 }
 
-/** The client is told the same for every fault. The log has the reason. */
+/** The client gets the same answer for every fault. The log has the reason. */
 const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" }
 
 export class EnhancedAuth {
@@ -102,7 +102,7 @@ export class EnhancedAuth {
   private take(data: Uint8Array | undefined): EnhancedStep {
     const step = this.exchange?.take(data)
     if (step === undefined) return failed
-    // [MQTT5-4.12.0-2] AUTH 0x18 as long as there is more to say
+    // [MQTT5-4.12.0-2] The broker sends AUTH 0x18 until the exchange is complete.
     if (step._tag === "Challenge") return this.send(ReasonCode.ContinueAuthentication, step.data)
     this.exchange = undefined
     this.dueAt = Infinity

@@ -48,7 +48,9 @@ export class Incoming implements RateOwner, Source {
   private gate: AnswerGate | null = null
   private readonly owner: Publisher & Waiter
   private readonly journal: Journal
-  /** The store refuses a message of an MQTT 3 client. PUBACK cannot say so, and the client is disconnected. */
+  /**
+   * True if the store has refused a message of an MQTT 3 client. PUBACK cannot say so, so the client is disconnected.
+   */
   private refused = false
   private awaitsRoom = false
   /** The gate was full when the last answer was put into it. */
@@ -215,7 +217,7 @@ export class Incoming implements RateOwner, Source {
     this.acknowledge(message, packetIdentifier, result, batch)
   }
 
-  /** Nobody gets the message, but its publisher gets the usual acknowledgement. It may be a copy of an earlier one. */
+  /** Acknowledges a message without delivering it, for example because it is a copy of an earlier one. */
   private passOver(qos: number, packetIdentifier: number): void {
     this.count(qos)
     if (qos === 0) return

@@ -6,7 +6,7 @@ export interface ClientIdentity {
   readonly mountpoint: string
 }
 
-/** Returns true if the rules have no reason to answer one client otherwise than the other. */
+/** Returns true if the access rules cannot distinguish the two clients. */
 export const isSameClient = (a: ClientIdentity, b: ClientIdentity): boolean =>
   a.mountpoint === b.mountpoint && a.subject.clientId === b.subject.clientId &&
   a.subject.userName === b.subject.userName && a.subject.address === b.subject.address &&

@@ -19,7 +19,8 @@ const remembered = 1_024
 
 /**
  * How many subscriptions are searched for one topic while all messages are checked. Otherwise each new topic would cost
- * as much as the client has subscriptions. Only subscriptions count that a source before Mosquitto's file has allowed.
+ * as much as the client has subscriptions. The limit counts only subscriptions that a source before Mosquitto's file
+ * has allowed.
  */
 const lookedThrough = 1_000
 

@@ -34,9 +34,9 @@ type Denied = ReadonlyArray<readonly [topicFilter: string, decision: Decision]>
 const checks = new LongCheck<ClientConnection, Denied>()
 
 /**
- * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. A client
- * that resumes gets nothing without an answer. A client that is connected loses nothing for a missing answer, because
- * otherwise a service that is away would cost all clients their subscriptions at a reload.
+ * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. If a rule
+ * source does not answer, a resuming client loses the subscription, but a connected client keeps it. Otherwise a reload
+ * during an outage of the service would remove the subscriptions of all clients.
  */
 export const deniedSubscriptions = (
   connection: ClientConnection,

@@ -47,14 +47,14 @@ export class InflightWindow {
   capacity: number
   /** Number of exchanges under way, whether this connection has seen them or not. */
   size = 0
-  /** Size in bytes of the packets that are kept for them. */
+  /** Total size of the packets that are kept for the exchanges, in bytes. */
   bytes = 0
   private readonly memory: QueuedMemory
   private slots: Array<InflightEntry>
   private lastIdentifier = 0
   /** The first packet identifier for new exchanges. */
   private first = 1
-  /** The last one. */
+  /** The last packet identifier for new exchanges. */
   private last = 65_535
   private nextOrder = 1
 

@@ -110,7 +110,7 @@ export class Outgoing implements MemoryHolder {
     if (this.judge?.refuses(message, qos, route) === true) return this.forget(record)
     const isPostponed = connection !== null && this.memory.postpones(message, this.session)
     if (isPostponed) {
-      // The message goes with the queue, once other clients have read theirs.
+      // The message waits in the queue until other clients have read their large messages.
     } else if (qos === 0) {
       if (connection !== null && this.queue.qos0Size === 0) {
         if (!connection.outlet.congested) {

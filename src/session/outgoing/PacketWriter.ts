@@ -78,8 +78,8 @@ export class PacketWriter {
     if (translation?.sendsRetain === false) hop.retain = false
     hop.version = version
     hop.subscriptionIdentifiers = route.subscriptionIdentifiers
-    // With an alias beside its topic the packet is as large as it can get. The alias is chosen later, so a message that
-    // is not sent uses none up.
+    // The packet is largest with both alias and topic. The alias is chosen later, so a dropped message does not use one
+    // up.
     hop.topicAlias = aliases === undefined ? 0 : 1
     hop.omitTopic = false
     const size = publishSize(message, hop)

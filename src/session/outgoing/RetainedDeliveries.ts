@@ -1,5 +1,6 @@
 // The retained messages for new subscriptions of one session. They are read from the tree as the client takes them.
-// Plain state of one Outgoing. Invariant: there is at most one reading for each topic filter.
+// Plain state of one Outgoing.
+// Invariant: there is at most one replay for each topic filter.
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"

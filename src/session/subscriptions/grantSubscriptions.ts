@@ -44,7 +44,7 @@ export const judgeSubscription = (
   }
 }
 
-/** Returns the setting because of which a filter was refused. Undefined: it was no setting. */
+/** Returns the setting that caused the refusal of a filter. Undefined: the refusal had another cause. */
 const settingBehind = ({ connection }: Settings, topicFilter: string, reasonCode: number): string | undefined => {
   switch (reasonCode) {
     case ReasonCode.UnspecifiedError:

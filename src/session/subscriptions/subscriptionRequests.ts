@@ -26,7 +26,7 @@ import { Subscriptions } from "./Subscriptions.ts"
 export interface SubscribingSession extends Subscriber {
   readonly services: SessionServices
   readonly client: ClientConnection | null
-  /** The client whose rights the subscriptions have. */
+  /** The client whose rights were checked for the subscriptions. */
   readonly checkedFor: ClientIdentity | null
   readonly durable: DurableState | null
   readonly outgoing: Outgoing
@@ -38,7 +38,7 @@ export interface SubscribingSession extends Subscriber {
   answer(answer: HeldAnswer): void
 }
 
-/** One event of a client names so many of the topic filters of a packet. */
+/** Limit of topic filters that one client event names. */
 const recordedFilters = 10
 
 export const subscribe = (session: SubscribingSession, connection: Requester, packet: Subscribe): void => {
