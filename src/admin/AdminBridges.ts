@@ -9,6 +9,6 @@ export interface AdminBridges {
   readonly add: (wanted: NewBridge) => Effect.Effect<AddedBridge, Refused>
   /** Returns false if no bridge of this name was made in this way. */
   readonly remove: (name: string) => Effect.Effect<boolean, Refused>
-  /** The order holds for the whole cluster. Returns false if there is no such bridge. */
+  /** The change applies to the whole cluster. Returns false if there is no such bridge. */
   readonly order: (name: string, ordered: "started" | "stopped") => Effect.Effect<boolean, Refused>
 }

@@ -45,7 +45,7 @@ import type {
   SubscriptionsQuery
 } from "./sessionsApi.ts"
 
-/** What is missing stays as it is. */
+/** A missing field keeps its value. */
 export interface UserChange {
   readonly password?: string | undefined
   readonly superuser?: boolean | undefined
@@ -91,21 +91,21 @@ export interface AdminKeys {
   readonly remove: (name: string) => Effect.Effect<boolean, Refused>
 }
 
-/** Why a message was not published. `message` is written for people. */
+/** The reason why a message was not published. `message` is written for people. */
 export interface MessageFault {
   readonly reasonCode: number
   readonly message: string
-  /** When another try can succeed, if the broker knows it. */
+  /** The time after which a retry can succeed, if the broker knows it. */
   readonly retryAfterSeconds?: number
 }
 
 /** The result of one message. `message` is empty if the broker has accepted it. */
 export interface PublishedResult extends MessageFault {
-  /** How many sessions of this node and how many other nodes got the message. */
+  /** The number of local sessions and other nodes that got the message. */
   readonly receivers: number
 }
 
-/** What a reader of an event stream gets. */
+/** One entry of an event stream. */
 export type StreamEntry =
   | {
     readonly _tag: "Message"
@@ -114,7 +114,7 @@ export type StreamEntry =
     readonly qos: 0 | 1 | 2
     /** True for a retained message, which is older than the stream. */
     readonly retain: boolean
-    /** When the broker received the message, in ms since 1970. */
+    /** The time at which the broker received the message, in ms since 1970. */
     readonly time: number
     readonly properties: PublishProperties | null
   }
@@ -124,14 +124,14 @@ export type StreamEntry =
 
 /** A subscription whose messages wait until the reader takes them. */
 export interface OpenStream {
-  /** Waits for the next entries, for this time at most. Returns none if there were none. */
+  /** Waits at most this long for the next entries. Returns an empty list after a time-out. */
   readonly read: (millis: number) => Promise<ReadonlyArray<StreamEntry>>
   readonly close: () => void
 }
 
 /** Publishes and subscribes with the rights of the caller, as an MQTT client would. */
 export interface AdminMessages {
-  /** How many messages one request may have. */
+  /** The limit of messages in one request. */
   readonly maxList: number
   /**
    * Publishes the messages in their order, and completes when a client would have the acknowledgements of all. If one of
@@ -257,7 +257,7 @@ export interface AdminNode {
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
   /** Disconnects the client. Returns false if no such client is connected. */
   readonly kick: (clientId: string) => Effect.Effect<boolean>
-  /** The latest events of a client, oldest first. It may be away, or may never have been let in. */
+  /** The latest events of a client, oldest first. The client may be offline, or the broker may have refused it. */
   readonly events: (clientId: string) => ReadonlyArray<ClientEvent>
   /** The latest events of connections from this address that had no client id yet. */
   readonly addressEvents: (address: string) => ReadonlyArray<ClientEvent>

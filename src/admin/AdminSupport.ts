@@ -7,10 +7,10 @@ export interface AdminSupport {
   /** The last warnings and errors. */
   readonly log: () => ReadonlyArray<LogLine>
   readonly logLevel: () => LogLevel
-  /** Holds until the next restart or reload. */
+  /** The level applies until the next restart or reload. */
   readonly changeLogLevel: (level: LogLevel) => Effect.Effect<void>
   /** The settings in force, without secrets. */
   readonly settings: () => ReadonlyArray<ListedSetting>
-  /** What a bug report needs. Client ids, addresses and the like are hidden unless `withNames` is true. */
+  /** Collects the facts for a bug report. Client ids, addresses and the like are hidden unless `withNames` is true. */
   readonly diagnostics: (withNames: boolean) => Diagnostics
 }

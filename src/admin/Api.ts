@@ -82,7 +82,7 @@ export interface TreePart {
   readonly status: "running" | "restarting" | "stopping" | "ended"
   readonly restarts: number
   readonly children: ReadonlyArray<TreePart>
-  /** How many children are missing here, because of the limit. */
+  /** The number of children that the limit leaves out. */
   readonly omitted?: number | undefined
 }
 
@@ -225,5 +225,5 @@ export class Api extends HttpApi.make("emqttd")
   .add(DashboardApi)
   .add(SupportApi)
   .middleware(RequestCheck)
-  // The last one comes first: callers without the role learn nothing about the request.
+  // The last middleware runs first, so callers without the role learn nothing about the request.
   .middleware(RoleCheck) {}

@@ -1,5 +1,5 @@
-// Who sends a request to the management API, and what each role may do. The admin socket and the HTTP listener say who
-// the caller is; the API checks its role before each endpoint.
+// Describes the callers of the management API and the rights of each role. The admin socket and the HTTP listener say
+// who the caller is; the API checks its role before each endpoint.
 // Invariant: an endpoint that changes something is for administrators, unless it says otherwise.
 import { Context, Effect, Layer, Schema } from "effect"
 import { HttpServerRequest } from "effect/http"
@@ -15,14 +15,14 @@ export type Role = (typeof roles)[number]
 export type CallerRole = Role | "user"
 
 export interface CallerFacts {
-  /** For the log, such as "ctl", "key backend" or "user ann". */
+  /** The name in the log, such as "ctl", "key backend" or "user ann". */
   readonly name: string
   readonly role: CallerRole
   /** The API key of the caller, if it has one. A key has a rate of its own for publishing. */
   readonly keyName?: string
   /** The caller as the access rules see it when it publishes or subscribes. */
   readonly subject: Subject
-  /** The mount point of its topics; "" = none. */
+  /** The mount point of the caller's topics. It is empty if there is none. */
   readonly mountpoint: string
 }
 
@@ -81,7 +81,7 @@ export const roleCheck = (
     )
   )
 
-/** Says why this caller may not do what only these roles may. Returns undefined if it may. */
+/** Returns the reason for a refusal, or undefined if the caller has one of these roles. */
 export const refusalOf = (
   caller: CallerFacts | undefined,
   allowed: ReadonlyArray<CallerRole>

@@ -1,4 +1,4 @@
-// What the broker's administrator needs from the program that started the broker. cli/start.ts implements it, because
+// The interface between the management API and the program that started the broker. cli/start.ts implements it, because
 // only the program knows where the settings come from, and it owns the logger.
 import type { SettingsWithOrigin } from "../config/listSettings.ts"
 import type { LogLevel } from "../config/Settings.ts"
@@ -11,5 +11,5 @@ export interface HostProgram {
   readonly hasAllWorkers: () => boolean
 }
 
-/** For brokers that a test or another program starts from settings alone. */
+/** The default for brokers that a test or another program starts from settings alone. */
 export const noProgram: HostProgram = { loaded: () => [], changeLogLevel: () => {}, hasAllWorkers: () => false }

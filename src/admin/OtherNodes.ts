@@ -7,7 +7,7 @@ import type { Missing } from "./allNodes/missing.ts"
 
 /** An answer of this node or of another one. */
 export interface JointNodeAnswer extends ApiAnswer {
-  /** The events of an answer without end. Then `body` is empty. */
+  /** The events of a streamed answer. Then `body` is empty. */
   readonly stream?: ReadableStream<Uint8Array>
 }
 
@@ -15,7 +15,7 @@ export interface OtherNodes {
   readonly self: string
   /** All other members of the cluster, in the order of their names. They include workers of this node. */
   readonly members: () => ReadonlyArray<string>
-  /** The other workers of this node, even if they do not run. None without workers. */
+  /** The other workers of this node, even if they do not run. A node without workers has none. */
   readonly workers: ReadonlyArray<string>
   /** True if the cluster counts this member as dead. */
   readonly isDead: (node: string) => boolean

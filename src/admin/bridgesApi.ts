@@ -7,13 +7,16 @@ import { NotFound, Refused } from "./faults.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
 
-/** What one connection and the whole bridge have in common. */
+/** The fields that one connection and the whole bridge have in common. */
 const connectionFields = {
-  /** "waiting" = it tries again at `retry_at`, "idle" = it connects when messages wait, "elsewhere" = see `node`. */
+  /**
+   * A "waiting" bridge retries at `retry_at`. An "idle" one connects when messages wait. "elsewhere" means that it runs
+   * on `node`.
+   */
   state: Schema.Literals(bridgeStates),
-  /** Why it is in this state, for people. It may be empty. */
+  /** The reason for the state, in words. It may be empty. */
   reason: Schema.String,
-  /** When the state began. "connecting" and "waiting" take turns and count as one state. */
+  /** The start of the state. "connecting" and "waiting" take turns and count as one state. */
   since: Schema.Finite,
   retry_at: Schema.NullOr(Schema.Finite),
   /** The address that is in use or was tried last. */
@@ -27,9 +30,9 @@ const connectionFields = {
   /** Messages that wait for the peer or its acknowledgement. Their size is estimated if they are on disk. */
   queued_messages: Schema.Int,
   queued_bytes: Schema.Finite,
-  /** The age of the oldest of them. Null if there is none, or if it is not known. */
+  /** The age of the oldest waiting message. Null if there is none, or if it is not known. */
   oldest_seconds: Schema.NullOr(Schema.Finite),
-  /** How long the peer needs for an answer. */
+  /** The time that the peer needs for an answer. */
   round_trip_ms: Schema.NullOr(Schema.Finite)
 }
 
@@ -47,9 +50,9 @@ export const ListedBridge = Schema.Struct({
   reconnects: Schema.Int,
   /** The number of dropped messages by reason. */
   dropped: Schema.Record(Schema.String, Schema.Int),
-  /** The limits of which the waiting messages have reached 80 %. */
+  /** The queue limits that are at least 80 % used. */
   nearly_full: Schema.Array(Schema.Literals(["queue_messages", "queue_bytes"])),
-  /** The fields above describe the connection with the most trouble, with the sums of all. */
+  /** The state above is that of the worst connection. The numbers above are the sums of all connections. */
   connections: Schema.Array(Schema.Struct(connectionFields))
 })
 
@@ -61,16 +64,16 @@ export const BridgesList = Schema.Struct({
 })
 
 export const NewBridge = Schema.Struct({
-  /** Where the peer is, such as "10.0.0.2:1883", "mqtts://broker.example" or "emqttd@10.0.0.2". */
+  /** The address of the peer, such as "10.0.0.2:1883", "mqtts://broker.example" or "emqttd@10.0.0.2". */
   node: Schema.String,
   /** A topic filter. */
   topic: Schema.String,
   /** The highest QoS, 1 by default. */
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
-  /** Put before and behind the topic at the peer. */
+  /** The bridge adds prefix and suffix to the topic at the peer. */
   prefix: Schema.optional(Schema.String),
   suffix: Schema.optional(Schema.String),
-  /** How many messages may wait for the peer. */
+  /** The limit of messages that wait for the peer. */
   queue: Schema.optional(Schema.Int)
 })
 

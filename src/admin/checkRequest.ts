@@ -47,7 +47,7 @@ export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: o
     )
   )
 
-/** For a request without parameters. */
+/** Refuses all parameters, for endpoints that have none. */
 const refuseAny = (query: object): Effect.Effect<void, Invalid> => {
   const [name] = Object.keys(query)
   return name === undefined ? Effect.void : new Invalid({ message: unknownName("parameter", shortened(name)) })
@@ -59,7 +59,7 @@ const unknownName = (what: "field" | "parameter", name: string): string =>
 /** `curl -d` says that it sends a form, unless it is told otherwise. */
 const typeOfCurl = "application/x-www-form-urlencoded"
 
-/** A body without a type is JSON, and so is one of curl where no form is expected. */
+/** A body without a type counts as JSON. So does a form, if the endpoint expects none. */
 const mediaType = (header: string | undefined, { payload }: HttpApiEndpoint.Top): string => {
   const type = (header ?? "application/json").split(";")[0]?.trim().toLowerCase() ?? ""
   return type === typeOfCurl && !payload.has(type) ? "application/json" : type

@@ -21,14 +21,14 @@ export const Client = Schema.Struct({
   subscriptions: Schema.Int,
   /** Messages in the client's queue, and messages that it has not acknowledged yet. */
   owed: Schema.Int,
-  /** What the client publishes. Only with rates=true or sort=rate. */
+  /** The rate at which the client publishes. It needs rates=true or sort=rate. */
   messages_per_second: Schema.optional(Schema.Finite),
   connected_at: Schema.optional(Schema.Finite),
-  /** 0: the client may be silent for ever. */
+  /** With 0, the client may be silent for ever. */
   keep_alive_seconds: Schema.optional(Schema.Int),
   /** Clean Start, or Clean Session, of the CONNECT. */
   clean_start: Schema.optional(Schema.Boolean),
-  /** How long the session outlives the connection. Null: for ever. */
+  /** The time for which the session outlives the connection. Null means for ever. */
   expiry_seconds: Schema.optional(Schema.NullOr(Schema.Finite))
 })
 
@@ -62,7 +62,7 @@ export const ClientConnected = Schema.Struct({
   /** The common name of the client's certificate. */
   certificate_name: Schema.NullOr(Schema.String),
   superuser: Schema.Boolean,
-  /** How many QoS 1 and 2 messages the client takes before it acknowledges one. */
+  /** The limit of unacknowledged QoS 1 and 2 messages to the client. */
   receive_maximum: Schema.Int,
   maximum_packet_size: Schema.Int
 })
@@ -76,13 +76,13 @@ export const WaitingMessage = Schema.Struct({
 })
 
 export const ClientSubscription = Schema.Struct({
-  /** As the client wrote it, after its mount point. */
+  /** The filter of the SUBSCRIBE, after the client's mount point. */
   topic_filter: Schema.String,
   qos: Schema.Int,
   no_local: Schema.Boolean,
   retain_as_published: Schema.Boolean,
   retain_handling: Schema.Int,
-  /** 0: the subscription has no identifier. */
+  /** 0 means that the subscription has no identifier. */
   identifier: Schema.Int
 })
 
@@ -92,7 +92,7 @@ export const ClientWill = Schema.Struct({
   retain: Schema.Boolean,
   payload_bytes: Schema.Int,
   delay_seconds: Schema.Int,
-  /** When the broker publishes the will. Null while the client is connected. */
+  /** The time at which the broker publishes the will. Null while the client is connected. */
   due_at: Schema.NullOr(Schema.Finite)
 })
 
@@ -103,16 +103,16 @@ export const ClientDetails = Schema.Struct({
   /** Null if the client is not connected. */
   connection: Schema.NullOr(ClientConnected),
   session: Schema.Struct({
-    /** How long the session outlives the connection. Null: for ever. */
+    /** The time for which the session outlives the connection. Null means for ever. */
     expiry_seconds: Schema.NullOr(Schema.Finite),
-    /** When the session ends if the client stays away. Null while it is connected, and for a session without end. */
+    /** The time at which the session expires. Null if the client is connected or the session never expires. */
     expires_at: Schema.NullOr(Schema.Finite),
     /** True if the session is on disk. */
     stored: Schema.Boolean,
     subscriptions: Schema.Int,
     owed: Schema.Int
   }),
-  /** The first 1,000 by their filters. `/api/v1/subscriptions` has all. */
+  /** The first 1,000 subscriptions in the order of their filters. `/api/v1/subscriptions` has all. */
   subscriptions: Schema.Array(ClientSubscription),
   /** Messages that wait until the client can take them. `messages` has the next 100. */
   queue: Schema.Struct({
@@ -135,7 +135,7 @@ export const ClientDetails = Schema.Struct({
   will: Schema.NullOr(ClientWill),
   /** The topics of the last messages of the client, while the node counts messages for the topic tree. */
   published_to: Schema.optional(Schema.Array(Schema.String)),
-  /** What happened to this client id on this node, the latest event last. */
+  /** The events of this client id on this node, oldest first. */
   events: Schema.Array(ClientEvent)
 })
 

@@ -9,15 +9,15 @@ export const ClusterMember = Schema.Struct({
   status: Schema.Literals(["alive", "suspect", "dead", "left"]),
   /** The host:port at which other nodes reach this member. Empty until the member has sent it. */
   address: Schema.String,
-  /** When this node noticed the status, in milliseconds since 1970. */
+  /** The time at which this node noticed the status, in milliseconds since 1970. */
   since: Schema.Finite,
-  /** When the member started, in milliseconds since 1970 by its own clock. */
+  /** The start of the member, in milliseconds since 1970 by its own clock. */
   started: Schema.Finite,
   /** "self" marks the node that answers. */
   link: Schema.Literals(["self", "up", "down"]),
-  /** When the link went up or down. Null if there was no link yet, and for "self". */
+  /** The time at which the link went up or down. Null if there was no link yet, and for "self". */
   link_since: Schema.NullOr(Schema.Finite),
-  /** Why the link is down. Empty if it is up. */
+  /** The reason why the link is down. Empty if it is up. */
   link_fault: Schema.String,
   /** The versions of the member's program and of the protocol on the link. Empty and 0 without a link. */
   program: Schema.String,
@@ -28,7 +28,7 @@ export const ClusterMember = Schema.Struct({
   /** Bytes that wait to be sent on the link. */
   queued_bytes: Schema.Int,
   /**
-   * How many topic filters of the member's sessions this node knows, and their digest. Nodes that agree have the same
+   * The number and the digest of the member's topic filters, as this node knows them. Nodes that agree have the same
    * digest. Empty if unknown.
    */
   routes: Schema.Int,

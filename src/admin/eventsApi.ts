@@ -1,5 +1,5 @@
-// The part of the management API for the latest events of clients: why one is gone or was never let in. Api.ts includes
-// it.
+// The part of the management API for the latest events of clients. They say why a client was disconnected or refused.
+// Api.ts includes it.
 // Invariant: the answer has a limit, because the settings [history] limit the events of each client.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
@@ -7,11 +7,11 @@ import { eventNames } from "../metrics/ClientEvents.ts"
 import { about } from "./about.ts"
 
 export const ClientEvent = Schema.Struct({
-  /** Where it happened, if several nodes answer. */
+  /** The node of the event, if several nodes answer. */
   node: Schema.optional(Schema.String),
-  /** When it happened first. */
+  /** The time of the first occurrence. */
   at: Schema.Finite,
-  /** When it happened last, if equal events have become one. Otherwise the same as `at`. */
+  /** The time of the last occurrence. It differs from `at` only if the event was repeated. */
   until: Schema.Finite,
   times: Schema.Int,
   event: Schema.Literals(eventNames),
@@ -20,7 +20,7 @@ export const ClientEvent = Schema.Struct({
   /** "address:port" of the client. */
   peer: Schema.optional(Schema.String),
   reason: Schema.optional(Schema.String),
-  /** Of the DISCONNECT that the client has sent. */
+  /** The reason code of the DISCONNECT that the client has sent. */
   reason_code: Schema.optional(Schema.Int),
   topic: Schema.optional(Schema.String),
   /** The access rule or the setting that decided. */

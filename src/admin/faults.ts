@@ -15,7 +15,7 @@ export class Invalid extends Schema.TaggedError<Invalid>()("Invalid", {
 /** The node cannot or may not carry out the request. */
 export class Refused extends Schema.TaggedError<Refused>()("Refused", {
   message: Schema.String,
-  /** For programs that handle these cases: the name is in use, or the change is in force but not on disk. */
+  /** The code tells programs that the name is in use, or that the change is in force but not on disk. */
   code: Schema.optional(Schema.Literals(["already_exists", "not_on_disk"]))
 }, { httpApiStatus: 409 }) {}
 

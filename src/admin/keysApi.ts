@@ -9,10 +9,10 @@ import { NotFound, Refused } from "./faults.ts"
 export const ListedKey = Schema.Struct({
   name: Schema.String,
   role: Schema.Literals(keyRoles),
-  /** A publisher may publish to topics that match one of these filters. Empty = all topics. */
+  /** A publisher may publish to topics that match one of these filters. An empty list allows all topics. */
   topics: Schema.Array(Schema.String),
   since: Schema.Finite,
-  /** Null for a key without end. */
+  /** Null if the key never expires. */
   expires_at: Schema.NullOr(Schema.Finite),
   /** "store", or "file" for a key of http.keys_file. */
   from: Schema.Literals(["store", "file"])
@@ -21,13 +21,13 @@ export const NewKey = Schema.Struct({
   name: Schema.String,
   role: Schema.optional(Schema.Literals(keyRoles)),
   topics: Schema.optional(Schema.Array(Schema.String)),
-  /** Null or missing for a key without end. */
+  /** Null or missing if the key never expires. */
   milliseconds: Schema.optional(Schema.NullOr(Schema.Finite))
 })
 export const AddedKey = Schema.Struct({
   key: ListedKey,
   secret: Schema.String,
-  /** Where programs on the machine of the node reach the HTTP API. Missing if HTTP listens on no port. */
+  /** The URL of the HTTP API for programs on the node's machine. Missing if HTTP listens on no port. */
   url: Schema.optional(Schema.String)
 })
 

@@ -8,11 +8,11 @@ import { NotFound } from "./faults.ts"
 
 export const ListedMessageRule = Schema.Struct({
   name: Schema.String,
-  /** "troubled" = its sink takes nothing now, and the results wait. "faulty" = its SQL or template is wrong. */
+  /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
   state: Schema.Literals(["running", "troubled", "disabled", "faulty"]),
-  /** Why it is in this state, for people. "" = it runs. */
+  /** The reason for the state, in words. It is empty while the rule runs. */
   reason: Schema.String,
-  /** "" = the results are published again. */
+  /** Empty if the rule publishes its results as messages. */
   sink: Schema.String,
   /** Results since the start: matched = written + set_aside + dropped + stored, once nothing is on its way. */
   matched: Schema.Int,
@@ -30,7 +30,7 @@ export const ListedMessageRule = Schema.Struct({
   /** Results that wait for the sink. */
   stored: Schema.Int,
   stored_bytes: Schema.Finite,
-  /** The age of the oldest of them. Null if there is none, or if it is not known. */
+  /** The age of the oldest waiting result. Null if there is none, or if it is not known. */
   oldest_seconds: Schema.NullOr(Schema.Finite)
 })
 

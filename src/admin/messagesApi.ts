@@ -12,9 +12,9 @@ const Pair = Schema.Tuple([Schema.String, Schema.String])
 export const MessageProperties = Schema.Struct({
   content_type: Schema.optional(Schema.String),
   response_topic: Schema.optional(Schema.String),
-  /** In base64. */
+  /** The data is in base64. */
   correlation_data: Schema.optional(Schema.String),
-  /** In seconds. */
+  /** The interval is in seconds. */
   message_expiry_interval: Schema.optional(Schema.Int),
   /** Pairs of name and value, or an object. */
   user_properties: Schema.optional(
@@ -27,9 +27,9 @@ export const MessageProperties = Schema.Struct({
 export const NewMessage = Schema.Struct({
   topic: Schema.String,
   payload: Schema.String,
-  /** "text" if missing. */
+  /** The default is "text". */
   payload_encoding: Schema.optional(Schema.Literals(["text", "base64"])),
-  /** 0 if missing. */
+  /** The default is 0. */
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
   retain: Schema.optional(Schema.Boolean),
   properties: Schema.optional(MessageProperties)

@@ -8,19 +8,19 @@ const Family = Schema.Struct({
   name: Schema.String,
   type: Schema.Literals(["counter", "gauge", "histogram"]),
   help: Schema.String,
-  /** How the values of several workers become those of their node. */
+  /** Says how the values of several workers are combined. */
   across: Schema.Literals(["sum", "same", "each"]),
   samples: Schema.Array(Schema.Struct({
     labels: Schema.Record(Schema.String, Schema.String),
-    /** For a histogram, the sum of all its values. */
+    /** In a histogram, this is the sum of all values. */
     value: Schema.Finite,
-    /** Only in a histogram: the number of values in each bucket. */
+    /** The number of values in each bucket of a histogram. */
     buckets: Schema.optional(Schema.Array(Schema.Finite))
   }))
 })
 
 export const ProcessMetrics = Schema.Struct({
-  /** When the process started, in ms since 1970. */
+  /** The start of the process, in ms since 1970. */
   started_at: Schema.Finite,
   families: Schema.Array(Family)
 })

@@ -47,9 +47,9 @@ export const concernKinds = [
 export const Concern = Schema.Struct({
   node: Schema.String,
   kind: Schema.Literals(concernKinds),
-  /** The name of what is concerned, such as a setting, a bridge, a client id or an address. */
+  /** The name of the affected part, such as a setting, a bridge, a client id or an address. */
   subject: Schema.String,
-  /** What is wrong with it, for people. */
+  /** The problem, in words. */
   message: Schema.String,
   /** Null if the node does not know when it began. */
   since: Schema.NullOr(Schema.Finite),

@@ -9,23 +9,23 @@ export const maximumLimit = 10_000
 
 /** The query parameters of every list. `sort` and the filters differ. */
 export const pageQuery = {
-  /** 1,000 by default and at most 10,000. */
+  /** The default is 1,000 and the maximum is 10,000. */
   limit: Schema.optional(Schema.FiniteFromString),
   /** `next` of the page before. It is only valid with the same `sort` and `order`. */
   after: Schema.optional(Schema.String),
   order: Schema.optional(Schema.Literals(["asc", "desc"])),
-  /** Only entries whose name begins with this text, or contains it. Capital letters matter. */
+  /** These select entries whose name begins with the text, or contains it. Capital letters matter. */
   prefix: Schema.optional(Schema.String),
   search: Schema.optional(Schema.String)
 }
 
-/** For the descriptions of the endpoints. */
+/** The descriptions of all lists end with this text. */
 export const paging =
   "prefix and search find entries by their names. limit is 1,000 by default and at most 10,000. next in the answer is the value of after for the next page."
 
 /** The fields of every page beside its entries. */
 export const pageFields = {
-  /** How many entries match. */
+  /** The number of entries that match. */
   total: Schema.Int,
   /** Null on the last page. */
   next: Schema.optional(Schema.NullOr(Schema.String)),

@@ -12,9 +12,9 @@ export const ListedPlugin = Schema.Struct({
   name: Schema.String,
   version: Schema.String,
   description: Schema.String,
-  /** "off" = it has failed too often, "faulty" = its file cannot be loaded. */
+  /** "off" means that the plugin has failed too often. "faulty" means that its file cannot be loaded. */
   state: Schema.Literals(pluginStates),
-  /** Why it is in this state, for people. It may be empty. */
+  /** The reason for the state, in words. It may be empty. */
   reason: Schema.String,
   in_process: Schema.Boolean,
   topics: Schema.Array(Schema.String),

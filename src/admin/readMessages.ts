@@ -1,5 +1,5 @@
-// Reads the messages of a request from JSON. Written by hand, because a list may have thousands of messages and an event
-// loop that reads them must not stop for long. The schema NewMessage in messagesApi.ts describes the same form.
+// Reads the messages of a request from JSON. It uses no schema, because a schema would block the event loop for a list
+// of thousands of messages. The schema NewMessage in messagesApi.ts describes the same form.
 // Invariant: a fault names the field and what it has to be.
 import { Buffer } from "node:buffer"
 import type { PublishProperties, QoS, UserProperties } from "../mqtt/Packet.ts"

@@ -13,7 +13,7 @@ export const ListedRetained = Schema.Struct({
   /** Empty for a message of the broker or an administrator. */
   publisher: Schema.String,
   received_at: Schema.Finite,
-  /** Null for a message without end. */
+  /** Null if the message never expires. */
   expires_at: Schema.NullOr(Schema.Finite)
 })
 

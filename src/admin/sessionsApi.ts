@@ -13,9 +13,9 @@ export const ListedSession = Schema.Struct({
   connected: Schema.Boolean,
   /** True if the session is on disk. */
   stored: Schema.Boolean,
-  /** How long the session outlives the connection. Null: for ever. */
+  /** The time for which the session outlives the connection. Null means for ever. */
   expiry_seconds: Schema.NullOr(Schema.Finite),
-  /** When the session ends if the client stays away. Null while it is connected, and for a session without end. */
+  /** The time at which the session expires. Null if the client is connected or the session never expires. */
   expires_at: Schema.NullOr(Schema.Finite),
   subscriptions: Schema.Int,
   /** Messages in the client's queue, and messages that it has not acknowledged yet. */
@@ -61,7 +61,7 @@ export const NewSubscription = Schema.Struct({
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
   no_local: Schema.optional(Schema.Boolean),
   retain_as_published: Schema.optional(Schema.Boolean),
-  /** Retained messages: 0 sends them, 1 only if the subscription did not exist, 2 never. */
+  /** With 0 the broker sends retained messages, with 1 only for a new subscription, and with 2 never. */
   retain_handling: Schema.optional(Schema.Literals([0, 1, 2])),
   identifier: Schema.optional(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 268_435_455 })))
 })

@@ -11,7 +11,7 @@ export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels)
 
 export const ListedSetting = Schema.Struct({
   key: Schema.String,
-  /** As in the file: durations and sizes are texts. A secret is "********". */
+  /** Durations and sizes are texts, as in the file. A secret is "********". */
   value: Schema.Json,
   /** "emqttd.toml:12", "EMQTTD_NODE__NAME", "--port" or "default". */
   origin: Schema.String
@@ -30,7 +30,7 @@ export type LogLine = typeof LogLine.Type
 export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
 export type LogLines = typeof LogLines.Type
 
-/** What a bug report needs. */
+/** The facts for a bug report. */
 export const Diagnostics = Schema.Struct({
   contains: Schema.Array(Schema.String),
   left_out: Schema.Array(Schema.String),

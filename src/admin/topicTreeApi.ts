@@ -11,11 +11,11 @@ export const mostBranches = 200
 
 export const Branch = Schema.Struct({
   topic: Schema.String,
-  /** The names in the next level. */
+  /** The number of names in the next level. */
   children: Schema.Int,
-  /** False if there may be more of them: several nodes know some, or there are too many to compare. */
+  /** False if `children` may be too low, because several nodes have children or there are too many to compare. */
   children_exact: Schema.Boolean,
-  /** Of this topic and all below it, like `last_at`. */
+  /** The rate and `last_at` include all topics below this one. */
   messages_per_second: Schema.Finite,
   last_at: Schema.NullOr(Schema.Finite),
   retained: Schema.Boolean,
@@ -24,7 +24,7 @@ export const Branch = Schema.Struct({
 })
 
 export const Branches = Schema.Struct({
-  /** How many match. In a cluster there may be more. */
+  /** The number of topics that match. In a cluster there may be more. */
   total: Schema.Int,
   branches: Schema.Array(Branch),
   /** Messages whose topics are not in the tree: it is full (`http.topic_tree_memory`), or they are too long. */
@@ -33,7 +33,7 @@ export const Branches = Schema.Struct({
 })
 
 export const BranchesQuery = Schema.Struct({
-  /** Without it, the answer has the first level. */
+  /** Without a parent, the answer has the first level. */
   parent: Schema.optional(Schema.String),
   search: Schema.optional(Schema.String)
 })

@@ -7,7 +7,7 @@ import { nodeField, pageFields, pageQuery, paging } from "./pages.ts"
 
 export const ListedTopic = Schema.Struct({
   ...nodeField,
-  /** Without "$share/NAME/". */
+  /** The filter without "$share/NAME/". */
   topic_filter: Schema.String,
   subscribers: Schema.Int,
   /** The members of all shared groups of this filter. */

@@ -1,4 +1,4 @@
-// What a browser shows until it is logged in.
+// The form that a browser shows until it is logged in.
 import { logIn } from "./state/api.ts"
 import { texts } from "./texts.ts"
 import { Command } from "./widgets/Copy.tsx"

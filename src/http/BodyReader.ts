@@ -20,7 +20,7 @@ export class BodyReader {
   private readonly isChunked: boolean
   /** Bytes that are missing in the body, or in the present chunk. */
   private missing: number
-  /** Where a chunked body is: before a chunk, in one, at the line break behind one, or behind the last one. */
+  /** The position in a chunked body: before a chunk, in one, at the line break behind one, or behind the last one. */
   private place: "size" | "data" | "end" | "trailers"
   private trailerBytes = 0
   private readonly received = new GrowingBytes()

@@ -12,7 +12,7 @@ import type { RequestFault } from "./RequestFault.ts"
 import { type Upgraded, upgradeOf } from "./Upgrade.ts"
 import { answerHead, faultAnswer } from "./writeAnswer.ts"
 
-/** What a connection needs from its server. */
+/** The server as a connection sees it. */
 export interface ConnectionHost {
   readonly limits: HttpLimits
   /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
@@ -28,7 +28,7 @@ export interface ConnectionHost {
   readonly onRefused: (fault: RequestFault, socket: TcpSocket) => void
 }
 
-/** What a connection does: it waits for a request, or for the answer to one. At its end it ignores what it receives. */
+/** A connection waits for a request, or for the answer to one. At its end it ignores what it receives. */
 type State = "waiting" | "answering" | "ending"
 
 const nothing = Buffer.alloc(0)
@@ -45,7 +45,7 @@ export class HttpConnection {
   private state: State = "waiting"
   /** Received bytes of an incomplete head or chunk, or of the next requests. */
   private input = new GrowingBytes()
-  /** Bytes of `input` in which the end of the head is not. */
+  /** The number of bytes of `input` that were already searched for the end of the head. */
   private searched = 0
   /** True once the first byte of a request is there. */
   private hasBegun = false
@@ -56,7 +56,7 @@ export class HttpConnection {
   /** Ends the work on the present request if the client goes away. */
   private abort: AbortController | undefined
   private onDrained: (() => void) | undefined
-  /** Has the socket after an upgrade. The state then stays "answering". */
+  /** The owner of the socket after an upgrade. The state then stays "answering". */
   private upgraded: Upgraded | undefined
   private stopTimer: () => void
 

@@ -18,21 +18,21 @@ export interface HttpPeer {
   readonly address: string
   readonly port: number
   readonly isEncrypted: boolean
-  /** The path before all others, which the URL of the request does not have; "" = none. */
+  /** The prefix that the server has removed from the URL. It may be empty. */
   readonly prefix: string
 }
 
 /**
  * Answers a request. The path in its URL has no prefix; its host is always "localhost". A response with the header
- * `transfer-encoding: chunked` is sent while its stream goes on; of any other one the whole body is read first. The
+ * `transfer-encoding: chunked` is streamed. The server reads any other response completely before it sends it. The
  * signal of the request is aborted, and the stream is cancelled, when the client has gone.
  */
 export type HttpHandler = (request: Request, peer: HttpPeer) => Promise<Response>
 
-/** What a reload can change while the server runs. */
+/** The settings that a reload can change while the server runs. */
 export interface HttpServerRules {
   readonly limits: HttpLimits
-  /** Path before all others, such as "/emqttd"; "" = none. */
+  /** The prefix of all paths, such as "/emqttd". It may be empty. */
   readonly prefix: string
   /** True if only a proxy reaches this server and writes the address of its client into X-Forwarded-For. */
   readonly trustForwardedFor: boolean
@@ -62,7 +62,7 @@ const retireMillis = 10_000
 export class HttpServer implements TcpHandlers<HttpConnection | null>, ConnectionHost {
   rules: HttpServerRules
   private readonly options: HttpServerOptions
-  /** Those that have waited longest for their client come first. */
+  /** The connection that has waited longest for its client comes first. */
   private readonly connections = new Set<HttpConnection>()
   /** Connections that were refused because there were too many. */
   private readonly refusals = new Set<HttpConnection>()
@@ -213,7 +213,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   /**
    * Closes the connection that has waited longest for its client. So clients that only hold connections cannot keep
-   * others out. Returns false if the broker works for all of them.
+   * others out. Returns false if all connections are busy.
    */
   private makeRoom(): boolean {
     for (const connection of this.connections) {
@@ -245,7 +245,7 @@ const requestOf = (
   body: Buffer,
   signal: AbortSignal
 ): Request | undefined => {
-  // One is for proxies, and the other one would show credentials to scripts.
+  // CONNECT is for proxies, and TRACE would show credentials to scripts.
   if (method === "CONNECT" || method === "TRACE") return undefined
   const all = new Headers()
   try {

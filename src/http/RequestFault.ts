@@ -1,4 +1,4 @@
-// Why a request gets an error before it reaches its handler. The client gets the reason, and the log too.
+// Describes a request that is refused before it reaches its handler. The client gets the reason, and the log too.
 export interface RequestFault {
   readonly status: number
   readonly reason: string

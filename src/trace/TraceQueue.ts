@@ -9,10 +9,10 @@ export interface TraceLine {
   readonly kind: "received" | "sent" | "event" | "trace"
   /** The type of the packet, such as PUBLISH, or the short name of the event. */
   readonly name: string
-  /** "" while it is not known. */
+  /** Empty while the client id is not known. */
   readonly client_id: string
   readonly peer: string
-  /** For people: the fields of a packet, or the sentence about an event. */
+  /** The fields of a packet, or the sentence about an event. */
   readonly text: string
   readonly fields: Fields
 }

@@ -109,7 +109,7 @@ const eventOf = (line: TraceLine): string => `event: ${line.kind}\ndata: ${JSON.
 
 export class Tracer implements PacketFollower, EventFollower {
   private traces: ReadonlyArray<Trace> = []
-  /** Changes with the set of traces. Clients remember it when none of them follows them. */
+  /** This number changes with the set of traces. A client stores it if no trace follows that client. */
   private serial = 0
   private readonly parts: TracerParts
 

@@ -40,10 +40,10 @@ export const shortened = (text: string): string =>
   text.length <= longestText ? text : `${text.slice(0, longestText)}… (${text.length} characters)`
 
 export interface Described {
-  /** As in the specification: PUBLISH, SUBACK. */
+  /** The name in the specification, such as PUBLISH or SUBACK. */
   readonly name: string
   readonly fields: Fields
-  /** Of a PUBLISH whose topic is an alias. */
+  /** Only a PUBLISH with a topic alias has this field. */
   readonly alias?: number | undefined
 }
 

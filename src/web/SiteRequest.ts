@@ -8,7 +8,7 @@ export interface SiteRequest {
   readonly peer: HttpPeer
   /** Checks the credentials of the request. Returns the answer 401 or 429 if they are missing or wrong. */
   readonly caller: () => Promise<CallerFacts | Response>
-  /** Checks the credentials again, for an answer without end. */
+  /** Checks the credentials again while a stream is open. */
   readonly isStillAllowed: () => Promise<boolean>
 }
 

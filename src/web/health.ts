@@ -9,9 +9,9 @@ export interface HealthCheck {
 }
 
 export interface HealthChecks {
-  /** Is the recovery over? */
+  /** Checks that the recovery is over. */
   readonly startup: () => ReadonlyArray<HealthCheck>
-  /** Should clients connect to this node? */
+  /** Checks that clients can connect to this node. */
   readonly ready: () => ReadonlyArray<HealthCheck>
 }
 

@@ -4,16 +4,16 @@
 import { createHash, randomBytes } from "node:crypto"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 
-/** People open a link at once. */
+/** A short time is enough, because people open a link at once. */
 export const linkMinutes = 10
 export const sessionHours = 12
 
-/** Few people log in. The oldest one goes first. */
+/** Few people log in. At this limit the oldest entry is removed. */
 const maximum = 100
 
 const minuteMillis = 60_000
 
-/** Secrets with an end, by their hash. */
+/** Keeps the hashes of secrets until they expire. */
 class Secrets {
   private readonly ends = new Map<string, { readonly end: number; readonly key: ApiKey | undefined }>()
   private readonly lifeMillis: number
@@ -57,7 +57,7 @@ export class LoginLinks {
   readonly cookieName = `emqttd_${randomBytes(4).toString("hex")}`
   private readonly links: Secrets
   private readonly sessions: Secrets
-  /** They have their own limit, so a viewer cannot push out the session of a link. */
+  /** Sessions of keys have their own limit, so a viewer cannot displace the session of a link. */
   private readonly keySessions: Secrets
 
   /** `now` is a monotonic clock in ms. */

@@ -5,7 +5,7 @@ import type { JsonSchema, Operation } from "./openApi.ts"
 
 export type Schemas = Readonly<Record<string, JsonSchema>>
 
-/** More than the schemas need, and an end for those that contain themselves. */
+/** This limit ends the recursion in schemas that contain themselves. */
 const deepest = 6
 
 /** Returns a value that fits the schema, with all required fields. `name` is the name of the field. */
@@ -41,9 +41,9 @@ export const exampleOf = (schema: JsonSchema, schemas: Schemas, name = "name", d
 
 export interface ExampleRequest {
   readonly method: string
-  /** With the query. */
+  /** The path includes the query. */
   readonly path: string
-  /** JSON. */
+  /** The body is JSON. */
   readonly body?: string
 }
 

@@ -39,7 +39,7 @@ export const site = (parts: SiteParts): HttpHandler => {
     dashboardPart({ ...parts, api }),
     publishPart(parts.node, api, () => parts.settings().http),
     apiPart(api),
-    // The last one, because it answers all paths below /api/v5.
+    // This part comes last, because it answers all paths below /api/v5.
     emqxPart({ ...parts, api, identify, tokens })
   ]
   return async (request, peer) => {

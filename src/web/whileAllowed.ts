@@ -1,6 +1,6 @@
 // Ends a streamed answer when its caller has lost the right to it: the key was deleted or has expired, the password has
 // changed, or the caller is banned.
-/** How often the credentials are checked again, in ms. */
+/** The interval between two checks of the credentials, in ms. */
 export const checkMillis = 5_000
 
 /** Returns answers that are not streamed as they are. */

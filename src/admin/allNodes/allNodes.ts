@@ -137,7 +137,7 @@ const responseOf = (
   })
 }
 
-/** Headers have no other characters. */
+/** Escapes all characters outside ASCII, because headers cannot contain them. */
 const asciiJson = (value: unknown): string =>
   JSON.stringify(value).replace(
     /[^ -~]/g,

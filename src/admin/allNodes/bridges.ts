@@ -1,6 +1,6 @@
-// Combines what the nodes of a cluster, or the workers of a node, know about the bridges. Each of them lists all bridges
-// of its settings, but only the node that runs a bridge knows how it is. After a split of the cluster two nodes may run
-// a bridge. Then the list has both. Pure.
+// Combines what the nodes of a cluster, or the workers of a node, know about the bridges. Each of them lists all
+// bridges of its settings, but only the node that runs a bridge knows its state. After a split of the cluster two nodes
+// may run a bridge. Then the list has both. Pure.
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
 import type { All } from "./combine.ts"
 import type { NodeAnswer } from "./ways.ts"

@@ -1,7 +1,7 @@
 // Makes one page of a long list from the pages of several nodes. Each node sends the same page of its own entries in
 // lines (pageAnswer.ts): the first one describes the page, and each further one has the cursor of a row and the row.
-// Invariant: no row stands before the last row of a node that has more rows behind it. So the cursor of the page is
-// right for all nodes.
+// Invariant: the page never goes past the last row of a node that has further rows. So the cursor of the page is right
+// for all nodes.
 import { Buffer } from "node:buffer"
 import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
@@ -54,7 +54,7 @@ class NodePage {
     this.next()
   }
 
-  /** The length of all lines, and what the name of the node adds to each of them. */
+  /** The length of all lines, including the node name that each row gets. */
   get lengths(): { readonly lines: number; readonly name: number } {
     return { lines: this.bytes.length, name: this.prefix.length }
   }
@@ -91,8 +91,8 @@ export function* mergePages(
   const all = answers.map((answer) => new NodePage(answer))
   const total = all.reduce((sum, { head }) => sum + head.total, 0)
   const more = JSON.stringify({ total, ...all[0]?.head.more, ...further }).slice(1)
-  // One piece of memory, because joining thousands of rows at the end would hold the event loop. The lines also contain
-  // the cursors of all rows, so there is space for that of the page.
+  // The page uses one buffer, because joining thousands of rows at the end would block the event loop. The lines also
+  // contain the cursors of all rows, so there is space for that of the page.
   const longestName = Math.max(...all.map(({ lengths }) => lengths.name))
   const lines = all.reduce((sum, { lengths }) => sum + lengths.lines, 0)
   const answer = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)

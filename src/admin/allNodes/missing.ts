@@ -3,10 +3,10 @@ import { Schema } from "effect"
 
 export const Missing = Schema.Struct({
   node: Schema.String,
-  /** Why the node has not answered, in a few words for people. */
+  /** The reason why the node has not answered, in a few words. */
   reason: Schema.String
 })
 export type Missing = typeof Missing.Type
 
-/** The nodes that have not answered in time. Only in answers of several nodes. */
+/** The nodes that have not answered in time. Only answers of several nodes have this field. */
 export const missing = Schema.optional(Schema.Array(Missing))

@@ -26,12 +26,12 @@ export interface JointAnswer {
 }
 
 export interface Way {
-  /** Whom the request concerns: all members of the cluster, or the workers of the node that got it. */
+  /** The request goes to all members of the cluster, or to the workers of the node that got it. */
   readonly among: "members" | "workers"
   readonly answer: (question: Question) => Promise<JointAnswer>
   /** The type of answer that the nodes are asked for. Without it, they answer as for a user. */
   readonly accept?: string
-  /** Without it, all requests to the endpoint go this way. The others are answered by the asked node alone. */
+  /** Selects the requests that go this way; by default all do. The asked node answers the others alone. */
   readonly when?: (question: Pick<Question, "body" | "query">) => boolean
 }
 
@@ -51,7 +51,7 @@ export const jsonAnswer = (status: number, value: unknown): ApiAnswer => ({
 const namesOf = (missing: ReadonlyArray<Missing>): string =>
   missing.map(({ node, reason }) => `${node} (${reason})`).join(", ")
 
-/** The answer if the nodes that are missing matter. */
+/** Returns the error for a request that cannot be answered without the missing nodes. */
 const unavailable = (missing: ReadonlyArray<Missing>, message: string): JointAnswer => ({
   answer: jsonAnswer(503, { _tag: "NodesMissing", message: `${message} ${namesOf(missing)}`, missing }),
   missing
@@ -69,7 +69,7 @@ export const askAll = async ({ ask, nodes }: Pick<Question, "ask" | "nodes">) =>
   return { answers, missing }
 }
 
-/** Like `askAll` for reading. Returns a joint answer if there is nothing to combine. */
+/** Asks all nodes for a request that only reads. Returns a joint answer if there is nothing to combine. */
 export const readAll = async (
   question: Question
 ): Promise<JointAnswer | { readonly there: All<NodeAnswer<ApiAnswer>>; readonly missing: ReadonlyArray<Missing> }> => {
@@ -115,8 +115,8 @@ const withNode = (answer: ApiAnswer, node: string): ApiAnswer => ({
 })
 
 /**
- * The node that has the client answers. The others say that they do not have it (404). If no node has it and a living
- * one has not answered, nobody knows, and the answer is 503.
+ * The node that has the client answers, and the others answer 404. If no node has the client and a living node is
+ * missing, the answer is 503.
  */
 export const whoHasIt: Way = {
   among: "members",

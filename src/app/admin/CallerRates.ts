@@ -9,7 +9,7 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 
 const rememberedAtMost = 10_000
 
-/** A limit that a caller is above. */
+/** A limit that a caller has exceeded. */
 export interface Excess {
   readonly setting: string
   /** The time until the caller may publish again. */
@@ -26,7 +26,7 @@ export interface RateParts {
   readonly log: Pick<EventLog, "about">
 }
 
-/** 0 = no limit. */
+/** 0 means no limit. */
 interface Rates {
   readonly messageRate: number
   readonly messageBurst: number

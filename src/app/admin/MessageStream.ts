@@ -1,7 +1,8 @@
 // A subscriber of the router without a session: the messages of one event stream of the HTTP API. They wait here until
 // the reader has room.
-// Invariants: the queue has a limit in bytes. What does not fit is dropped, and the reader learns how many messages are
-// missing and where. After a change of the access rules no message leaves before the subscriptions were checked again.
+// Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
+// are missing and where. After a change of the access rules no message leaves before the subscriptions were checked
+// again.
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
@@ -14,7 +15,7 @@ type Entry =
   /** No message was found among many retained ones. Go on in another turn. */
   | { readonly _tag: "Pause" }
 
-/** What a waiting message costs besides its packet. */
+/** The memory of a waiting message besides its packet. */
 const bytesPerMessage = 100
 
 /** Nodes of the retained messages that are visited at a time, about 0.1 ms. */

@@ -1,4 +1,5 @@
-// What the management API tells about clients. It reads plain values of the sessions and their connections.
+// Answers the requests of the management API about clients. It reads plain values of the sessions and their
+// connections.
 // Invariant: reading changes nothing, not even parts of a session that are made when they are first needed.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"

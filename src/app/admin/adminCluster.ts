@@ -1,5 +1,5 @@
-// The questions and changes of the management API for the cluster. Reads are plain. Changes run in the turn of the
-// cluster's actor.
+// Answers the requests of the management API about the cluster. It reads values directly. Changes run in the turn of
+// the cluster's actor.
 import { Effect, Fiber } from "effect"
 import type { AdminCluster } from "../../admin/AdminNode.ts"
 import type { ClusterMember } from "../../admin/clusterApi.ts"

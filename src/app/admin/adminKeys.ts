@@ -15,7 +15,7 @@ export interface AdminKeysParts {
   readonly keys: ApiKeys
   readonly journal: Journal
   readonly log: EventLog
-  /** Where programs on this machine reach the HTTP API. */
+  /** Returns the URL of the HTTP API for programs on this machine. */
   readonly url: () => string | undefined
 }
 

@@ -1,5 +1,5 @@
-// What the management API does with retained messages. To delete one, it publishes an empty retained message, so the
-// store and the other nodes learn of it in the usual way. The answer comes when that is on disk.
+// Lists, shows and deletes retained messages for the management API. To delete one, it publishes an empty retained
+// message, so the store and the other nodes learn of it in the usual way. The answer comes when that is on disk.
 // Invariant: a request deletes no message that came after it.
 import { Effect } from "effect"
 import type { AdminRetained } from "../../admin/AdminNode.ts"
@@ -18,7 +18,7 @@ import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
 import { logChange } from "./logChange.ts"
 import { checkCursor, makePage } from "./pages/makePage.ts"
 
-/** So many messages are deleted at a time. Their changes reach the disk before the next ones follow. */
+/** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
 const deletedAtOnce = 200
 const shownBytes = 1024 * 1024
 /** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */

@@ -1,5 +1,5 @@
-// What the management API does with sessions and their subscriptions. It reads plain values. Changes run in the turn of
-// the session, and the answer comes when they are on disk.
+// Lists and changes sessions and their subscriptions for the management API. It reads plain values. Changes run in the
+// turn of the session, and the answer comes when they are on disk.
 import { Effect } from "effect"
 import type { AdminSessions, AdminSubscriptions } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"

@@ -182,7 +182,7 @@ class StreamReader implements OpenStream {
   private async check(stream: MessageStream): Promise<void> {
     if (this.checkedRules === this.broker.services.rules.authorization) return
     const decisions = await this.decisions()
-    // A service that does not answer costs nobody a subscription.
+    // The subscription stays if a service does not answer.
     const denied = decisions.findIndex(({ allowed, unanswered }) => !allowed && unanswered !== true)
     if (denied >= 0) return stream.endNow(`not allowed any more to read ${this.filters[denied]}`)
     stream.mayRead = this.judgeOf(decisions)

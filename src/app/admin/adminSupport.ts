@@ -12,7 +12,7 @@ import { logChange } from "./logChange.ts"
 
 export interface SupportedBroker {
   readonly services: { readonly log: EventLog; readonly scheduler: Scheduler }
-  /** The settings of the start with what reloads have changed. */
+  /** The settings in force, including the changes of reloads. */
   readonly currentSettings: Settings
   readonly program: HostProgram
 }

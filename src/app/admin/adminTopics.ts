@@ -1,5 +1,5 @@
-// What the management API tells about topic filters and their subscribers. It reads the subscriptions of the sessions,
-// because these can be read in slices while they change. The table of the router cannot.
+// Answers the requests of the management API about topic filters and their subscribers. It reads the subscriptions of
+// the sessions, because these can be read in slices while they change. The table of the router cannot.
 import { Effect } from "effect"
 import type { AdminTopics } from "../../admin/AdminNode.ts"
 import { Invalid } from "../../admin/faults.ts"

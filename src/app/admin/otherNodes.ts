@@ -1,6 +1,6 @@
 // Lets the management API ask the other nodes of the cluster, and answers their requests in the same way as those over
 // HTTP.
-// Invariant: an answer to another node concerns this node alone, so no request goes round.
+// Invariant: an answer to another node concerns this node alone, so requests cannot loop.
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type CallerFacts, roles } from "../../admin/Caller.ts"
 import type { OtherNodes } from "../../admin/OtherNodes.ts"

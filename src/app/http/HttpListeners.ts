@@ -23,12 +23,12 @@ export interface HttpAddress {
   readonly isEncrypted: boolean
   readonly address: string
   readonly port: number
-  /** The path before all others; "" = none. */
+  /** The prefix of all paths. It may be empty. */
   readonly path: string
   readonly expiries: () => ReadonlyArray<Expiry>
 }
 
-/** How often the certificate files are checked, in ms. */
+/** The interval between two checks of the certificate files, in ms. */
 const watchMillis = 5_000
 
 /** A change of these needs a new socket. All others are read for each connection or request. */

@@ -1,4 +1,4 @@
-// What the health checks say about this node. Broker.start reports here when a phase of the start is over.
+// Answers the health checks of this node. Broker.start reports here when a phase of the start is over.
 // Invariant: no check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import type { HealthCheck, HealthChecks } from "../../web/health.ts"

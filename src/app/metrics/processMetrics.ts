@@ -36,7 +36,7 @@ export interface MeasuredBroker {
     readonly membership: Pick<Membership, "table">
     readonly transport: Pick<ClusterTransport, "expiries">
   } | undefined
-  /** When certificates and revocation lists of the HTTP listeners expire. */
+  /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>
   readonly bridges: RunningBridges
   readonly messageRules: Pick<RunningMessageRules, "current">
@@ -45,7 +45,7 @@ export interface MeasuredBroker {
 
 export interface MetricsReader {
   readonly read: () => Promise<ProcessMetrics>
-  /** The same at once, with the number of open files of the last `read`. */
+  /** Reads without waiting. The number of open files is that of the last `read`. */
   readonly readNow: () => ProcessMetrics
 }
 

@@ -170,12 +170,12 @@ export interface Answer<A> {
 
 export interface Missing {
   readonly worker: number
-  /** Why there is no answer, in one line. */
+  /** The reason why there is no answer, in one line. */
   readonly reason: string
 }
 
 export interface Answers<A> {
-  /** In the order of the workers' numbers. A node without workers has one answer. */
+  /** The answers are in the order of the workers' numbers. A node without workers has one answer. */
   readonly there: readonly [Answer<A>, ...Array<Answer<A>>]
   readonly missing: ReadonlyArray<Missing>
 }

@@ -32,7 +32,7 @@ const listLines = ({ bridges }: BridgesList): ReadonlyArray<string> =>
     ])
   ])
 
-/** What each reason means is in docs/bridges.md. */
+/** docs/bridges.md explains each reason. */
 const detailLines = (bridge: ListedBridge): ReadonlyArray<string> => {
   const { connections, last_failure, nearly_full, oldest_seconds, queued_bytes, queued_messages } = bridge
   const waiting = queued_messages === 0
@@ -100,7 +100,7 @@ export const bridgeStop = (target: Target, name: string): Told =>
 
 const options = ["qos", "prefix", "suffix", "queue"] as const
 
-/** As in "qos=2,prefix=abc/". */
+/** Reads options such as "qos=2,prefix=abc/". */
 const readOptions = (text: string): Effect.Effect<Omit<NewBridge, "node" | "topic">, ExitWith> => {
   const given = new Map(
     text.split(",").filter((one) => one !== "").map((one) => {

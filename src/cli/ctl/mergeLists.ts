@@ -1,5 +1,6 @@
 // Makes one page of the pages that the workers of a node have sent. Plain function without I/O.
-// Invariant: no row stands before the last row of a worker that has more rows. So the cursor is right for all workers.
+// Invariant: the page never goes past the last row of a worker that has further rows. So the cursor is right for all
+// workers.
 import type { Missing } from "../../admin/allNodes/missing.ts"
 import { comparePositions, type Position, withinLimit, writeCursor } from "../../admin/pages.ts"
 
@@ -7,7 +8,7 @@ export interface WorkerPage<Row> {
   readonly total: number
   readonly next?: string | null | undefined
   readonly rows: ReadonlyArray<Row>
-  /** The nodes that have not answered. Only from a remote node, which asks the others itself. */
+  /** The nodes that have not answered. Only a remote node sends this, because it asks the others itself. */
   readonly missing?: ReadonlyArray<Missing> | undefined
 }
 

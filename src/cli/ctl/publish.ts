@@ -9,7 +9,7 @@ export const publish = (
   target: Target,
   { message, qos, retain, topic }: {
     readonly topic: string
-    /** Undefined: it comes from standard input. */
+    /** Undefined means that the payload comes from standard input. */
     readonly message: string | undefined
     readonly qos: 0 | 1 | 2
     readonly retain: boolean

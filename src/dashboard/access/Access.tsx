@@ -1,4 +1,4 @@
-// Who may do what: users, rules and their test, bans, and API keys.
+// Shows users, rules and their test, bans, and API keys.
 import { useEffect } from "preact/hooks"
 import { loadLogin } from "../state/api.ts"
 import { AccessRules } from "./AccessRules.tsx"

@@ -1,4 +1,4 @@
-// All about one client. Its events are there even if it is gone or was never let in. The name may also be an address.
+// Shows one client or address. It shows the events even if the client is offline or was refused.
 import { useState } from "preact/hooks"
 import type { ClientDetails as Details } from "../../admin/clientsApi.ts"
 import type { ClientEvent, Events } from "../../admin/eventsApi.ts"

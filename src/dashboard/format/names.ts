@@ -1,4 +1,4 @@
-// Prepares text of strangers for the eye and for the shell.
+// Prepares untrusted text for the page and for the shell.
 
 /** Control, direction and zero-width characters, and all spaces but the usual one. */
 export const invisible = /((?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}])/gu
@@ -6,10 +6,10 @@ export const invisible = /((?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Poin
 export const markOf = (character: string): string =>
   `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`
 
-/** For attributes, which cannot contain elements. */
+/** Writes the marks as plain text, because attributes cannot contain elements. */
 export const withMarks = (text: string): string => text.replace(invisible, (character) => `[${markOf(character)}]`)
 
-/** Names often differ only at their end, so the middle goes. */
+/** Cuts out the middle, because names often differ only at their end. */
 export const shortened = (text: string, most: number): string => {
   if (text.length <= most) return text
   const start = text.slice(0, most / 2).replace(/[\ud800-\udbff]$/, "")

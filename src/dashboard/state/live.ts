@@ -17,7 +17,7 @@ export interface Answer<A> {
 
 type Listener = (answer: Answer<unknown>) => void
 
-/** Why the data is old, and how many seconds. Undefined while the stream works. */
+/** The age of the data in seconds, and the reason. Undefined while the stream works. */
 export const outage = new Shared<{ readonly reason: string; readonly seconds: number } | undefined>(undefined)
 
 const listeners = new Map<Listener, string>()

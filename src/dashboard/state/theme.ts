@@ -1,4 +1,4 @@
-// Light or dark. The page follows the system, until the user chooses the other theme.
+// Chooses the light or the dark theme. The page follows the system, until the user chooses the other theme.
 import { Shared } from "./Shared.ts"
 
 const system = matchMedia("(prefers-color-scheme: dark)")

@@ -37,7 +37,7 @@ const messageOf = (field: Fields): Outgoing => {
 
 export const TestClient = () => {
   const { connection, filters, identity, isRepeating, lines, sent } = useShared(testState)
-  // So the tree has the messages of the test client afterwards.
+  // This request makes the broker count messages, so the tree has those of the test client afterwards.
   useLive("topics/tree")
   if (!mayChange()) {
     return (

@@ -1,6 +1,6 @@
-// The MQTT connection of the test client, over a WebSocket to the origin of the page. It stays open while the user looks
-// at other parts.
-// Invariant: the page keeps a hundred lines, and leaves a flood of messages before it hangs.
+// The MQTT connection of the test client, over a WebSocket to the origin of the page. It stays open while the user
+// looks at other parts.
+// Invariant: the page keeps a hundred lines, and disconnects before a flood of messages can block it.
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { login, withQuery } from "../state/api.ts"
 import { Shared } from "../state/Shared.ts"
@@ -77,7 +77,7 @@ export class TestConnection {
   /** Resolves with CONNACK. Fails with the reason in words. */
   readonly accepted: Promise<void>
   private readonly socket: WebSocket
-  /** What happens at the answer to a packet, by its identifier. CONNACK has 0. */
+  /** The callbacks that wait for an answer, by packet identifier. CONNACK has 0. */
   private readonly awaited = new Map<number, (answer: Received) => void>()
   private identifier = 0
   private rest = new Uint8Array(0)

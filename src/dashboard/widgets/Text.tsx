@@ -1,4 +1,5 @@
-// Shows text that others have written. Invisible characters become marks, and the text cannot turn its line around.
+// Shows text that others have written. Invisible characters become marks, and the text cannot reverse the direction of
+// its line.
 import { invisible, markOf, shortened, withMarks } from "../format/names.ts"
 import { timeText } from "../format/numbers.ts"
 

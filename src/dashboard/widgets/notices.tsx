@@ -22,7 +22,7 @@ const toast = new Shared<{ readonly text: string } | undefined>(undefined)
 
 export const tell = (text: string): void => toast.set({ text })
 
-/** For buttons that have no form to show a fault in. */
+/** Reports the faults of buttons that have no form. */
 export const tellFault = (fault: unknown): void => tell(messageOf(fault))
 
 export const Toast = () => {

@@ -14,7 +14,7 @@ import type { SiteRequest } from "../SiteRequest.ts"
 export interface LiveEvent {
   readonly question: number
   readonly status: number
-  /** For a trace, the list of its new lines. */
+  /** For a trace, the body is the list of new lines. */
   readonly body: unknown
 }
 

@@ -18,7 +18,7 @@ interface LoginParts {
   readonly settings: () => Settings
 }
 
-/** What the page has to know before it asks the API. */
+/** The facts that the page needs before it asks the API. */
 export interface Login {
   readonly name: string
   readonly role: CallerRole
@@ -28,7 +28,7 @@ export interface Login {
   /** False if the built-in users, or the built-in rules, have no effect with the present settings. */
   readonly asks_users: boolean
   readonly asks_rules: boolean
-  /** From where clients may connect without a password. */
+  /** Says from where clients may connect without a password. */
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
   readonly paths: Readonly<Record<string, string>>

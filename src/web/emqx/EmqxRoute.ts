@@ -17,7 +17,7 @@ export interface EmqxRequest {
 export type EmqxHandler = (asked: EmqxRequest) => Effect.Effect<Response, EmqxFault | Refused>
 
 export interface EmqxRoute {
-  /** Without /api/v5. `*` stands for one segment. */
+  /** The path below /api/v5. `*` stands for one segment. */
   readonly path: string
   readonly methods: Readonly<Partial<Record<"GET" | "POST" | "PUT" | "DELETE", EmqxHandler>>>
 }

@@ -14,7 +14,7 @@ export type EmqxRule = typeof EmqxRule.Type
 
 export interface RuleOwner {
   readonly kind: "client" | "user" | "all"
-  /** "" for all. */
+  /** Empty if the rule applies to all clients. */
   readonly name: string
 }
 

@@ -127,7 +127,7 @@ const listed = (
     }
   })
 
-/** `clientid=…`, also several times: these clients, if they are there. */
+/** Answers `clientid=…`, which may be repeated. Unknown clients are left out. */
 const named = (
   { caller, query }: EmqxRequest,
   shown: (caller: CallerFacts, clientId: string) => Effect.Effect<{ readonly connected: boolean }, EmqxFault>

@@ -97,7 +97,7 @@ const asEmqx = ({ connections, memory, node, sessions, uptime_seconds, version }
   role: "core"
 })
 
-/** Such as "512.00M". */
+/** Formats a size, as in "512.00M". */
 const sizeText = (bytes: number): string =>
   bytes >= 1024 ** 3
     ? `${(bytes / 1024 ** 3).toFixed(2)}G`

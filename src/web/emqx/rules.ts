@@ -106,7 +106,7 @@ const ownedRoutes = (
   ]
 }
 
-/** A rule without effect would be a danger that nobody sees. */
+/** The caller must learn that a rule has no effect, or it would rely on the rule. */
 const ifAsked = (rules: AdminRules, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
   Object.fromEntries(
     Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [

@@ -1,6 +1,6 @@
 // Endpoints of EMQX that this broker does not have, and the endpoint of /api/v1 that comes closest.
 
-/** By the first part of the path below /api/v5. */
+/** The key is the first part of the path below /api/v5. */
 const nearest: ReadonlyMap<string, string> = new Map([
   ["alarms", "/api/v1/status"],
   ["api_key", "/api/v1/keys/"],

@@ -16,7 +16,7 @@ import { type NodeMetrics, nodeMetrics } from "./nodeMetrics.ts"
 /** `http` returns the settings in force. */
 export const metricsPart = (node: AdminNode, http: () => HttpSettings): SitePart => {
   const metrics = nodeMetrics(node)
-  /** What each path shows. */
+  /** Each path shows the metrics in its own form. */
   const forms: ReadonlyMap<string, Form> = new Map([
     ["/metrics", (families) => families],
     ["/api/v5/prometheus/stats", emqxStats()],

@@ -72,7 +72,7 @@ const publishForm = async (form: URLSearchParams, publish: Publish): Promise<Res
 
 // --- Version 2 and 4: the status is always 200, and `code` says what happened -----------------------------------------
 
-/** `code` in the answers. */
+/** The values of `code` in the answers. */
 const Code = { Done: 0, Failed: 102, Missing: 107, WrongType: 108, NotJson: 109, BadTopic: 115 } as const
 
 interface CodedFault {
@@ -169,7 +169,7 @@ const btoaUtf8 = (text: string): string => Buffer.from(text).toString("base64")
 
 const badRequest = (message: string): Response => Response.json({ code: "BAD_REQUEST", message }, { status: 400 })
 
-/** Such as "no_matching_subscribers". */
+/** Returns the name of a reason, such as "no_matching_subscribers". */
 const resultOf = ({ reasonCode }: MessageFault) => ({
   reason_code: reasonCode,
   message: reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")

@@ -1,5 +1,5 @@
-// Publishes over HTTP: the short way of `POST /api/v1/publish`, because the general code of the API costs more than the
-// message itself, and the paths of older programs. The code for those is loaded at the first request.
+// Answers the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than the
+// message itself. The code for the paths of older programs is loaded at their first request.
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { publishers } from "../../admin/messagesApi.ts"
 import { publishRequest } from "../../admin/publishRequest.ts"

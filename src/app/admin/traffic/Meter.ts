@@ -3,7 +3,7 @@
 const windowMillis = 5_000
 
 export class Meter {
-  /** When the last message came, by the broker's clock; 0 = never. */
+  /** The time of the last message by the broker's clock, or 0 if there was none. */
   lastAt = 0
   private windowEnd = 0
   private current = 0

@@ -5,7 +5,7 @@ import type { Work } from "../../../otp/inSlices.ts"
 import type { Meter } from "./Meter.ts"
 import { Traffic } from "./Traffic.ts"
 
-/** Long enough to go to a terminal, publish something and come back. */
+/** This is long enough to go to a terminal, publish something and come back. */
 const countMillis = 2 * 60_000
 const keepMillis = 60 * 60_000
 /** A full tree starts anew at this age, so that topics of the past do not keep the present ones out. */
