@@ -133,7 +133,7 @@ const measureProcesses = async (
     const next = await startNext(programs.next)
     try {
       const share = Math.min(await warmUp(scenario, base), await warmUp(scenario, next))
-      // On a busy machine a broker gets only a part of a processor, so its turns are longer.
+      // On a busy machine a broker gets only part of a processor, so its turns are longer.
       const seconds = Math.min(10, Math.max(0.2, cpuSeconds / share))
       const measured: Array<Round> = []
       while (measured.length < count) {

@@ -1,7 +1,7 @@
 // `make bench-bridge`: measures bridges of emqttd and Mosquitto to the same kind of peer, and writes its section of
-// docs/benchmarks.md. Publishers are at the broker with the bridge, subscribers at the peer, and only the CPU time of the
-// broker with the bridge counts. Then the peer is frozen while messages are stored for it, and goes on.
-// Environment: RUNS=3 SECS=3 WARMUP=5, STORED=1000000 (0 = leave it out), MOSQUITTO=path, EMQTTD="command".
+// docs/benchmarks.md. Publishers are at the broker with the bridge, subscribers at the peer, and only the CPU time of
+// the broker with the bridge counts. Then the peer is frozen while messages are stored for it, and resumed to receive
+// them. Environment: RUNS=3 SECS=3 WARMUP=5, STORED=1000000 (0 = leave it out), MOSQUITTO=path, EMQTTD="command".
 // Invariant: only a complete run changes docs/benchmarks.md.
 import { spawnSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -93,7 +93,7 @@ const mosquittoBridge = (): Bridging => {
 }
 
 interface Peer extends RunningBroker {
-  /** Messages that it has got. */
+  /** The number of received messages. */
   readonly received: () => Promise<number>
 }
 

@@ -18,7 +18,7 @@ const clients = Number(process.env["CLIENTS"] ?? 500_000)
 const generators = Math.ceil(clients / 19_000)
 const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
 const executable = process.env["EMQTTD"] ?? path.join(projectRoot, "dist/emqttd")
-/** So many clients of all generators wait for their CONNACK at the same time. */
+/** Limit of clients, in all generators together, that wait for their CONNACK at the same time. */
 const atOnce = 2_000
 
 /** The resident memory and the CPU time of all workers. */

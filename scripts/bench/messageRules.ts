@@ -79,7 +79,7 @@ const storedAt = async (httpPort: number): Promise<number> => {
   return Number(/^emqttd_message_rule_stored\{.*\} (\S+)/m.exec(text)?.[1] ?? 0)
 }
 
-/** Measures until the sink has all, because a rule that only stores its results would look too cheap. */
+/** Measures until the sink has all results, because a rule that only stores its results would look too cheap. */
 const measure = async (broker: RunningBroker, httpPort: number, secs: number) => {
   const [begun, cpuBefore] = [performance.now(), cpuSecondsOf(broker.pid)]
   const load = "pubsub --pubs 100 --subs 100 --qos 1 --window 20 --outstanding 20 --warmup 0".split(" ")

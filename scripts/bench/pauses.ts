@@ -12,7 +12,7 @@ import { generate, type Packet, parser } from "mqtt-packet"
 import { emqttdCommand, scratchFolder, startEmqttd } from "./brokers.ts"
 
 const goalMillis = 20
-/** The broker works some causes off after its last answer. The measurement goes on for this time. */
+/** Some causes keep the broker busy after its last answer, so the measurement continues for this time. */
 const afterMillis = 1_500
 
 const times = <A>(count: number, make: (n: number) => A): Array<A> => Array.from({ length: count }, (_, n) => make(n))

@@ -13,7 +13,7 @@ const warmup = Number(process.env["WARMUP"] || 1)
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-plugin-bench-"))
 
-/** The directory of a plugin that looks at each byte count and changes nothing. */
+/** The directory of a plugin that reads the size of each payload and changes nothing. */
 const pluginFor = (topic: string): string => {
   const folder = path.join(directory, topic.replaceAll(/\W/g, "_"))
   fs.mkdirSync(folder, { recursive: true })

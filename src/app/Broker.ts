@@ -113,12 +113,12 @@ export class Broker {
   private readonly root: Supervisor
   /** The settings of the start. */
   private readonly settings: Settings
-  /** The settings of the start with what reloads have changed. */
+  /** The current settings, including changes by reloads. */
   private current: Settings
   private readonly shutdownState: Shutdown
   /** Undefined in all workers but the first one. */
   private readonly http: HttpListeners | undefined
-  /** Log browsers in. `emqttd ctl dashboard` makes them. */
+  /** One-time links that log browsers in. `emqttd ctl dashboard` makes them. */
   readonly loginLinks = new LoginLinks()
   /** The program that started the broker sets this, because it knows where the settings come from. */
   reloadSettings: Effect.Effect<Reloaded, Refused> = Effect.fail(
@@ -196,7 +196,8 @@ export class Broker {
       // 5. Plugins, message rules and bridges. A bridge brings messages in at once, and these must pass the other two.
       const plugins = yield* preparePlugins(core, store)
       for (const fault of yield* plugins.apply(settings)) {
-        // The messages of a plugin that cannot be loaded are unknown. So only "pass" can be kept without it.
+        // If a plugin cannot be loaded, its topics are unknown. So the broker can start without it only if its policy
+        // is "pass".
         if (settings.plugins.onFailure !== "pass") {
           return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
         }

@@ -18,7 +18,9 @@ const inFile = (file: string): BridgeIdentity | undefined => {
 /** Undefined: no bridge has needed a name yet. Throws if the file cannot be read. */
 export const savedIdentity = (dataDir: string): BridgeIdentity | undefined => inFile(join(dataDir, fileName))
 
-/** The returned function makes a name if there is none. So call it when other nodes had time to tell theirs. */
+/**
+ * The returned function makes a name if there is none. So call it only after other nodes had time to send their names.
+ */
 export const bridgeIdentity = ({ node }: Settings, register: BridgeRegister): () => string => {
   const file = join(node.dataDir, fileName)
   let own = inFile(file)

@@ -11,7 +11,7 @@ import type { SlowActors } from "./SlowActors.ts"
 export const tickMillis = 100
 /** A tick that is later than this means that the whole process was paused. */
 const pauseMillis = 500
-/** One look for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
+/** The time of one poll for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
 const roundMillis = 20
 /** After this many rounds without data from a socket, all sockets have been read. */
 const quietRounds = 5

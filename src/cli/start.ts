@@ -182,8 +182,8 @@ const showLoginLink = ({ loginLink }: RunningBroker) =>
 const withoutManager = { notifySocket: undefined, watchdogMillis: undefined }
 
 /**
- * Collects SIGHUP signals. Without this, one that arrives during the start would end the process; now the reload
- * follows the start. Several waiting signals cause one reload.
+ * Collects SIGHUP signals. A signal during the start causes a reload after the start, instead of ending the process.
+ * Several waiting signals cause one reload.
  */
 const hangUpSignals = Effect.gen(function* () {
   const hangUps = yield* Queue.sliding<true>(1)

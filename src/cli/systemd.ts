@@ -17,8 +17,8 @@ export interface Systemd {
 const silent: Systemd = { ready: () => Effect.void, reloading: Effect.void, stopping: Effect.void }
 
 /**
- * Until the scope ends, this also reports every half of `watchdogMillis` that the event loop still runs. systemd
- * restarts a silent service.
+ * Until the scope ends, this also reports twice per `watchdogMillis` that the event loop still runs. systemd restarts a
+ * silent service.
  */
 export const systemd = Effect.fnUntraced(function* (
   { notifySocket: target, watchdogMillis }: ServiceEnvironment

@@ -99,7 +99,7 @@ const named = <A>(one: Schema.Codec<A, unknown>): Schema.Codec<ReadonlyArray<A &
       decode: (tree): ReadonlyArray<A & { readonly name: string }> =>
         Object.entries(tree).map(([name, settings]) => ({ name, ...settings })),
       encode: (list: ReadonlyArray<A & { readonly name: string }>) =>
-        Object.fromEntries(list.map(({ name, ...settings }) => [name, settings as A])) // A has no field `name`
+        Object.fromEntries(list.map(({ name, ...settings }) => [name, settings as A])) // The type A has no field `name`.
     })
   ))
 

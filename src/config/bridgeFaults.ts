@@ -15,7 +15,10 @@ import type { Path } from "./SettingsSource.ts"
 /** Each entry is compared with the others, so their number has a limit. */
 const mostTopics = 1000
 
-/** `causes` are other keys that contribute to the fault. If the user did not write the first one, they are blamed. */
+/**
+ * `causes` are other keys that contribute to the fault. The fault is reported for one of them if the user did not write
+ * the main key.
+ */
 type Report = (key: string, message: string, ...causes: ReadonlyArray<string>) => void
 
 export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> => {

@@ -1,4 +1,4 @@
-// Finds topic mappings of bridges that would send messages round and round. Pure; used only by bridgeFaults.
+// Finds topic mappings of bridges that would send messages in a loop. Pure; used only by bridgeFaults.
 import { intersection, overlaps } from "../mqtt/topicRelations.ts"
 import type { BridgeTopic } from "./sections/bridges.ts"
 
@@ -12,7 +12,7 @@ const carried = (topics: string | undefined, filter: string, from: string, to: s
   return own?.startsWith(from) ? to + own.slice(from.length) : undefined
 }
 
-/** A message that still returns after so many rounds always does. */
+/** A message that still returns after this number of rounds would return for ever. */
 const rounds = 4
 
 /** Says whether messages of the peer that come in by one mapping go out by the other and come in again, for ever. */

@@ -1,7 +1,7 @@
 // The HTTP listeners of the settings, `[http]` and `[http_listeners]`, in the forms in which others need them. Pure.
 import { defaultListener, type ListenerSettings, type NamedHttpListener, type Settings } from "./Settings.ts"
 
-/** All that are enabled. The first one has the name "http". */
+/** Returns the enabled HTTP listeners. The first one has the name "http". */
 export const enabledHttpListeners = ({ http, http_listeners: others }: Settings): ReadonlyArray<NamedHttpListener> =>
   [{ ...http, name: "http" }, ...others].filter(({ enabled }) => enabled)
 
@@ -18,10 +18,7 @@ export const httpConnections = (settings: Settings, openFiles: number): number =
 export const httpTable = ({ name }: Pick<NamedHttpListener, "name">): string =>
   name === "http" ? "http" : `http_listeners.${name}`
 
-/**
- * The same listener for the parts that open MQTT listeners. What HTTP listeners have no settings for is as in
- * `defaultListener`.
- */
+/** Converts an HTTP listener for the code that opens MQTT listeners. Missing settings come from `defaultListener`. */
 export const asMqttListener = (listener: NamedHttpListener): ListenerSettings => {
   const { path: _, ...shared } = listener
   const type = listener.certificate === "" ? "tcp" : "tls"

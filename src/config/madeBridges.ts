@@ -1,6 +1,6 @@
 // Bridges that an operator has made while the broker runs, with `emqttd ctl bridges start NODE TOPIC`. They carry one
-// topic filter to one address, as those of the original emqttd did. The store keeps what was asked for, and this file
-// makes the settings of a bridge of it. Pure.
+// topic filter to one address, as those of the original emqttd did. The store keeps the request, and this file turns it
+// into the settings of a bridge. Pure.
 import { createHash } from "node:crypto"
 import { dialAddress } from "../platform/dialAddress.ts"
 import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./sections/bridges.ts"
@@ -19,7 +19,7 @@ export interface MadeBridge {
 
 /**
  * The address of a node: `name@host`, `host:port`, an IP address, a host name with a dot, or an address as in the
- * settings. Undefined: the text is the name of a node at most.
+ * settings. Undefined: the text is no address, but it may be the name of a node.
  */
 export const addressOfNode = (node: string): string | undefined => {
   const place = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`
@@ -27,7 +27,7 @@ export const addressOfNode = (node: string): string | undefined => {
   return isAddress && typeof dialAddress(place) !== "string" ? place : undefined
 }
 
-/** The name says what the bridge is for. Its end keeps two names apart that are equal without their special characters. */
+/** The name says what the bridge is for. Its suffix distinguishes names that differ only in special characters. */
 export const madeBridgeName = ({ address, topic }: Pick<MadeBridge, "address" | "topic">): string => {
   const place = dialAddress(address)
   const plain = (text: string) => text.replace(/[^A-Za-z0-9]+/g, "-").replace(/^-|-$/g, "").slice(0, 24)
@@ -50,7 +50,7 @@ export const settingsOfMade = (made: MadeBridge): BridgeSettings => ({
   }]
 })
 
-/** The settings with the bridges that were made. Those of the settings count first. */
+/** Adds the bridges of `emqttd ctl` to the settings. Bridges in the settings take precedence. */
 export const withMadeBridges = (settings: Settings, made: ReadonlyArray<MadeBridge>): Settings => {
   if (made.length === 0) return settings
   const names = new Set(settings.bridges.map(({ name }) => name))

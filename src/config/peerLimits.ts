@@ -1,5 +1,5 @@
-// What the cloud services among the peers of bridges accept, as their documentation says. The check of the settings
-// refuses what can never work, and the connection of a bridge respects the rest. Plain data without I/O.
+// The documented limits of the cloud services to which bridges connect. The check of the settings refuses what can
+// never work, and the connection of a bridge respects the rest. Plain data without I/O.
 // Invariant: a limit that an MQTT 5 peer names in CONNACK takes precedence over the one here.
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePeer } from "./sections/bridges.ts"
@@ -38,7 +38,10 @@ export interface PeerLimits {
   /** False = the bridge has to send its messages without RETAIN. */
   readonly retainAvailable: boolean
   readonly willAvailable: boolean
-  /** True = worth a try with 3.1.1. The peer then does not send the bridge its own messages. */
+  /**
+   * True if the bridge should try the bridge bit with MQTT 3.1.1. The peer then does not send the bridge its own
+   * messages.
+   */
   readonly knowsBridgeBit: boolean
 }
 

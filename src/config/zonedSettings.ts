@@ -11,7 +11,9 @@ import type { Settings } from "./Settings.ts"
  */
 const bridgeInflight = 1_000
 
-/** A bridge connects as the settings say, and keeps as much as they allow. Nobody may disconnect it by its messages. */
+/**
+ * The settings for the sessions of a bridge, with the queue limits of this bridge. No message may cause a disconnect.
+ */
 const bridgeSettings = (settings: Settings, zone: string): Settings => {
   const found = settings.bridges.find(({ name }) => bridgeZone(name) === zone)
   if (found === undefined && !isBridgeZone(zone)) return settings

@@ -19,7 +19,7 @@ const numberAt = seriesAt + seriesLength
 const pathAt = numberAt + 12
 const longest = pathAt + 1_000
 
-/** What the marks of many messages have in common: the series, and the brokers that they have crossed. */
+/** The part of a mark that many messages share: the series, and the brokers that they have crossed. */
 export class MarkWay {
   readonly series: string
   /** A space and a name for each broker. */

@@ -1,6 +1,6 @@
-// Gives messages that go to other brokers a mark (mqtt/bridgeMark.ts), and recognises by the marks of others what was in
-// this broker before. So messages neither circle nor arrive twice, whatever brokers are connected. Plain code on the way
-// of messages for bridges; others do not come here.
+// Gives messages that go to other brokers a mark (mqtt/bridgeMark.ts), and uses incoming marks to recognise messages
+// that were here before. So messages neither circle nor arrive twice, whatever brokers are connected. Plain code that
+// runs only for messages of bridges.
 // Invariants: a message gets its number once, so all its copies have the same. A message that was refused, or that the
 // store has lost, is not remembered.
 import { randomBytes, randomInt } from "node:crypto"
@@ -44,7 +44,9 @@ export class BridgeMarks implements Marks {
   private number = 0
   /** The way of messages that begin here. */
   private own: MarkWay | undefined
-  /** The ways of others with this broker at the end. Null: they have crossed this broker. */
+  /**
+   * Maps each incoming way to the same way with this broker at its end. Null: the way has crossed this broker already.
+   */
   private longer = new WeakMap<MarkWay, MarkWay | null>()
 
   constructor(parts: BridgeMarksParts) {

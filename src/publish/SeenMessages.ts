@@ -4,7 +4,10 @@
 import type { QoS } from "../mqtt/Packet.ts"
 
 const blockSize = 1_024
-/** A message may come under several topics, because the mappings of two bridges differ. So many are remembered. */
+/**
+ * A message may come under several topics, because the mappings of two bridges differ. This is the number of topics
+ * that are remembered for it.
+ */
 const layers = 4
 
 /** One block has `blockSize` numbers of a series. An entry is 0 or `entryOf`. */

@@ -5,7 +5,7 @@ import type { Message } from "../mqtt/Message.ts"
 import type { RetainedNode } from "./RetainedNode.ts"
 import { RetainedWalk } from "./RetainedWalk.ts"
 
-/** What a session needs of it. */
+/** The part of a cursor that a session uses. */
 export type RetainedReading = Pick<RetainedCursor, "done" | "next">
 
 export class RetainedCursor {

@@ -103,7 +103,7 @@ export class Authentication {
     if (this.waiting === 0) idle()
   }
 
-  /** Users have changed, so the answers that the chain remembers do not count any more. */
+  /** Clears the cached answers, because users have changed. */
   forget(): void {
     this.forgotten++
     this.cache?.clear()

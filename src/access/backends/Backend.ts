@@ -1,6 +1,6 @@
 // A back end finds a client's user and a client's access rules in a database. The authenticators of databases and the
 // rule sources of the same names use it. SqlBackend.ts and RedisBackend.ts implement it.
-// Invariant: what a client says reaches a database as a parameter or an argument, never as part of a statement.
+// Invariant: a value from a client reaches a database as a parameter or an argument, never as part of a statement.
 import type { Effect, FileSystem, Scope } from "effect"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -31,7 +31,7 @@ export interface BackendFailure {
   readonly message: string
   /** True if a value does not fit the type of its column, so it equals nothing there. */
   readonly isBadValue?: boolean
-  /** The SQLSTATE, if a database of SQL has reported the error. */
+  /** The SQLSTATE, if an SQL database has reported the error. */
   readonly state?: string
 }
 

@@ -8,7 +8,7 @@ import { type Ban, banKey, type BanKind, maskedBytes } from "./Ban.ts"
 export interface Banned {
   readonly clientId: string | undefined
   readonly userName: string | undefined
-  /** The address as the socket gives it. */
+  /** The address as the socket reports it. */
   readonly address: string | undefined
 }
 

@@ -21,7 +21,7 @@ export interface BansParts {
   readonly now: () => number
 }
 
-/** The time between two removals of ended bans, in ms. Nothing waits for it. */
+/** The time between two removals of ended bans, in ms. A ban ends on time even if it is removed later. */
 const sweepMillis = 10_000
 
 const flappingLimits = ({ flappingDisconnects, flappingTracked, flappingWindowMillis }: BansSettings) => ({
@@ -114,7 +114,7 @@ export class Bans {
     return ban !== undefined && banKey(ban) === key && this.add(ban)
   }
 
-  /** Called when a client that was let in has disconnected, for any reason. */
+  /** Called when an accepted client has disconnected, for any reason. */
   disconnected(clientId: string): void {
     if (this.settings.flappingDisconnects === 0) return
     const { counters, log, now } = this.parts

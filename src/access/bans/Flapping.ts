@@ -3,7 +3,7 @@
 // Invariant: the number of client ids is bounded, and the one whose window began first is forgotten first.
 
 export interface FlappingLimits {
-  /** The number of disconnects within the window that is too many. 0 turns the detection off. */
+  /** This number of disconnects within the window counts as flapping. 0 turns the detection off. */
   readonly disconnects: number
   readonly windowMillis: number
   /** The highest number of client ids that are counted. */

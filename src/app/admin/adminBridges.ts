@@ -91,7 +91,7 @@ export const adminBridges = ({ bridges, clock, journal, log, nodes, register, se
 const isMember = (nodes: ReadonlyArray<string>, name: string): boolean =>
   nodes.some((one) => one === name || nodeOfWorker(one) === name)
 
-/** The connection with the most trouble stands for the bridge. */
+/** The bridge shows the state of its worst connection. */
 const trouble: { readonly [State in BridgeState]: number } = {
   waiting: 5,
   connecting: 4,

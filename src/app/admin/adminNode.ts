@@ -74,7 +74,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
   const load = new LoadRecorder(broker.services)
   const lost = new LostConnections()
-  // The history has room for one follower. So traces follow a second one, which keeps no events.
+  // A history can have only one follower. So traces follow a second history, which keeps no events.
   const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
   log.history.follower = {
     onEvent: (clientId, address, facts) => {

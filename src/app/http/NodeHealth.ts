@@ -30,10 +30,7 @@ export class NodeHealth implements HealthChecks {
     this.done.add(phase)
   }
 
-  /**
-   * The first state of the cluster is in when all linked nodes have sent their subscriptions. After that, the check
-   * stays positive.
-   */
+  /** The cluster check passes when all linked nodes have sent their subscriptions. After that, it stays positive. */
   joined(node: ClusteredNode | undefined): void {
     const since = this.now()
     let isIn = node === undefined

@@ -60,7 +60,7 @@ export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
   }
 })
 
-/** Its own session leaves nothing behind at the peer. That of the bridge keeps its settings. */
+/** A session of the test leaves nothing behind at the peer. The session of the bridge keeps its settings. */
 const loginOfTrial = ({ isBridgesOwn }: PeerTrial, login: PeerLogin): PeerLogin =>
   isBridgesOwn ? login : { ...login, cleanStart: true, sessionExpirySeconds: 0 }
 

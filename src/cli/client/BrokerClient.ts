@@ -28,7 +28,7 @@ import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
 import { type BrokerPlace, socketTo } from "./BrokerPlace.ts"
 import { PacketWriter } from "./PacketWriter.ts"
 
-/** The CONNECT without user name and password, which belong to the place. */
+/** The CONNECT without user name and password, which are in the BrokerPlace. */
 export type ClientSession = Omit<ClientConnect, "username" | "password">
 
 export interface ClientWatch {
@@ -53,13 +53,13 @@ interface Waiter {
 const patienceMillis = 30_000
 /** After DISCONNECT, the broker has this time to close the connection. */
 const farewellMillis = 1_000
-/** Acknowledgements are kept by their packet identifier, and CONNACK here. */
+/** Pending answers are stored by packet identifier. CONNACK has none, so it uses this key. */
 const connackKey = -1
 
 export class BrokerClient {
   /** See ClientWatch. */
   onDelivery: (delivery: Delivery) => void
-  /** Own id, or the one that the broker has assigned. "" if both are unknown. */
+  /** The client's own id, or the one that the broker has assigned. "" if both are unknown. */
   clientId: string
   /** How many unacknowledged QoS 1 and 2 messages the broker accepts. */
   receiveMaximum = 65_535

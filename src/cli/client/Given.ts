@@ -98,7 +98,7 @@ export class Given<Name extends string> {
     throw new UsageFault(`${this.nameOf(name)} ${text}: expected 0, 1 or 2`)
   }
 
-  /** As the user knows it: the letter. */
+  /** Returns the short name of an option, which users know best. */
   nameOf(name: Name): string {
     return this.options[name].names[0]
   }

@@ -44,7 +44,7 @@ export class PacketWriter {
     return this.isFull && !this.isOver ? new Promise((resolve) => this.drains.push(resolve)) : Promise.resolve()
   }
 
-  /** Writes what there is. Later packets are dropped. */
+  /** Writes the waiting packets. Later packets are dropped. */
   end(): void {
     this.flush()
     this.isOver = true

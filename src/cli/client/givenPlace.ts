@@ -32,7 +32,7 @@ interface GivenUrl {
   readonly topic: string
 }
 
-/** User name and password stand in it as they are, without percent encoding. */
+/** The URL has the user name and the password without percent encoding. */
 export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
   if (url === undefined) return undefined
   const parts = /^mqtt(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?(\[[^\]/]+\]|[^:/]+)(?::(\d{1,5}))?\/(.+)$/is.exec(url)
@@ -129,7 +129,7 @@ export const givenSession = (
   properties: GivenProperties,
   receiveMaximum?: number
 ): ClientSession => {
-  // A property makes it MQTT 5, as with mosquitto.
+  // Any property selects MQTT 5, as in the mosquitto clients.
   const version = given.has("property") ? 5 : givenVersion(given)
   const [id, prefix] = [given.text("clientId"), given.text("idPrefix")]
   if (id !== undefined && prefix !== undefined) throw new UsageFault("use either -i or -I")

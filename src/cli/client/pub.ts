@@ -17,7 +17,7 @@ type PubGiven = Given<keyof typeof pubOptions>
 
 const sources = ["message", "file", "lines", "input", "empty"] as const
 
-/** Everything that the options say, checked before anything happens. */
+/** Reads and checks all options before the client connects. */
 const requestOf = (given: PubGiven) => {
   const url = givenUrl(given.text("url"))
   const topic = given.text("topic") ?? url?.topic

@@ -35,7 +35,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["CERT_HAS_EXPIRED", "its certificate has expired"]
 ])
 
-/** The reason codes of CONNACK, in MQTT 3 and 5, that another user name or password may change. */
+/** The CONNACK reason codes of MQTT 3 and 5 that point to a wrong user name or password. */
 const unauthorized = [4, 5, 0x86, 0x87]
 
 const textOf = ({ failure, message, place }: BrokerFailed): string => {

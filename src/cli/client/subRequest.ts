@@ -42,7 +42,7 @@ export const subRequest = (given: SubGiven) => {
   const properties = givenProperties(given.groups("property"))
   return {
     place: givenPlace(given, url),
-    // The broker shall not send more messages than are wanted.
+    // The broker should not send more messages than the user has asked for.
     session: givenSession(given, properties, count !== undefined && count < 20 ? count : undefined),
     properties,
     topics,

@@ -12,7 +12,7 @@ const optional = (name: string, metavar: string, description: string) =>
 const truth = (name: string, description: string) =>
   Flag.Boolean(name).pipe(Flag.withDescription(description), Flag.withDefault(false))
 
-/** `settings` lead to the node that gets the messages. */
+/** `settings` identify the node that gets the messages. */
 export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const retained = Command.make("retained", {
     from: text("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),

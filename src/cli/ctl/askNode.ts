@@ -41,7 +41,7 @@ const workersIn = (dataDir: string): number => {
   try {
     return Number(readDataFile(workersFile(dataDir)) ?? 1)
   } catch {
-    // Then the socket of the first worker is not readable either, and that error names the reason.
+    // If this fails, the socket of the first worker is not readable either, and that error names the reason.
     return 1
   }
 }

@@ -74,7 +74,7 @@ const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =
     ...(total > results.length ? [`and ${total - results.length} more`] : [])
   ]
 
-/** Each node answers with at most so many refused results. */
+/** Limit of refused results in one answer of a node. */
 const refusedPage = 1_000
 
 export const ruleRefused = (target: Target, name: string): Told =>
@@ -85,7 +85,7 @@ export const ruleRefused = (target: Target, name: string): Told =>
         combinedSetAside
       )
     const { results: [...results], total } = yield* page(0)
-    // An export has all of them.
+    // An export has all refused results.
     const wanted = target.json ? total : 0
     for (let skip = refusedPage; skip < wanted; skip += refusedPage) results.push(...(yield* page(skip)).results)
     yield* print(target, { results, total }, refusedLines)

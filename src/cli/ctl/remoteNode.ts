@@ -39,7 +39,7 @@ const textOf = (file: string, flag: string): Effect.Effect<string, ExitWith> =>
     Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${flag}: ${message}`]))
   )
 
-/** The variables count for the parts that the flags do not name. */
+/** The environment variables supply the values for which there is no flag. */
 export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effect.fn.Return<RemoteNode, ExitWith> {
   const variables = remoteEnvironment()
   const url = flags.url ?? variables.url ?? ""

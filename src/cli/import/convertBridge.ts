@@ -37,7 +37,7 @@ const settings: ReadonlyMap<string, readonly [key: string, convert: Convert]> = 
   ["bridge_session_expiry_interval", ["session_expiry", sessionExpiry]]
 ])
 
-/** With these values, the options ask for what emqttd does anyway. */
+/** These options need no conversion with these values, because emqttd behaves like this anyway. */
 const needless: ReadonlyMap<string, RegExp> = new Map([
   ["start_type", /^automatic$/],
   ["notifications", /^(?:false|0)$/],

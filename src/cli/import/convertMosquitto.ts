@@ -84,7 +84,7 @@ const isFilePlugin = ({ option, value }: MosquittoLine): boolean =>
 
 const isPlugin = (option: string): boolean => /^(?:global_)?plugin|^auth_(?:plugin|opt_)/.test(option)
 
-/** Any plugin may check passwords or access. Only those that store sessions are known not to. */
+/** Any plugin may check passwords or access. The only known exceptions are plugins that store sessions. */
 const mayCheckClients = ({ option, value }: MosquittoLine): boolean =>
   /^(?:auth_plugin|global_plugin|plugin|plugin_load)$/.test(option) && !value.includes("mosquitto_persist_")
 

@@ -82,7 +82,7 @@ export interface BridgeSettings {
    */
   readonly localStatusTopic: string
   readonly remoteStatusTopic: string
-  /** The limits of what waits for the peer, for each connection. */
+  /** The limits of the queue for the peer, for each connection. */
   readonly queueMessages: number
   readonly queueBytes: number
   readonly whenFull: WhenQueueFull

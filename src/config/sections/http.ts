@@ -40,7 +40,7 @@ export interface HttpSettings extends HttpListenerSettings {
   readonly usersOf: string
   /** True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
   readonly legacyPublish: boolean
-  /** Who may read /metrics without a key: "loopback", "all" or "none". */
+  /** The callers that may read /metrics without a key: "loopback", "all" or "none". */
   readonly openMetrics: "loopback" | "all" | "none"
   /** True if the role viewer may read the payloads of messages. */
   readonly viewerPayloads: boolean

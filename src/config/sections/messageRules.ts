@@ -11,7 +11,7 @@ export interface MessageRuleSettings {
   /** The table [sinks.<name>] that gets the results. "" = they are published again, under `publishTopic`. */
   readonly sink: string
   /**
-   * What the sink gets, with placeholders such as ${temp}: a statement of a database, a command of Redis, a line of
+   * The text for the sink, with placeholders such as ${temp}: a statement of a database, a command of Redis, a line of
    * InfluxDB, the body of an HTTP request, or the payload of the new message. "" = the result as JSON.
    */
   readonly template: string
@@ -24,7 +24,7 @@ export interface MessageRuleSettings {
   readonly onChange: boolean
   /** At most one result for each topic in this time. 0 = all. */
   readonly everyMillis: number
-  /** The limits of what waits for the sink. */
+  /** The limits of the queue for the sink. */
   readonly queueMessages: number
   readonly queueBytes: number
   readonly whenFull: WhenQueueFull

@@ -5,7 +5,7 @@ import { isTree, type Tree } from "../SettingsSource.ts"
 import type { Fields } from "../table.ts"
 
 const policies = ["pass", "drop", "refuse"] as const
-/** What happens with a message, a client or a subscription for which a plugin has no answer. */
+/** Decides about a message, a client or a subscription if a plugin gives no answer. */
 export type PluginPolicy = (typeof policies)[number]
 
 export interface PluginsSettings {

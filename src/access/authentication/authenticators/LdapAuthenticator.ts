@@ -87,7 +87,7 @@ class LdapAuthenticator implements Authenticator {
     })
   }
 
-  /** `found` is what the search returned of the entry. */
+  /** `found` has the attributes that the search returned. */
   private byName(
     connection: LdapConnection,
     dn: string,

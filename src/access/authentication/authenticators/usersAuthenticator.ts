@@ -23,7 +23,7 @@ export const usersAuthenticator = (
   const decoy = { ...templateFor("pbkdf2-sha256", iterations), hash: new Uint8Array(32) }
   return {
     name: "users",
-    // Changes of users clear what the chain remembers.
+    // A change of users clears the chain's cache.
     cacheable: true,
     check: ({ address, clientId, password, userName }): Answer | Effect.Effect<Answer, AuthenticatorFailure> => {
       const name = key === "client_id" ? clientId : userName

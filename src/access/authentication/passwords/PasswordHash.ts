@@ -49,7 +49,10 @@ const inRange = (text: string | undefined, minimum: number, maximum: number): nu
   return value >= minimum && value <= maximum ? value : undefined
 }
 
-/** The highest number of PBKDF2 iterations. The highest costs below take about as long, a second or two. */
+/**
+ * The highest number of PBKDF2 iterations. They take a second or two, as do the highest costs of the other algorithms
+ * below.
+ */
 export const maxIterations = 10_000_000
 const maxMemoryKiB = 262_144
 

@@ -18,7 +18,7 @@ import { NameSet } from "./NameSet.ts"
 export interface Listing<Entry, Row> {
   /** Undefined is a step that found no entry. */
   readonly entries: Iterable<Entry | undefined>
-  /** Each entry has another name. It decides between entries with the same key. */
+  /** Each entry has a unique name, which orders entries with the same key. */
   readonly nameOf: (entry: Entry) => string
   /** The text for `prefix` and `search`. By default this is the name. */
   readonly searchedOf?: ((entry: Entry) => string) | undefined

@@ -96,7 +96,7 @@ export class Traffic implements MessageCounter {
       return
     }
     for (let level = node; level.parent !== undefined; level = level.parent) level.count(now, weight)
-    // New topics are not charged, because the memory limits their number.
+    // New topics do not count towards this rate, because the memory limits their number.
     if (node.unsettled === undefined && node.messages > 0) this.exactLeft--
     node.messages += weight
     node.samples?.add(message, node.messages, now)

@@ -23,7 +23,7 @@ export class GeneratorLoad {
     }, tickMillis)
   }
 
-  /** `cores`: how many it used on average. */
+  /** `cores` is the average number of cores that the generator used. */
   stop(): { readonly cores: number; readonly limit: "none" | "core" | "machine" } {
     clearInterval(this.timer)
     const { system, user } = process.cpuUsage(this.cpuBefore)

@@ -6,7 +6,7 @@ const buckets = 1_060
 
 export class Latencies {
   count = 0
-  /** In milliseconds, as everything here. */
+  /** In milliseconds, like all times in this class. */
   highest = 0
   private readonly counts = new Uint32Array(buckets)
 

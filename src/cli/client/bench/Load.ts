@@ -37,7 +37,7 @@ interface Publisher {
   readonly client: BrokerClient
   readonly topic: Topic
   readonly message: Message
-  /** Where the time of sending stands. */
+  /** The part of the payload that holds the send time. */
   readonly stamp: Buffer
   /** Messages without an acknowledgement. */
   open: number
@@ -85,7 +85,7 @@ export class Load {
     return this.all.length
   }
 
-  /** Failures are counted. Rejects if no client gets in. */
+  /** Failures are counted. Rejects if no client can connect. */
   async connect(): Promise<void> {
     for (let from = 0; from < this.request.clients; from += connectsAtOnce) {
       const count = Math.min(connectsAtOnce, this.request.clients - from)

@@ -93,7 +93,7 @@ const limits = {
   ]
 }
 
-/** Returns the exit code. Rejects with a BrokerFailed if no client gets in. */
+/** Returns the exit code. Rejects with a BrokerFailed if no client can connect. */
 export const bench = async (given: BenchGiven): Promise<number> => {
   const request = requestOf(given)
   const seconds = given.integer("seconds", 1, 2_000_000) ?? 10
