@@ -5,7 +5,10 @@ import type { Refused } from "./faults.ts"
 
 export interface AdminBridges {
   readonly list: Effect.Effect<ReadonlyArray<ListedBridge>>
-  /** Makes a bridge in addition to those of the settings. Completes when it gets messages, and is on disk. */
+  /**
+   * Makes a bridge in addition to those of the settings. Completes when the bridge receives messages and is stored on
+   * disk.
+   */
   readonly add: (wanted: NewBridge) => Effect.Effect<AddedBridge, Refused>
   /** Returns false if no bridge of this name was made in this way. */
   readonly remove: (name: string) => Effect.Effect<boolean, Refused>

@@ -23,7 +23,7 @@ export class Bridge {
   readonly tally: BridgeTally
   loops: LoopWatch
   readonly connections: BridgeLanes
-  /** An operator has started or stopped it. Undefined: the settings decide. */
+  /** Set if an operator has started or stopped the bridge. Undefined: the settings decide. */
   ordered: "started" | "stopped" | undefined = undefined
   /** The node that runs it. */
   node: string | undefined = undefined

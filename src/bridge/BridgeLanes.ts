@@ -1,7 +1,7 @@
 // The connections of one bridge on this node, each with a session of its own. It opens the sessions when this node has
-// to run the bridge, and changes their number as the settings say. Invariants: no message is lost when the number
-// changes, and the messages of a publisher keep their order. So connections that are too many end when they are empty,
-// and new ones begin when the messages from before have gone.
+// to run the bridge, and changes their number as the settings say.
+// Invariants: no message is lost when the number changes, and the messages of a publisher keep their order. So surplus
+// connections end when their queues are empty, and new ones begin after the earlier messages are sent.
 import { Effect } from "effect"
 import { bridgeClientId, bridgeZone } from "../config/bridgeNames.ts"
 import type { ConsumerParts } from "../consumer/SessionClient.ts"
@@ -18,11 +18,11 @@ export interface BridgeLanesParts {
   readonly sessions: Sessions
   readonly supervisor: Supervisor
   readonly run: RunBeside
-  /** What a connection needs, by the present settings. */
+  /** Returns the parts that a connection needs, from the current settings. */
   readonly laneParts: (index: number) => LaneParts
 }
 
-/** Why no connection may be open. */
+/** The reason why the bridge must not connect. */
 export interface Bar {
   readonly state: "stopped" | "elsewhere"
   readonly reason: string
@@ -158,7 +158,10 @@ export class BridgeLanes {
     for (const { consumer } of lanes) openBridgeSession(consumer, this.parts.supervisor, opened)
   }
 
-  /** All sessions are here, and from now on they share the messages. `before` of them had all messages until now. */
+  /**
+   * All sessions are here, and from now on they share the messages. `before` is the number of sessions that shared them
+   * until now.
+   */
   private use(before: number): void {
     const { name, sessions: { bridges } } = this.parts
     const connections = this.all.length
@@ -187,7 +190,7 @@ export class BridgeLanes {
     return true
   }
 
-  /** The last session is empty. Its publishers go on at the others. */
+  /** The last session is empty. The other sessions take the messages of its publishers. */
   private endLast(): void {
     const { name, run, sessions } = this.parts
     const lane = this.all.pop()

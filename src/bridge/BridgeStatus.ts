@@ -1,10 +1,10 @@
-// What `emqttd ctl bridges`, the HTTP API and the metrics show of a bridge.
+// The status of a bridge, for `emqttd ctl bridges`, the HTTP API and the metrics.
 import type { Histogram } from "../metrics/Histogram.ts"
 import type { QueueLimit } from "./QueueAlarm.ts"
 
 /**
- * connected; connecting; waiting: it tries again at `retryAt`; idle: it connects when messages wait (`start = "lazy"`);
- * stopped: by an operator or by `start = "manual"`; elsewhere: another node of the cluster runs it.
+ * A "waiting" bridge tries again at `retryAt`. An "idle" one connects when messages wait (`start = "lazy"`). An
+ * operator or `start = "manual"` makes it "stopped". "elsewhere" means that another node of the cluster runs it.
  */
 export type BridgeState = "connected" | "connecting" | "waiting" | "idle" | "stopped" | "elsewhere"
 
@@ -66,7 +66,7 @@ export interface BridgeStatus {
   /** Connections that were lost, and attempts that failed. */
   readonly reconnects: number
   readonly dropped: Readonly<Partial<Record<BridgeDrop, number>>>
-  /** What waits for the peer has reached 80 % of these limits. */
+  /** The queue limits that are at least 80 % used. */
   readonly nearlyFull: ReadonlyArray<QueueLimit>
   /** Samples of the time from a PUBLISH to its first acknowledgement by the peer. */
   readonly answers: Histogram

@@ -3,7 +3,7 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import { Histogram } from "../metrics/Histogram.ts"
 import type { BridgeDrop } from "./BridgeStatus.ts"
 
-/** So many reasons and topics are remembered as logged. Later ones get a line for each message. */
+/** Limit of logged pairs of reason and topic that are remembered. Later ones get a line for each message. */
 const loggedTopics = 1_000
 /** At most one answer in this time is measured, in ms, so that the cost does not grow with the load. */
 const measurePauseMillis = 10

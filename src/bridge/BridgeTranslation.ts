@@ -1,5 +1,6 @@
-// What happens to a message on its way between the broker and the peer of one connection: its topic changes, and
-// messages that the peer cannot take are dropped here. Invariant: each dropped message is counted with its reason.
+// Changes the topics of messages between the broker and the peer of one connection, and drops messages that the peer
+// cannot take.
+// Invariant: each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"

@@ -40,7 +40,7 @@ export interface BridgesParts {
 }
 
 const noFilters = new Map<string, never>()
-/** How long the messages of a bridge are kept that is not in the settings any more. */
+/** How long a bridge keeps its messages after it was removed from the settings. */
 const keptMillis = 7 * 24 * 3_600_000
 const storePatienceMillis = 1_000
 
@@ -54,7 +54,10 @@ const countingCopies = (services: ConnectionServices, tally: BridgeTally): Conne
   return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
 }
 
-/** What needs new connections if it changes. A secret does not show its value to comparisons. */
+/**
+ * Returns the settings whose change needs new connections. Secrets are unwrapped, because they hide their values from
+ * comparisons.
+ */
 const comparable = ({ password, ...settings }: BridgeSettings) => ({
   ...settings,
   connections: 0,
@@ -126,7 +129,7 @@ export class Bridges {
     marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toPeer(topic) !== undefined)
   }
 
-  /** The bridges end, and their sessions keep what waits. */
+  /** Ends the bridges. Their sessions keep the waiting messages. */
   get stop(): Effect.Effect<void> {
     return Effect.forEach([...this.byName], ([name, bridge]) => this.remove(name, bridge), { discard: true })
   }

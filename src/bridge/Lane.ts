@@ -46,7 +46,10 @@ export interface LaneParts extends ConsumerParts {
   readonly peerClientId: string
   readonly mappings: TopicMappings
   readonly loops: LoopWatch
-  /** What this connection subscribes to at the peer. Only the first connection of a bridge subscribes to anything. */
+  /**
+   * The filters that this connection subscribes to at the peer. Only the first connection of a bridge subscribes to
+   * anything.
+   */
   readonly filters: ReadonlyMap<string, QoS>
   readonly tally: BridgeTally
   readonly supervisor: Supervisor
@@ -60,8 +63,8 @@ const goodAfterMillis = 10_000
 /** How often a lazy bridge looks whether messages wait. */
 const lookMillis = 1_000
 /**
- * After so many connections in a row that ended before the peer had acknowledged anything, one message goes at a time.
- * If that ends so many connections too, the message is dropped.
+ * After this number of connections in a row have ended without an acknowledgement, the lane sends one message at a
+ * time. If that message ends the same number of connections, it is dropped.
  */
 const barrenAllowed = 2
 const strikesAllowed = 3
@@ -85,7 +88,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private state: BridgeState = "stopped"
   private reason = ""
   private since: number
-  /** What `onState` has got last. */
+  /** The last state that was passed to `onState`. */
   private told: boolean | undefined
   private failure = ""
   private failedAt: number | undefined
@@ -98,12 +101,12 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private ways: ReturnType<typeof waysTo>
   private way = 0
   /**
-   * True if nobody has refused the ways before this one: the peer was only silent. If it accepts this way, it is asked
-   * once more for the first one.
+   * True if the peer gave no answer to the earlier protocol versions, instead of refusing them. If it accepts this
+   * version, the lane tries the first one once more.
    */
   private isGuess = false
   private isAskedAgain = false
-  /** The addresses that have accepted the first way. */
+  /** The addresses that have accepted the first protocol version. */
   private readonly accepted = new Set<string>()
   private cancelAttempt: (() => void) | null = null
   private connection: PeerConnection | null = null
@@ -143,7 +146,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.wake()
   }
 
-  /** Takes changed settings, and connects anew with them. What waits for the peer stays. */
+  /** Takes changed settings, and connects anew with them. Waiting messages stay. */
   change(parts: LaneParts): void {
     this.parts = parts
     this.services = parts.services
@@ -164,7 +167,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.connection?.disconnect(reason)
   }
 
-  /** What opens the session of the lane. */
+  /** The options for opening the session of the lane. */
   get consumer(): ConsumerParts {
     return this.parts
   }
@@ -298,7 +301,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.publishStatus(isConnected === true)
   }
 
-  /** Only the first connection of a bridge speaks for it. */
+  /** Only the first connection of a bridge publishes its status. */
   private publishStatus(isConnected: boolean): void {
     const { clientId, settings: { localStatusTopic, name } } = this.parts
     if (localStatusTopic === "" || clientId !== bridgeClientId(name, 0)) return
@@ -420,8 +423,9 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   /**
-   * A peer that does not know a version says so, or closes the connection without an answer. But one that knows it does
-   * the latter too, while it starts or behind a proxy. So its silence counts only until it has accepted the version.
+   * A peer that does not know a version says so, or closes the connection without an answer. But a peer may also close
+   * it while it starts, or behind a proxy. So a missing answer counts as a refusal only if the peer has never accepted
+   * the version.
    */
   private tryOtherWay({ reasonCode }: PeerEnding): boolean {
     const isSilent = reasonCode === undefined

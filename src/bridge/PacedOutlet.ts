@@ -1,5 +1,6 @@
-// The output to a peer that takes only so many PUBLISH packets a second. Above that, the session keeps its messages as if
-// the socket were full. Invariant: the peer never gets more than its rate, measured over a tenth of a second.
+// The output to a peer that accepts a limited number of PUBLISH packets a second. Above that, the session keeps its
+// messages as if the socket were full.
+// Invariant: the peer never gets more than its rate, measured over a tenth of a second.
 import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { PacketType } from "../mqtt/Packet.ts"

@@ -1,7 +1,7 @@
-// One connection to the peer of a bridge: CONNECT, the subscriptions at the peer, and then packets in both directions. It
-// is the client of the peer, and to the session of the bridge it is what a client's connection is to another session.
-// So the session writes its messages straight to the peer's socket, and messages of the peer enter the broker as those
-// of clients do. Invariants: the peer's messages are acknowledged as clients' are; packets are handled in their order.
+// One connection to the peer of a bridge: CONNECT, the subscriptions at the peer, and then packets in both directions.
+// The peer sees it as a client, and the session of the bridge sees it as its connection. So the session writes its
+// messages straight to the peer's socket, and messages of the peer enter the broker as those of clients do.
+// Invariants: the peer's messages are acknowledged like those of clients. Packets are handled in their order.
 import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
@@ -42,14 +42,14 @@ export interface PeerParts extends ConsumerParts {
   readonly login: PeerLogin
   readonly translation: BridgeTranslation
   readonly tally: BridgeTally
-  /** What the bridge subscribes to at the peer. */
+  /** The filters that the bridge subscribes to at the peer. */
   readonly filters: ReadonlyMap<string, QoS>
   readonly peerLimits: PeerLimits
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The peer gets one message at a time, because one of them may end the connection. */
   readonly isCautious: boolean
-  /** What `filters` was when the bridge was last connected to this address. The peer may have kept them. */
+  /** The value of `filters` when the bridge was last connected to this address. The peer may have kept them. */
   readonly subscribed: ReadonlyMap<string, QoS> | undefined
 }
 
@@ -108,7 +108,7 @@ const blaming: ReadonlySet<number> = new Set([
   ReasonCode.QoSNotSupported
 ])
 
-/** Reasons that may pass, so the message is sent again on a later connection. */
+/** These reasons are temporary, so the message is sent again on a later connection. */
 const passing: ReadonlySet<number> = new Set([
   ReasonCode.QuotaExceeded,
   ReasonCode.ServerBusy,
@@ -125,7 +125,7 @@ const connectProperties = (login: PeerLogin, topicAliasMaximum: number, receiveM
 
 /** [MQTT-7.0.0-1] The broker is a client of the peer. */
 export class PeerConnection extends SessionClient implements Publisher, Timed {
-  /** What the peer allows, from its CONNACK. */
+  /** The limits from the peer's CONNACK. */
   limits: ReceivedConnack | undefined = undefined
   /** The time from a PINGREQ or a message to the answer of the peer, in ms. */
   roundTripMillis: number | undefined = undefined
@@ -380,7 +380,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     if (this.phase !== Phase.Opening) return
     this.phase = Phase.Connected
     this.subscribeAtPeer()
-    // A message in doubt goes only when the link has proved to work. Otherwise it would be blamed for a broken link.
+    // A suspected message is sent only when the link has proved to work. Otherwise it would be blamed for a broken
+    // link.
     if (this.parts.isCautious) this.ping()
     else this.accept()
     this.setTimer(this.nextCheckAt)

@@ -6,7 +6,7 @@ const kept = 11
 export class Rate {
   private readonly values: Array<{ readonly at: number; readonly total: number }> = []
 
-  /** Called about once a second, from the time on at which the number was 0. */
+  /** Called about once a second. The number starts at 0. */
   take(total: number, now: number): void {
     if (this.values.length === 0) this.values.push({ at: now - 1_000, total: 0 })
     this.values.push({ at: now, total })

@@ -1,10 +1,10 @@
-// What a peer gets in CONNECT, by the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
+// Makes the CONNECT for a peer from the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { ClientWill } from "../mqtt/encodeClient.ts"
 import type { PeerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 
-/** What the peer gets in CONNECT. */
+/** The fields of the CONNECT for the peer. */
 export interface PeerLogin {
   readonly version: 4 | 5
   /** Sets bit 7 of the protocol level, by which brokers with 3.1.1 know a bridge. */

@@ -13,7 +13,7 @@ export class PasswordFailed extends Data.TaggedError("PasswordFailed")<{ readonl
 
 /** The longest password that CONNECT can carry, in bytes. */
 const longestPassword = 65_535
-/** What an error shows of the program's own message. */
+/** An error shows at most this many characters of the program's own message. */
 const shownCharacters = 200
 
 export const readPassword = (settings: BridgeSettings): Effect.Effect<string | undefined, PasswordFailed> => {
@@ -33,7 +33,7 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
       resume(Effect.fail(new PasswordFailed({ message: `bridges.${name}.password_command: ${program} ${reason}` })))
     const output = new Output(longestPassword + "\r\n".length)
     const messages = new Output(longestPassword)
-    // Its own process group ends with it, also if the program has started others.
+    // The program gets its own process group, so processes that it starts end with it.
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], detached: process.platform !== "win32" })
     let isClosed = false
     const kill = () => {

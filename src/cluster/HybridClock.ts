@@ -43,5 +43,5 @@ export class HybridClock {
 /** In ms since 1970. */
 export const millisOfStamp = (stamp: number): number => Math.floor(stamp / perMillisecond)
 
-/** The distance between two stamps that are so many ms apart. */
+/** Converts a time in ms to a distance between stamps. */
 export const stampsIn = (millis: number): number => Math.floor(millis * perMillisecond)

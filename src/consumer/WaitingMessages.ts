@@ -1,6 +1,6 @@
-// What waits in the session of a bridge's connection or of a message rule: how much, and since when. Messages that are
-// only on disk count too. The age of the oldest of them has to be read from the store. That happens only for somebody
-// who asks, and not again for some seconds.
+// Reports the number, size and age of the messages that wait in the session of a bridge or a message rule. Messages
+// that are only on disk count too. The age of the oldest of them has to be read from the store. That happens only on
+// request, and at most once in several seconds.
 import { Effect } from "effect"
 import type { Session } from "../session/Session.ts"
 
@@ -15,7 +15,7 @@ export interface Waiting extends WaitingSize {
   readonly oldestMillis: number | undefined
 }
 
-/** What a read of the oldest messages in the store has shown. */
+/** The result of reading the oldest messages from the store. */
 interface Sample {
   readonly receivedAt: number
   readonly averageBytes: number

@@ -16,7 +16,10 @@ export interface Envelope {
   readonly fields: ValueMap
 }
 
-/** What templates read: `${id}` is there even if SELECT does not name it, but `${.}` has only what SELECT names. */
+/**
+ * The fields that templates can read. `${id}` is there even if SELECT does not name it, but `${.}` has only what SELECT
+ * names.
+ */
 export const templateFields = ({ fields, id }: Envelope): ValueMap =>
   Object.hasOwn(fields, "id") ? fields : Object.defineProperty({ ...fields }, "id", { value: id })
 

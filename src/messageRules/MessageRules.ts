@@ -40,7 +40,7 @@ export interface MessageRulesParts {
   readonly run: <A, E>(effect: Effect.Effect<A, E>, done: (result: A | E) => void) => Fiber.Fiber<unknown, unknown>
 }
 
-/** One rule with its way to the sink. */
+/** One rule with the parts that bring its results to the sink. */
 interface Active {
   readonly rule: RunningRule
   readonly sink: SinkSettings | undefined
@@ -52,10 +52,10 @@ interface Active {
   fault: string | undefined
 }
 
-/** So many batches for each connection of the sink are out of the session at a time, but at most `mostOut` results. */
+/** The number of batches in flight for each connection of the sink. Together they have at most `mostOut` results. */
 const batchesOut = 2
 const mostOut = 20_000
-/** Results that are out do not count for `queue_messages`. So they may be at most this part of it. */
+/** Results in flight do not count for `queue_messages`, so they are limited to this share of it. */
 const partOut = 0.1
 const storePatienceMillis = 1_000
 /** Messages that wait for an answer of the access rules or a plugin, for all rules that publish again. */
@@ -220,7 +220,7 @@ export class MessageRules {
       if (typeof writer === "string") {
         yield* this.endWriter(active)
         active.fault = writer
-        // A rule that runs goes on as it was.
+        // A running rule continues unchanged.
         if (present === undefined || present.fault !== undefined) this.active.set(one.name, active)
         return writer
       }

@@ -19,7 +19,7 @@ export interface Taken {
   /** Its size in the session. */
   readonly bytes: number
   readonly result: Envelope
-  /** By `performance.now()`. The session does not see to the age of results that have left it. */
+  /** A time of `performance.now()`. The session does not expire results that have left it. */
   readonly expiresAt: number
 }
 

@@ -11,9 +11,9 @@ import { SinkFailed, type Writer } from "./Sink.ts"
 export interface WriterOwner {
   written(taken: ReadonlyArray<Taken>): void
   refused(taken: Taken, reason: string): void
-  /** They are older than `max_age` of their rule. */
+  /** These results are older than `max_age` of their rule. */
   expired(taken: ReadonlyArray<Taken>): void
-  /** The target does not take anything at the moment. `undefined`: it does again. */
+  /** Reports that the target accepts no results at the moment. `undefined` means that it works again. */
   troubled(reason: string | undefined, retryMillis: number): void
 }
 
@@ -33,7 +33,7 @@ const batchBytes = 1024 * 1024
 /** One batch at a time, in order. */
 class WriterLane {
   private readonly parent: ResultWriter
-  /** Batches that were cut, which go before all others. */
+  /** The parts of split batches. They are written before all others. */
   private cut: Array<ReadonlyArray<Taken>> = []
   private waiting: Array<Taken> = []
   private timer: ReturnType<typeof setTimeout> | undefined
@@ -54,7 +54,7 @@ class WriterLane {
     else this.timer ??= setTimeout(() => this.go(), batchMillis)
   }
 
-  /** Writes the next batch, unless one is under way or the target rests. */
+  /** Writes the next batch, unless one is under way or the writer pauses after a failure. */
   go(): void {
     clearTimeout(this.timer)
     this.timer = undefined
@@ -146,7 +146,7 @@ export class ResultWriter {
     if (this.probing === lane) this.lanes.find(({ isIdle }) => !isIdle)?.go()
   }
 
-  /** Tells what became of these results. `refused` has reasons by their places. */
+  /** Reports the outcome of these results. `refused` has the reasons by position. */
   report(batch: ReadonlyArray<Taken>, refused: ReadonlyMap<number, string> = new Map()): void {
     const written = batch.filter((_, place) => !refused.has(place))
     if (written.length > 0) this.owner.written(written)
@@ -156,7 +156,7 @@ export class ResultWriter {
     }
   }
 
-  /** The target has judged the batch. So it answers again, even if it has refused all. */
+  /** The target has answered, so it works again, even if it has refused all results. */
   succeeded(batch: ReadonlyArray<Taken>, refused?: ReadonlyMap<number, string>): void {
     if (this.probing !== undefined) {
       clearTimeout(this.retry)
@@ -169,7 +169,7 @@ export class ResultWriter {
     this.report(batch, refused)
   }
 
-  /** `hasProgress`: it has taken some results before. */
+  /** `hasProgress` is true if the target took some results before it failed. */
   failed(lane: WriterLane, { message, retryAfterMillis, trouble }: SinkFailed, hasProgress: boolean): void {
     // Batches that were under way when the trouble began fail too. Their lanes wait.
     if (this.probing !== undefined && this.probing !== lane) return
@@ -189,7 +189,7 @@ export class ResultWriter {
     this.probing?.go()
   }
 
-  /** What is not written stays in the session of the rule. */
+  /** Unwritten results stay in the session of the rule. */
   stop(): void {
     this.isStopped = true
     clearTimeout(this.retry)

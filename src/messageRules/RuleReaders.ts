@@ -22,7 +22,10 @@ const lookMillis = 1_000
 let serial = 0
 
 export class RuleReaders {
-  /** That of the own session. Each node has one, because it runs the rules on the messages of its own publishers. */
+  /**
+   * The client id of the rule's own session. Each node has one, because it runs the rules on the messages of its own
+   * publishers.
+   */
   clientId: string
   readonly parts: RuleReadersParts
   private readonly readers = new Map<string, ResultReader>()

@@ -1,5 +1,5 @@
-// The session of a message rule. It keeps the results of the rule instead of the messages. So what a rule does not want
-// is never stored, and its results do not change when they are tried again.
+// The session of a message rule. It keeps the results of the rule instead of the messages. So messages without a result
+// are never stored, and its results do not change when they are tried again.
 import { ruleZone } from "../config/ruleNames.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"

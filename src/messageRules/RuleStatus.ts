@@ -1,6 +1,6 @@
-// What `emqttd ctl message-rules`, the HTTP API and the metrics show of a rule.
+// The status of a rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
 
-/** running; troubled: its sink takes nothing now, and the results wait; disabled; faulty: its SQL or template is wrong. */
+/** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
 export type RuleState = "running" | "troubled" | "disabled" | "faulty"
 
 export interface RuleStatus {
@@ -16,7 +16,7 @@ export interface RuleStatus {
   readonly setAside: number
   readonly withoutResult: number
   readonly leftOut: number
-  /** By the reason for which the rule's session has dropped results. */
+  /** The number of results that the rule's session has dropped, by reason. */
   readonly dropped: Readonly<Record<string, number>>
   /** Results that wait for the sink. */
   readonly stored: number

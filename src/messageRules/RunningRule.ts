@@ -10,7 +10,7 @@ import { jsonOf, textOf, type ValueMap } from "./sql/Value.ts"
 import { sourceTest } from "./topicSources.ts"
 
 export interface RuleTally {
-  /** Results. */
+  /** The number of results. */
   matched: number
   written: number
   retried: number
@@ -30,7 +30,7 @@ const rememberedTopics = 100_000
 /** Limit for all results of one message. FOREACH can copy a large payload into each of them. */
 const mostResultBytes = 64 * 1024 * 1024
 
-/** Stands for a text of any length in little memory. */
+/** Returns a hash, so that a text of any length needs little memory. */
 const digestOf = (text: string): string => text.length < 64 ? text : createHash("sha256").update(text).digest("hex")
 
 let process = ""
@@ -93,7 +93,7 @@ export class RunningRule {
     let bytes = 0
     const messages = results.map((selected, index) => {
       const own = results.length === 1 ? id : `${id}-${index + 1}`
-      // With the id of their message, a sink would take the results of FOREACH for duplicates.
+      // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
       const fields = own !== id && selected["id"] === id ? { ...selected, id: own } : selected
       const message = sealed({ id: own, clientId, topic, hops, fields }, now, this.settings.maxAgeMillis)
       bytes += message.payloadLength

@@ -15,7 +15,7 @@ export interface RefusedResult {
   readonly at: number
 }
 
-/** For each rule. */
+/** Limit of refused results for each rule. */
 const most = 10_000
 const mostBytes = 64 * 1024 * 1024
 

@@ -18,8 +18,8 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   /** The target has asked for this pause. */
   readonly retryAfterMillis?: number
   /**
-   * Why the target refuses results for good, by their place in the batch. Undefined for "data": not known which, and
-   * nothing was written.
+   * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
+   * nothing was written and the faulty result is unknown.
    */
   readonly refused?: ReadonlyMap<number, string>
   /** For all but "data": the results before this place are written or refused, so only the others are tried again. */
@@ -29,7 +29,7 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
 /** The template of one rule, ready for one type of sink. */
 export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
-  /** How many of so many results the next batch should have, at least one. Undefined: all. */
+  /** Returns how many of the waiting results the next batch should have, at least one. Undefined: all. */
   readonly fitting?: (results: number) => number
 }
 

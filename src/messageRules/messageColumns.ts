@@ -4,7 +4,7 @@ import type { Message } from "../mqtt/Message.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOfBytes, type Value } from "./sql/Value.ts"
 
-/** What the broker knows about the publisher besides its client id. */
+/** The facts about the publisher besides its client id. */
 export interface PublisherFacts {
   readonly userName: string | undefined
   readonly address: string | undefined

@@ -13,7 +13,7 @@ import { jsonOf, textOf, type Value } from "./sql/Value.ts"
 import { republishTemplates } from "./republishTemplate.ts"
 import { filled, filledText } from "./template.ts"
 
-/** So many rules may publish a message one after the other. */
+/** Limit of rules that may publish a message one after the other. */
 export const mostHops = 8
 
 export interface RepublishParts extends AcknowledgedParts {

@@ -4,7 +4,7 @@ import { JsonMemo } from "./sql/Scope.ts"
 import { jsonOf, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Template {
-  /** One more than there are paths: the text before, between and after the placeholders. */
+  /** The texts before, between and after the placeholders. There is one text more than there are paths. */
   readonly texts: ReadonlyArray<string>
   readonly paths: ReadonlyArray<ReadonlyArray<Step>>
 }

@@ -1,12 +1,13 @@
-// One plugin as the hooks of the broker see it. It counts the answers and puts the policies of the settings in the place
-// of those that are missing. Invariant: after too many failures in a row the plugin is off, and the log says so once.
+// One plugin as the hooks of the broker see it. It counts the answers and applies the configured policy if an answer is
+// missing.
+// Invariant: after too many failures in a row the plugin is off, and the log says so once.
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { type Hook, type Outcome, pass, type PluginFacts, type Question } from "./calls.ts"
 import type { PluginHost } from "./PluginHost.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
 
-/** What holds for the message, the client or the subscription. */
+/** The decision about a message, a client or a subscription. */
 export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }>
 
 const results: { readonly [Tag in Outcome["_tag"]]: PluginResult } = {
@@ -21,7 +22,7 @@ const results: { readonly [Tag in Outcome["_tag"]]: PluginResult } = {
 export interface HostedPluginParts {
   readonly name: string
   readonly policies: Pick<PluginsSettings, "maxFailures" | "onFailure" | "onTimeout" | "timeLimitMillis">
-  /** Goes on when a new version takes the place of this one. */
+  /** These counts continue when a new version replaces this one. */
   readonly tally: PluginTally
   readonly log: Pick<EventLog, "about" | "error">
   /** The plugin is off from now on. */

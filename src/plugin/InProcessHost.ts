@@ -8,7 +8,7 @@ import { PluginFault } from "./loadPlugin.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
-/** What was loaded last from each file of this process, and the name under which the runtime knows it. */
+/** The version of each file that this process loaded last, and the name under which the runtime knows it. */
 const loaded = new Map<string, { readonly text: string; readonly path: string }>()
 /** Files that the runtime has seen, even if they had a fault. */
 const seen = new Set<string>()

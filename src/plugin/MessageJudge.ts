@@ -18,7 +18,7 @@ export interface MessageJudgeParts {
   readonly refused: (plugin: string, message: Message, reason: string) => void
 }
 
-/** What a topic name remembers. */
+/** The plugins for a topic, cached in its TopicName. */
 class Hooked {
   readonly all: ReadonlyArray<HostedPlugin>
   /** Those of `all` that want the topic. */
@@ -44,7 +44,7 @@ export class MessageJudge implements MessageHooks {
   /** Shared by all topics that no plugin wants. */
   private none = new Hooked([], [])
   private readonly waiting = new WeakMap<object, Judgement>()
-  /** Messages of plugins. Otherwise a plugin could keep itself busy for ever. */
+  /** Messages that plugins have published skip the hooks. Otherwise a plugin could keep itself busy for ever. */
   private readonly own = new WeakSet<Message>()
 
   constructor(parts: MessageJudgeParts) {
@@ -113,7 +113,7 @@ export class MessageJudge implements MessageHooks {
       const next = this.apply(plugin, message, verdict)
       if (typeof next === "number") return finish(judgement, next)
       if (next.topic === message.topic) return this.goOn(judgement, next, plugins, index + 1)
-      // Under its new topic, the message goes to those of the later plugins that want this one.
+      // After a change of the topic, the remaining plugins are selected by the new topic.
       const later = this.all.slice(this.all.indexOf(plugin) + 1)
       this.goOn(judgement, next, this.hookedBy(next.topicName).filter((one) => later.includes(one)), 0)
     })

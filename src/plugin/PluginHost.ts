@@ -7,7 +7,7 @@ export interface PluginHost {
   ask(question: Question, done: (outcome: Outcome) => void): void
   /** Ends the plugin after its last answer. */
   retire(): void
-  /** Ends the plugin now. What waits for an answer gets a failure. */
+  /** Ends the plugin now. Unanswered calls fail. */
   end(): void
 }
 

@@ -1,5 +1,5 @@
-// What plugins keep over a restart of the broker: the values of `context.state`, and which plugins an administrator has
-// unloaded. Each node has its own.
+// Stores the state of plugins over a restart of the broker: the values of `context.state`, and which plugins an
+// administrator has unloaded. Each node has its own.
 import { Buffer } from "node:buffer"
 import type { Journal } from "../store/Journal.ts"
 

@@ -1,4 +1,4 @@
-// What is known about one plugin of this node, for the management API and the metrics.
+// The status of one plugin of this node, for the management API and the metrics.
 import type { Hook } from "./calls.ts"
 
 /**

@@ -76,7 +76,7 @@ export class Plugins {
     })
   }
 
-  /** Also loads a plugin again that runs. Returns its fault, or null if there is no such file. */
+  /** Loads a plugin, or reloads it if it is running. Returns its fault, or null if there is no such file. */
   load(name: string): Promise<string | undefined | null> {
     return this.inOrder(async () => {
       const file = (await findPlugins(this.settings.plugins.directory)).files.get(name)

@@ -45,7 +45,7 @@ export const pass = { _tag: "Pass" } as const satisfies Outcome
 export const late: Outcome = { _tag: "Late" }
 export const failed = (reason: string): Outcome => ({ _tag: "Failed", reason })
 
-/** What a plugin does besides answering. */
+/** A side effect of a plugin. */
 export type Deed =
   | {
     readonly _tag: "Publish"
@@ -58,7 +58,7 @@ export type Deed =
   /** `json` is null if the key was deleted. */
   | { readonly _tag: "State"; readonly key: string; readonly json: string | null }
 
-/** What a plugin says about itself when it is loaded. */
+/** The description that a plugin exports. */
 export interface PluginFacts {
   readonly version: string
   readonly description: string
@@ -66,7 +66,7 @@ export interface PluginFacts {
   readonly hooks: ReadonlyArray<Hook>
 }
 
-/** What a plugin gets when it is loaded. */
+/** The data that a plugin gets when it is loaded. */
 export interface PluginStart {
   readonly file: string
   readonly name: string

@@ -1,4 +1,5 @@
-// Finds the plugins in their directory. A name has letters, digits, - and _, so `x.test.ts` and `x.d.ts` are none.
+// Finds the plugins in their directory. A name has letters, digits, - and _, so `x.test.ts` and `x.d.ts` are not
+// plugins.
 import { readdir } from "node:fs/promises"
 import { join, resolve } from "node:path"
 
@@ -6,7 +7,7 @@ const isPlugin = /^([A-Za-z0-9][A-Za-z0-9_-]*)\.(?:ts|js|mjs)$/
 
 export const isPluginName = (name: string): boolean => isPlugin.test(`${name}.ts`)
 
-/** The name of the plugin in a file. Undefined: the file is none. */
+/** The name of the plugin in a file. Undefined: the file is not a plugin. */
 export const pluginNameOf = (fileName: string): string | undefined => isPlugin.exec(fileName)?.[1]
 
 export interface PluginFiles {

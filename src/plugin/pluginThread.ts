@@ -1,5 +1,5 @@
-// The entry point of the thread of one plugin. It takes batches of calls and answers them in batches. Invariant:
-// `progress` always says which call runs, so the broker knows the guilty one if the thread stops answering.
+// The entry point of the thread of one plugin. It takes batches of calls and answers them in batches.
+// Invariant: `progress` always says which call runs, so the broker knows the cause if the thread stops answering.
 import { parentPort, workerData } from "node:worker_threads"
 import { type Batch, unpackCalls } from "./batch.ts"
 import { type Deed, type Outcome, ownBytes, type PluginFacts, type PluginStart } from "./calls.ts"
@@ -55,7 +55,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     replies = []
     deeds = []
   }
-  /** For what comes while no batch is worked on. */
+  /** Sends answers and side effects that occur between two batches. */
   const flushSoon = (): void => {
     if (isDue || isBusy) return
     isDue = true

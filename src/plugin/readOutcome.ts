@@ -1,5 +1,5 @@
-// Checks what a hook has returned. Plain functions. Invariant: what is not valid becomes a failure with its reason, so
-// the broker never publishes half of it.
+// Checks what a hook has returned. Plain functions.
+// Invariant: an invalid result becomes a failure with its reason, so the broker never publishes half of it.
 import { Buffer } from "node:buffer"
 import { isSystemTopic, validateTopicName } from "../mqtt/Topic.ts"
 import { type Change, failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"
@@ -20,7 +20,7 @@ export const payloadOf = (value: unknown): Uint8Array | undefined => {
   try {
     return Buffer.from(JSON.stringify(value))
   } catch {
-    return undefined // a circle, or a bigint
+    return undefined // The value has a circular reference or a bigint.
   }
 }
 
@@ -58,7 +58,7 @@ const readRefusal = (hook: Hook, { reasonCode, refuse }: Fields): Outcome => {
 }
 
 const changeable: ReadonlySet<string> = new Set(["topic", "payload", "qos", "retain", "properties"])
-/** They may be there, because `{ ...message, topic: "…" }` has them. */
+/** A result may have these fields, because `{ ...message, topic: "…" }` copies them. */
 const fixed = ["clientId", "userName", "receivedAt"] as const
 
 /** Returns a text with the fault. */

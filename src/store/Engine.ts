@@ -88,7 +88,7 @@ export interface DeliveryRow {
   readonly retain: boolean
   /**
    * The subscription that matched, and its subscription identifiers. The filter of a shared subscription includes its
-   * batch.
+   * share name.
    */
   readonly topicFilter: string
   readonly subscriptionIdentifiers: ReadonlyArray<number>

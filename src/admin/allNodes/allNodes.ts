@@ -59,7 +59,7 @@ export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
     }
     if (way === undefined || way.when?.(question) === false) {
       const [first = nodes.self] = named ?? []
-      // The answer may have no end, so this node passes its own on as it is.
+      // The answer may be an endless stream, so this node passes its own answer on unchanged.
       return first === nodes.self ? own(ownRequest(), caller) : responseOf(relayed(await nodes.ask(first, passed)))
     }
     const { answer, missing } = await way.answer({ ...question, nodes: named ?? concerned(nodes, way) })

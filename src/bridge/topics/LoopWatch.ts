@@ -1,7 +1,8 @@
-// Notices that messages go round over one bridge although nothing in the settings says so: older brokers on the way may
-// remove the marks by which copies are recognised (publish/BridgeMarks.ts). Then it stops the entry of `topics` that
-// carries them, for a while. Invariants: its memory is small and does not grow. An entry is stopped only if messages with
-// one topic and payload come again and again in a short time, each time after they have gone to the peer.
+// Detects message loops over one bridge that the settings do not show. Older brokers on the way may remove the marks by
+// which copies are recognised (publish/BridgeMarks.ts). The entry of `topics` that carries such a loop is stopped for a
+// while.
+// Invariants: its memory is small and does not grow. An entry is stopped only if messages with one topic and payload
+// come again and again in a short time, each time after they have gone to the peer.
 import type { BridgeTopic } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 
@@ -37,12 +38,15 @@ export interface LoopWatchParts {
   readonly onLoop: (loop: Loop) => void
 }
 
-/** So many contents are followed at a time. Each keeps its place for `windowMillis`. */
+/** The number of contents that are followed at a time. Each keeps its place for `windowMillis`. */
 const places = 64
 const windowMillis = 10_000
-/** With fewer returns in this time, a loop does little harm, and two devices may just say the same. */
+/** With fewer returns in this time, a loop does little harm, and two devices may just publish equal messages. */
 const mostReturns = 50
-/** A loop returns a message many times, while a device that says the same is no more diligent than ours. */
+/**
+ * A loop returns each message many times. A remote device with equal messages publishes about as often as the local
+ * one.
+ */
 const returnsForEach = 10
 export const stoppedMillis = 10 * 60_000
 
@@ -58,7 +62,7 @@ export class LoopWatch {
     this.parts = parts
   }
 
-  /** A message without a mark comes from the peer. `topic` is its topic here. Returns false if it must not. */
+  /** A message without a mark comes from the peer. `topic` is its topic here. Returns false if it must be dropped. */
   comes(message: Message, topic: string, entry: BridgeTopic, now: number): boolean {
     const hash = hashOf(message)
     const known = this.find(hash, topic, now)
@@ -70,7 +74,7 @@ export class LoopWatch {
     return this.whatIsStopped(entry, now) !== "everything"
   }
 
-  /** A message goes to the peer. Returns false if it must not. */
+  /** A message goes to the peer. Returns false if it must be dropped. */
   goes(message: Message, entry: BridgeTopic, now: number): boolean {
     const stopped = this.whatIsStopped(entry, now)
     if (stopped !== undefined) return stopped === "copies" && !this.parts.isBridge(message.publisher)
@@ -109,7 +113,7 @@ export class LoopWatch {
     this.contents[place] = { ...content, published: 1, isAway: false, returns: 0 }
   }
 
-  /** Returns true if this was once too often. */
+  /** Returns true if the content has now returned too often. */
   private returned(known: Content, entry: BridgeTopic, now: number): boolean {
     known.returns++
     this.looksUntil = now + windowMillis

@@ -9,7 +9,7 @@ export interface Mapped {
   readonly topic: string
   /** A message that has waited longer than this is dropped. */
   readonly maxAgeMillis: number
-  /** Why the peer refuses this topic. Undefined: nothing is known against it. */
+  /** Why the peer refuses this topic. Undefined: no known limit forbids it. */
   readonly fault: string | undefined
   /** The entry of the settings. */
   readonly entry: BridgeTopic
@@ -113,7 +113,7 @@ export class TopicMappings {
     }))
   }
 
-  /** What the bridge subscribes to at the peer. */
+  /** The filters that the bridge subscribes to at the peer. */
   get remoteFilters(): ReadonlyMap<string, QoS> {
     return filtersOf(this.in.mappings)
   }

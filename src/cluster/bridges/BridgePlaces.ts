@@ -1,7 +1,9 @@
-// Decides which node of the cluster runs a bridge. Each node tells the others which bridges its settings have, and since
-// when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one. A part of
-// the cluster that runs in its turns; `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its frames.
-// Invariant: while all nodes see each other, one of them runs a bridge. After a split, the later one stays.
+// Decides which node of the cluster runs a bridge. Each node tells the others which bridges its settings have, and
+// since when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one. A
+// part of the cluster that runs in its turns; `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its
+// frames.
+// Invariant: while all nodes see each other, one of them runs a bridge. After a split, the node that took the bridge
+// later keeps it.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import {
@@ -16,12 +18,12 @@ import {
 import type { HybridClock } from "../HybridClock.ts"
 import { rendezvous } from "../sessions/rendezvous.ts"
 
-/** After its start, a node waits this long for the others, in ms. Earlier versions never say what they have. */
+/** After its start, a node waits this long for the others, in ms. Earlier versions never announce their bridges. */
 const startMillis = 2_000
 /** Limit of nodes whose bridges are known. Membership has a limit too, but news of a node may come before the node. */
 const mostNodes = 10_000
 
-/** What a node has said. The greater epoch (a restart) is newer, then the greater version. */
+/** The bridges that a node has announced. The greater epoch (a restart) is newer, then the greater version. */
 interface Offer {
   readonly epoch: number
   readonly version: number
@@ -51,7 +53,7 @@ export class BridgePlaces implements BusPart, MembersListener {
   private names: ReadonlyArray<string> = []
   private isWithdrawn = false
   private readonly others = new Map<string, Offer>()
-  /** By peer: the nodes of which it has to hear. */
+  /** For each peer, the nodes whose announcements it still has to get. */
   private readonly due = new Map<string, Set<string>>()
   private isSettled = false
   private waiting: Array<() => void> = []
@@ -118,7 +120,7 @@ export class BridgePlaces implements BusPart, MembersListener {
     const decided = new Map<string, number>()
     for (const [bridge, since] of this.own.bridges) {
       const node = this.nodeOf(bridge)
-      // Until this node knows the others, it keeps what it has said.
+      // Until this node knows the others, it does not change its announcement.
       decided.set(bridge, node === self.name ? since || clock.next() : node === undefined ? since : 0)
     }
     this.change(decided)
@@ -170,7 +172,7 @@ export class BridgePlaces implements BusPart, MembersListener {
       if (this.isNews(name, offer)) news.push(name)
     }
     if (news.length === 0) return
-    // Two nodes may have no link to each other, so news travel on.
+    // Two nodes may have no link to each other, so announcements are passed on.
     for (const peer of this.options.bus.peers.keys()) {
       if (peer !== from) this.tell(peer, news.filter((name) => name !== peer))
     }
@@ -212,7 +214,7 @@ export class BridgePlaces implements BusPart, MembersListener {
       body.text(node).uint64(offer.epoch).uint32(offer.version).uint32(offer.bridges.size)
       for (const [bridge, since] of offer.bridges) body.text(bridge).uint64(since)
     }
-    // What has no room now is sent when the link has room.
+    // The remaining announcements are sent when the link has room.
     if (this.options.bus.send(peer, FrameKind.Bridges, body.written())) this.due.delete(peer)
     else this.due.set(peer, due)
   }

@@ -45,7 +45,7 @@ export const isAfter = (one: Position, other: Position): boolean =>
 
 /**
  * A copy for a gap may need a new position in its stream. Then its last key has the former epoch and the distance to
- * the former sequence. A node of protocol 1 takes this for a gap that no session has.
+ * the former sequence. A node of protocol 1 treats this as a gap that no session has.
  */
 const movedKey = "$gap/from "
 

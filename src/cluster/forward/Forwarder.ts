@@ -79,7 +79,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private readonly closed = new Map<string, number>()
   /** Calls that wait until all peers are open. */
   private held: Array<{ readonly peer: string; readonly run: () => void }> = []
-  /** A peer has been closed since all were open. */
+  /** True if messages for some peer have been held back since the last `onOpen`. */
   private opening = false
   private readonly dropsDue = new Set<string>()
   /** The position of the last message that was kept, the same in all streams. */

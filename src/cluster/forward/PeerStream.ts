@@ -68,7 +68,10 @@ export class PeerStream {
   /** The last position that a message got. */
   private sequence = 0
   private entries: Array<Entry | undefined> = []
-  /** [first..) are not acknowledged, [first..next) sent on this link; nobody waits for [first..secured). */
+  /**
+   * Entries from `first` on are not acknowledged. Those before `next` were sent on this link, and no publisher waits
+   * for those before `secured`.
+   */
   private first = 0
   private next = 0
   private secured = 0

@@ -57,7 +57,7 @@ interface Outgoing {
   sent: number
 }
 
-/** What this node does for one other node. */
+/** The requests of one other node that this node is answering. */
 interface Served {
   /** The numbers of the requests that are not answered yet. */
   readonly working: Set<number>
@@ -194,7 +194,7 @@ export class ApiRequests implements BusPart {
     const { bus, post } = this.options
     for (let left = piecesPerTurn; left > 0; left--) {
       const [answer] = served.answers
-      // `writable` continues.
+      // `writable` sends the rest later.
       if (answer === undefined || bus.isCongested(peer)) return
       const end = Math.min(answer.sent + pieceBytes, answer.bytes.length)
       const isLast = end === answer.bytes.length

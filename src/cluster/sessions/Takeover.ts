@@ -407,7 +407,7 @@ export class Takeover implements BusPart, RemoteSessions {
       this.arrivals.granted(clientId, token, holder, (claimed) => {
         if (claimed._tag !== "Granted") return
         if (claimed.state === null) {
-          // If a client has connected in the meantime, it has the client id with a newer token.
+          // If a client has connected in the meantime, it holds the client id with a newer token.
           if (this.directory.tokenOf(clientId) === claimed.token) this.directory.released(clientId)
         } else this.arrivals.adopt(claimed.state, claimed.token)
       })

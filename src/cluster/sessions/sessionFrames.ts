@@ -164,7 +164,7 @@ const readHead = (from: RecordReader, ahead: number): Omit<SessionHead, "subscri
   return { row: { ...row, will, expiresAt: row.expiresAt + ahead }, awaitingPubrel, restored, seen, taken }
 }
 
-/** No session may have so many, so these bytes are not from a broker of ours. */
+/** No session may exceed this number, so these bytes cannot come from emqttd. */
 const bounded = (count: number): number => {
   if (count > 1_048_576) throw new RangeError("a session with too many parts")
   return count

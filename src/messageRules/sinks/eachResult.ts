@@ -6,7 +6,10 @@ import { SinkFailed } from "../Sink.ts"
 
 type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
 
-/** `failures` are in the order of their results. What came before the first one with another reason than the data is done. */
+/**
+ * `failures` are in the order of their results. Results count as done up to the first failure that their data did not
+ * cause.
+ */
 const outcome = (failures: ReadonlyArray<readonly [place: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
   const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
   const refused = new Map(
@@ -20,7 +23,7 @@ const outcome = (failures: ReadonlyArray<readonly [place: number, SinkFailed]>):
   )
 }
 
-/** One after the other. Ends at the first failure that has another reason than the data. */
+/** Sends the results one after the other. Stops at the first failure that their data did not cause. */
 export const eachAlone = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
   Effect.gen(function* () {
     const failures: Array<readonly [number, SinkFailed]> = []

@@ -10,7 +10,7 @@ import { openSqlSink, type SqlDialect } from "./sqlSink.ts"
  */
 const typesOf: SqlDialect["typesOf"] = (connection, sql) =>
   Effect.gen(function* () {
-    // As the text of a block, because the signs of the parameters must not count as parameters here.
+    // The statement is sent as the text of a block, so that its placeholders do not count as parameters here.
     yield* connection.query(`DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${sql}$sql$; END $emqttd$`, [], 0)
     const asked = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
     const rows = yield* connection.query(asked, [], Infinity)

@@ -1,4 +1,4 @@
-// What the sinks for PostgreSQL and MySQL have in common: they write batches, and judge errors by their SQLSTATE.
+// The common part of the sinks for PostgreSQL and MySQL. It writes batches, and judges errors by their SQLSTATE.
 import { Effect, type Scope } from "effect"
 import type { BackendFailure } from "../../access/backends/Backend.ts"
 import type { SqlConnection } from "../../access/backends/SqlBackend.ts"
@@ -25,13 +25,13 @@ const aboutData = /^(?:01|2[123]|4[45]|54|P0)/
 /** A conflict with another transaction (40), a lock (55), a statement that was cancelled (57, 70). */
 const passing = /^(?:40|55|57|70)/
 
-/** Everything else that the database refuses lies in the statement, its rights or its tables. */
+/** All other errors are caused by the statement, its rights or its tables. */
 const failureOf = ({ kind, message, state = "" }: BackendFailure): SinkFailed => {
   const trouble = kind !== "refused" || passing.test(state) ? "passing" : aboutData.test(state) ? "data" : "setting"
   return new SinkFailed({ trouble, message })
 }
 
-/** What differs between the databases. */
+/** The parts that differ between the databases. */
 export interface SqlDialect {
   readonly open: OpenSql
   /** Writes the nth parameter, counted from 1, as a value of this type: `$1::int4` or `?`. */

@@ -63,7 +63,7 @@ const valuesOf = ({ paths }: Template, { fields, id }: Envelope): ReadonlyArray<
 /** The highest number of parameters in a statement of PostgreSQL, and of MySQL. */
 const mostParameters = 65_535
 
-/** Results that go in one statement at most. */
+/** Returns the highest number of results in one statement. */
 export const resultsAtOnce = ({ rows }: SqlStatement): number =>
   rows === undefined ? 1 : Math.floor(mostParameters / Math.max(1, rows.row.paths.length))
 

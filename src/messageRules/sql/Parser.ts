@@ -40,7 +40,7 @@ interface Expression {
 
 /** A deeper expression is refused, because the parser and the functions call themselves for each level. */
 const deepest = 100
-/** Signs and steps such as + and [1] in one rule. Their functions call each other too. */
+/** Limit of operators such as + and [1] in one rule. Their functions call each other too. */
 const mostLinks = 1_000
 
 const keywords: ReadonlySet<string> = new Set(

@@ -63,8 +63,8 @@ const hash = (algorithm: string): RuleFunction =>
 const patterns = new Map<string, NamePattern | null>()
 
 /**
- * Regular expressions that a text of a client cannot keep busy. They may begin with ^ and end with $; without these they
- * match a part of the text.
+ * These regular expressions run in linear time, so a client's text cannot block the broker. They may begin with ^ and
+ * end with $; without these they match a part of the text.
  */
 export const patternOf = (source: string): NamePattern | string => {
   const start = source.startsWith("^") ? source.slice(1) : `[\\s\\S]*(?:${source}`

@@ -4,7 +4,7 @@ export type TokenKind = "word" | "number" | "text" | "name" | "symbol" | "end"
 
 export interface Token {
   readonly kind: TokenKind
-  /** Of a text, its content. */
+  /** For a quoted text, this is its content without the quotes. */
   readonly text: string
   /** Counted in characters from the start. */
   readonly at: number

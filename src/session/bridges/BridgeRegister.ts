@@ -1,6 +1,7 @@
-// What all nodes of a cluster know about their bridges, whichever of them runs a bridge: orders of an operator, the
-// number of connections, and the name under which peers know this cluster. Each entry is a record of the store, and the
-// cluster copies it to all nodes. Owned by Sessions. Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
+// The data about bridges that all nodes of a cluster share: orders of an operator, the number of connections, and the
+// name under which peers know this cluster. Each entry is a record of the store, and the cluster copies it to all
+// nodes. Owned by Sessions.
+// Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { bridgeZone } from "../../config/bridgeNames.ts"
 import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -21,11 +22,14 @@ export interface BridgeIdentity {
 /** How many sessions share the messages of a bridge. */
 export interface BridgeSize {
   readonly connections: number
-  /** Set after the number has grown: so many sessions have messages that have to go before those of the others. */
+  /**
+   * Set after the number has grown. This many sessions have older messages, which must be sent before those of the new
+   * sessions.
+   */
   readonly older: number | undefined
 }
 
-/** Another node cannot fill the memory of this one. */
+/** This limit keeps another node from filling the memory of this one. */
 const mostEntries = 100_000
 
 const encoder = new TextEncoder()
@@ -138,7 +142,7 @@ export class BridgeRegister {
     return oldest
   }
 
-  /** Also those that do not count. */
+  /** All names, including those that an older name has replaced. */
   get identities(): ReadonlyArray<string> {
     return [...this.entries.keys()].flatMap((key) => key.startsWith("identity ") ? [key.slice("identity ".length)] : [])
   }

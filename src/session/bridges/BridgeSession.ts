@@ -41,8 +41,8 @@ export class BridgeSession extends Session {
 
   /**
    * The peer keeps its session while the bridge moves from node to node. If a node has died, the peer may still know
-   * packet identifiers of QoS 2 that this node does not know, and it would take a new message with one of them for a
-   * copy. So each life of this session has a range of its own.
+   * packet identifiers of QoS 2 that this node does not know, and it would treat a new message with such an identifier
+   * as a duplicate. So each life of this session has a range of its own.
    */
   protected override prepare({ inflight }: Outgoing): void {
     const first = this.register.nextRange(this.clientId, ranges) * rangeSize + 1

@@ -1,7 +1,8 @@
 // Spreads the messages for one bridge over its sessions. Each connection of the bridge has a session, and all of them
-// subscribe to the same topics. A message goes to the session that the client id of its publisher gives. Bridges.ts
-// changes the number of sessions. Invariant: one session takes a message, and all messages of a publisher go to the same
-// one while the number of sessions stays.
+// subscribe to the same topics. The publisher's client id selects the session for a message. Bridges.ts changes the
+// number of sessions.
+// Invariant: one session takes a message, and all messages of a publisher go to the same one while the number of
+// sessions stays.
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
 /**
@@ -20,7 +21,7 @@ export const jumpHash = (key: string, count: number): number => {
 }
 
 export class BridgeSpread {
-  /** So many sessions take new messages. */
+  /** The number of sessions that take new messages. */
   connections: number
   /** Called at the end of a turn of a session. Null: the number of sessions does not change. */
   onTurn: (() => void) | null = null

@@ -13,7 +13,7 @@ export interface ReceiptKeeper {
 export class ReceiptKeepers {
   /** The number of blocks in all records. */
   blocks = 0
-  /** The time of each one's last move, the oldest first. */
+  /** The time of each session's last move, the oldest first. */
   private readonly keepers = new Map<ReceiptKeeper, number>()
   private readonly now: () => number
   private readonly mostBlocks: number

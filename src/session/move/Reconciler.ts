@@ -1,11 +1,11 @@
-// What sessions need from their cluster because a client can have sessions on two nodes that do not see each other.
-// Declared here and implemented in cluster/sessions/reconcile. A node without a cluster has `null` instead.
+// Resolves conflicts between sessions of one client on two nodes that did not see each other. Declared here and
+// implemented in cluster/sessions/reconcile. A node without a cluster has `null` instead.
 // Invariant: each connection has a token, and the later connection of a client id has the greater one.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { ReceiptKeepers } from "./ReceiptKeepers.ts"
 
-/** What the cluster knows about a client id. A token of 0 says nothing. */
+/** The cluster's knowledge about a client id. A token of 0 means unknown. */
 export interface ClientFact {
   /** The node and the token of the client's latest connection. */
   readonly node: string
@@ -46,7 +46,7 @@ export interface Reconciler {
   /** True if the client has connected to another node after a CONNECT with this token. */
   isSuperseded(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact
-  /** Both record a fact for all nodes. */
+  /** `connected` and the next method each record a fact for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void

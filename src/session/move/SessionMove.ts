@@ -145,7 +145,10 @@ export class SessionMove {
     this.receipts = null
   }
 
-  /** True if this session has taken that one in. Nothing is remembered of a session that is in no store. */
+  /**
+   * True if this session has taken the deliveries of the given one. Nothing is remembered of a session that is in no
+   * store.
+   */
   hasTaken({ node, session }: TakenFrom): boolean {
     return session === 0 || this.takenRanges.some((range) => range.node === node && range.session === session)
   }
@@ -171,7 +174,10 @@ export class SessionMove {
     this.isHolding = this.awaitsNode = true
   }
 
-  /** Takes what came to the other node after the client had left it. `done` gets the batch of the store that has it. */
+  /**
+   * Takes the messages that reached the other node after the client had left it. `done` gets the batch of the store
+   * that has it.
+   */
   arrive(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, done: (batch: number) => void): void {
     if (this.defers(() => this.arrive(from, rows, done))) return
     const { isFinished, startedClean } = this.session

@@ -25,7 +25,7 @@ export class Absences implements BusPart, MembersListener {
   private hasHadLink = false
   private completeAt: number
   private troubledUntil = 0
-  /** What the peers were told. */
+  /** The state that was last sent to the peers. */
   private hasTrouble = false
   private readonly troubledPeers = new Set<string>()
 

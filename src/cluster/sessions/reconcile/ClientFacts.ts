@@ -140,7 +140,8 @@ export class ClientFacts implements BusPart {
     this.facts.delete(clientId)
     this.facts.set(clientId, { node, token, endedBefore, willsBefore, author: news.author, stamp: news.stamp, isOwn })
     if (this.facts.size <= mostFacts) return true
-    // A hundredth goes at once, because finding the start of a large map is slow after many deletions.
+    // One percent of the facts is dropped at once, because finding the start of a large map is slow after many
+    // deletions.
     for (const [oldest, fact] of this.facts) {
       if (this.facts.size <= Math.ceil(mostFacts * 0.99)) break
       counts.cluster_facts_dropped_total++

@@ -151,8 +151,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const wasPublished = fact.willsBefore > token
     const status = will.retain ? retainer.get(will.topic) : undefined
     if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return wasPublished
-    // The client's own retained message is still in force. An executor may have missed it. Or it is from a later
-    // connection on a node whose facts do not get here, because retained messages also travel by way of third nodes.
+    // The client's own retained message is still in force. An executor may have missed it. It may also be from a later
+    // connection on an unreachable node, because third nodes pass retained messages on.
     const change = retained()?.stamps.get(will.topic)
     return change !== undefined && node !== "" && change.node !== node &&
       change.stamp > token + stampsIn(takeoverMillis)

@@ -34,7 +34,7 @@ interface Estate {
 
 /** The clients of a dead node have this long to connect to another one, in ms. */
 const graceMillis = 10_000
-/** A node that lives this long after its link broke has another executor, in ms. */
+/** If a node is still alive this long after its link broke, it has chosen another executor. In ms. */
 const replacedMillis = 30_000
 const willsPerTick = 500
 
