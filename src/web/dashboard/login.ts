@@ -48,7 +48,7 @@ export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): R
     )
   }
   log.info("login by link", { peer: asked.peer.address })
-  // A redirect would not do: if the link was on a page of another site, the browser would not send the cookie.
+  // A redirect would not work: if the link was on a page of another site, the browser would not send the cookie.
   return htmlPage("emqttd", html`<p>You are logged in. <a href="./">Go on</a></p>`, {
     head: html`<meta http-equiv="refresh" content="0;url=./">`,
     headers: { "set-cookie": cookieHeader(loginLinks, secret, asked) }

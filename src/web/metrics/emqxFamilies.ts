@@ -146,7 +146,7 @@ export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family>
   ]
 }
 
-/** `/prometheus/data_integration`: this broker has no rules yet. */
+/** `/prometheus/data_integration`: the metrics that EMQX has for its rules. */
 export const emqxDataIntegration = (): ReadonlyArray<Family> =>
   ["rules_count", "actions_count", "connectors_count"].map((name) => family("gauge", name, 0))
 
