@@ -6,7 +6,6 @@ import type { Session } from "../session/Session.ts"
 
 export interface WaitingSize {
   readonly queuedMessages: number
-  /** Estimated for messages on disk. */
   readonly queuedBytes: number
 }
 
@@ -15,13 +14,6 @@ export interface Waiting extends WaitingSize {
   readonly oldestMillis: number | undefined
 }
 
-/** The result of reading the oldest messages from the store. */
-interface Sample {
-  readonly receivedAt: number
-  readonly averageBytes: number
-}
-
-const sampleSize = 16
 /** The store is not read again within this time, ms. */
 const goodForMillis = 5_000
 /** Later, the oldest message has probably left. */
@@ -29,7 +21,8 @@ const knownForMillis = 120_000
 
 export class WaitingMessages {
   private session: Session | undefined
-  private sample: Sample | undefined
+  /** When the oldest message in the store was received. */
+  private storedSince: number | undefined
   private askedAt = 0
   private isReading = false
   private readonly readers = new Set<() => void>()
@@ -55,12 +48,9 @@ export class WaitingMessages {
   sizeOf(session: Session | undefined): WaitingSize {
     if (session === undefined) return { queuedMessages: 0, queuedBytes: 0 }
     const { outgoing } = session.details
-    const stored = onDisk(session)
-    const average = this.session === session ? this.sample?.averageBytes ?? 0 : 0
-    const storedBytes = Math.max(stored.bytes, Math.round(stored.messages * average))
     return {
       queuedMessages: session.owed,
-      queuedBytes: (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + storedBytes
+      queuedBytes: (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + onDisk(session).bytes
     }
   }
 
@@ -71,8 +61,8 @@ export class WaitingMessages {
       if (message !== null) oldest = Math.min(oldest, message.receivedAt)
     }
     if (onDisk(session).messages > 0) {
-      if (this.sample === undefined || now - this.askedAt > knownForMillis) return undefined
-      oldest = Math.min(oldest, this.sample.receivedAt)
+      if (this.storedSince === undefined || now - this.askedAt > knownForMillis) return undefined
+      oldest = Math.min(oldest, this.storedSince)
     }
     return oldest === Infinity ? undefined : Math.max(0, now - oldest)
   }
@@ -82,7 +72,7 @@ export class WaitingMessages {
     const { reads, scheduler } = session.services
     const now = scheduler.refresh()
     if (this.session === session && (this.isReading || now - this.askedAt < goodForMillis)) return
-    if (this.session !== session) this.sample = undefined
+    if (this.session !== session) this.storedSince = undefined
     this.session = session
     this.askedAt = now
     this.isReading = true
@@ -91,22 +81,18 @@ export class WaitingMessages {
       after: 0,
       limit: sampleSize,
       reply: (rows) => {
-        if (this.session === session) this.take(rows.map(({ stored }) => stored))
+        if (this.session === session) this.take(rows[0]?.stored.receivedAt)
       }
     })
   }
 
-  private take(oldest: ReadonlyArray<{ readonly receivedAt: number; readonly packet: Uint8Array }>): void {
-    const [first] = oldest
-    const bytes = oldest.reduce((sum, { packet }) => sum + packet.byteLength, 0)
-    this.sample = first === undefined
-      ? undefined
-      : { receivedAt: first.receivedAt, averageBytes: bytes / oldest.length }
+  private take(storedSince: number | undefined): void {
+this.storedSince = storedSince
     this.isReading = false
     for (const done of this.readers) done()
     this.readers.clear()
   }
 }
 
-const onDisk = ({ details: { outgoing, stored } }: Session): { readonly messages: number; readonly bytes: number } =>
-  outgoing?.onDisk ?? { messages: stored, bytes: 0 }
+const onDisk = ({ details: { outgoing, stored }, durable }: Session): { readonly messages: number; readonly bytes: number } =>
+  outgoing?.onDisk ?? { messages: stored, bytes: stored === 0 ? 0 : durable?.storedBytes ?? 0 }

@@ -27,13 +27,16 @@ export class DurableState {
   deliveredIn = 0
   /** The highest sequence that the store had when the broker started. */
   readonly storedSequence: number
+  /** The size of the deliveries that the store had then. */
+  readonly storedBytes: number
   private sequence: number
   private over = false
 
-  constructor(journal: Journal, number: number, lastSequence: number) {
+  constructor(journal: Journal, number: number, lastSequence: number, storedBytes = 0) {
     this.journal = journal
     this.number = number
     this.storedSequence = lastSequence
+    this.storedBytes = storedBytes
     this.sequence = lastSequence
   }
 

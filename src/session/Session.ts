@@ -502,7 +502,7 @@ export class Session extends Actor
    */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): void {
     const { row } = stored
-    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence)
+    this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
     this.userName = row.userName
     this.token = row.token ?? 0
     if (row.outdated === true) this.move.isOutdated = true

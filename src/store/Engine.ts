@@ -151,6 +151,8 @@ export interface StoredSession {
   /** The number of stored deliveries, and the highest sequence among them (0 = none). */
   readonly owed: number
   readonly lastSequence: number
+  /** The sum of `deliveryBytes` (records/rows.ts) over these deliveries. */
+  readonly owedBytes: number
 }
 
 export interface StoredDelivery extends DeliveryRow {

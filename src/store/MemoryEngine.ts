@@ -12,6 +12,7 @@ import {
   type SessionRow,
   type SubscriptionRow
 } from "./Engine.ts"
+import { deliveryBytes } from "./records/rows.ts"
 
 interface Held {
   row: SessionRow
@@ -43,6 +44,10 @@ class MemoryEngine implements Engine {
           since
         })),
         owed: held.deliveries.size,
+        owedBytes: [...held.deliveries.values()].reduce((sum, row) => {
+          const stored = this.messages.get(row.message)?.row
+          return stored === undefined ? sum : sum + deliveryBytes({ ...row, stored })
+        }, 0),
         lastSequence: Math.max(0, ...held.deliveries.keys())
       }))
     )

@@ -12,24 +12,36 @@ import { withoutPlace } from "./messagePlace.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
-/** Returns a view of the message's bytes if nothing has to be replaced. */
+const isStoredAsReceived = ({ mark, shape }: Message): boolean => (shape & Shape.TopicAlias) === 0 && mark === undefined
+
+const withMark = (message: Message): Message => message.mark === undefined ? message : message.forBridge(message.topicName)
+
+const hopToStore = ({ expiresAt, qos, receivedAt, retain, shape }: Message): PublishHop => ({
+  version: 5,
+  qos,
+  dup: false,
+  retain,
+  packetIdentifier: 1,
+  subscriptionIdentifiers: undefined,
+  remainingExpiry: (shape & Shape.Expiry) === 0 ? -1 : Math.ceil((expiresAt - receivedAt) / 1000),
+  topicAlias: 0,
+  omitTopic: false
+})
+
+/** The size in bytes of the packet that `contentOf` returns. */
+export const storedSize = (message: Message): number =>
+  isStoredAsReceived(message) ? message.end - message.start : outgoingSize(withMark(message), hopToStore(message))
+
+/** Returns the message's own bytes if nothing has to be replaced. */
 export const contentOf = (message: Message): StoredContent => {
-  const { buffer, end, expiresAt, mark, publisher, receivedAt, shape, start } = message
-  if ((shape & Shape.TopicAlias) === 0 && mark === undefined) {
-    return { packet: buffer.subarray(start, end), shape, publisher, receivedAt, expiresAt }
+  const { buffer, end, expiresAt, publisher, receivedAt, shape, start } = message
+  if (isStoredAsReceived(message)) {
+    // The first view of a small buffer is expensive, because the runtime has to make an ArrayBuffer for it.
+    const packet = end - start === buffer.length ? buffer : buffer.subarray(start, end)
+    return { packet, shape, publisher, receivedAt, expiresAt }
   }
-  const source = mark === undefined ? message : message.forBridge(message.topicName)
-  const hop: PublishHop = {
-    version: 5,
-    qos: message.qos,
-    dup: false,
-    retain: message.retain,
-    packetIdentifier: 1,
-    subscriptionIdentifiers: undefined,
-    remainingExpiry: (shape & Shape.Expiry) === 0 ? -1 : Math.ceil((expiresAt - receivedAt) / 1000),
-    topicAlias: 0,
-    omitTopic: false
-  }
+  const source = withMark(message)
+  const hop = hopToStore(message)
   const packet = Buffer.allocUnsafeSlow(outgoingSize(source, hop))
   writeOutgoing(source, hop, packet, 0)
   return { packet, shape: (source.shape | Shape.Version5) & ~Shape.TopicAlias, publisher, receivedAt, expiresAt }

@@ -10,6 +10,7 @@ import {
   type StoredSession,
   type StoreFailure
 } from "../../src/store/Engine.ts"
+import { deliveryBytes } from "../../src/store/records/rows.ts"
 import { bytes, changes, delivery, message, session, subscription, whole } from "./rows.ts"
 
 export interface EngineHarness {
@@ -114,8 +115,8 @@ export const engineContract = (
       (engine) =>
         Effect.gen(function* () {
           assert.deepStrictEqual(yield* engine.readSessions(0, 10), [
-            { row: whole, subscriptions, awaitingPubrel: [], owed: 0, lastSequence: 0 },
-            { row: plain, subscriptions: [], awaitingPubrel: [], owed: 0, lastSequence: 0 }
+            { row: whole, subscriptions, awaitingPubrel: [], owed: 0, owedBytes: 0, lastSequence: 0 },
+            { row: plain, subscriptions: [], awaitingPubrel: [], owed: 0, owedBytes: 0, lastSequence: 0 }
           ])
         })
     )
@@ -151,6 +152,8 @@ export const engineContract = (
           )
           const [stored] = yield* engine.readSessions(0, 10)
           assert.strictEqual(stored?.owed, 2)
+const rows = yield* engine.readDeliveries(1, 0, 10)
+assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBytes(row), 0))
           assert.strictEqual(stored?.lastSequence, 2 ** 40)
         })
     )
@@ -210,7 +213,7 @@ export const engineContract = (
             row: session(1, { clientId: "again" }),
             subscriptions: [],
             awaitingPubrel: [],
-            owed: 0,
+            owed: 0, owedBytes: 0,
             lastSequence: 0
           })
           assert.deepStrictEqual(second?.subscriptions, [subscription(2, "kept")])
@@ -257,7 +260,7 @@ export const engineContract = (
             row: session(1, { connected: false }),
             subscriptions: [subscription(1, "a", { qos: 2 })],
             awaitingPubrel: [{ packetIdentifier: 9, since: 2 }],
-            owed: 1,
+            owed: 1, owedBytes: "second".length + "packet 1".length + "publisher".length,
             lastSequence: 1
           }])
           assert.deepStrictEqual(yield* engine.readDeliveries(1, 0, 10), [{
@@ -296,7 +299,7 @@ export const engineContract = (
           row: session(1),
           subscriptions: [],
           awaitingPubrel: [],
-          owed: 0,
+          owed: 0, owedBytes: 0,
           lastSequence: 0
         })
       }))

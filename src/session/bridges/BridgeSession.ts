@@ -2,7 +2,6 @@
 // this connection (BridgeSpread.ts).
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
-import { noRemoteRoutes } from "../../router/RemoteRoutes.ts"
 import type { Route } from "../../router/Route.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import { Session, type SessionOwner } from "../Session.ts"
@@ -69,8 +68,7 @@ export class BridgeSession extends Session {
 
   protected override receive(): void {
     super.receive()
-    // In a cluster, the session of another node may be merged into this one, which compares the messages in memory.
-    if (this.services.router.remote === noRemoteRoutes) this.lazyOutgoing?.leaveLongQueueOnDisk()
+    this.lazyOutgoing?.leaveLongQueueOnDisk()
     this.spread.onTurn?.()
   }
 

@@ -1,7 +1,7 @@
-// Messages of a durable session that are on disk and not in memory, after a restart or because the memory for queued
-// messages was full. They are read in pages when the client is there and its queue runs low. Plain state of one
-// Outgoing. Invariants: pages come in the order of the sequence, so exchanges that were under way come first. New
-// deliveries follow all of them, and only the last few are in memory. So the order holds and memory is bounded.
+// Messages of a durable session that are on disk and not in memory: after a restart, or because the queue was long or
+// the memory full. They are read in pages when the client is there and its queue runs low. Plain state of one
+// Outgoing. Invariants: the backlog returns each of its deliveries once, in the order of their sequences, and no other
+// delivery. Only the last few are in memory.
 import type { Message } from "../../mqtt/Message.ts"
 import { Route } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
@@ -10,20 +10,22 @@ import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import type { StoreReads } from "../../store/StoreReads.ts"
 import type { DurableState } from "../DurableState.ts"
-import { readableMessage } from "../../store/storedMessage.ts"
+import { deliveryBytes } from "../../store/records/rows.ts"
+import { readableMessage, storedSize } from "../../store/storedMessage.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import type { Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
-import { type QueuedMemory, sizeOf } from "./QueuedMemory.ts"
+import type { QueuedMemory } from "./QueuedMemory.ts"
 import type { SessionServices } from "../SessionServices.ts"
 
 export interface RecordedDelivery extends Delivery {
   readonly record: DurableDelivery
 }
 
-const pageSize = 256
-/** The next page is read when the queue is shorter than this. */
-const lowWater = 128
+const smallPage = 256
+/** Reads take turns with commits. So a long backlog needs large pages to shrink while new messages come. */
+const largePage = 1_024
+const longBacklog = 10_000
 /** This number of new deliveries is kept in memory. Further ones are read back like the others. */
 const freshAtMost = 256
 /** Limit in bytes for new deliveries in memory, and for the queue before the next page is read. */
@@ -37,9 +39,19 @@ export interface SessionMessages {
   readonly queue: OutgoingQueue
   readonly inflight: InflightWindow
   readonly backlog: Backlog | null
-  /** True: the client is there, and exchanges that are under way stay in memory. */
-  readonly isConnected: boolean
+  /** True: exchanges that are under way stay in memory. */
+  readonly keepsExchanges: boolean
+  /** This number of the oldest queued messages stay in memory. */
+  readonly kept: number
 }
+
+/** The sequences between these two. */
+interface Range {
+  readonly after: number
+  readonly before: number
+}
+
+const isIn = ({ after, before }: Range, sequence: number): boolean => after < sequence && sequence < before
 
 export class Backlog {
   /**
@@ -47,20 +59,30 @@ export class Backlog {
    * were on disk.
    */
   excess = 0
+  /** True while the oldest deliveries have to be read and dropped, because all together have too many bytes. */
+  isTooLarge = false
   /** True while exchanges that were under way may be unread. Until then no packet identifier is free. */
   exchangesUnread = true
   private unread: number
   private fresh: Array<RecordedDelivery> = []
   private readonly journal: Journal
   private readonly reads: StoreReads
-  private readonly session: number
+  private readonly durable: DurableState
   private readonly owner: Waiter
   /**
    * The sequence of the youngest unread delivery. Younger ones are in memory, here or on their way here, even if a page
    * has them too.
    */
   private last: number
+  /** The highest sequence that the backlog has seen. */
+  private youngest: number
+  /**
+   * Deliveries in these ranges are finished, or the session has them elsewhere. In ascending order. Gaps are rare, except
+   * while sessions of a cluster are merged.
+   */
+  private gaps: Array<Range> = []
   private after = 0
+  private pageSize = smallPage
   private reading = false
   private arrived: DeliveryPage | null = null
   /** The batch that has the youngest unread delivery. */
@@ -73,8 +95,9 @@ export class Backlog {
   private notBefore = 0
   private readonly memory: QueuedMemory
   private freshBytes = 0
-  /** An estimate, because after a restart nobody knows how large the messages on disk are. */
-  private unreadBytes = 0
+  private unreadBytes: number
+  /** Deliveries in this range count with `deliveryBytes`, as the store has summed them up. Others count with their packet. */
+  private restored: Range
 
   /**
    * `unread` is the number of deliveries that the store has. `owner` is the session, which is woken when a page has
@@ -89,8 +112,10 @@ export class Backlog {
     this.memory = memory
     this.journal = journal
     this.reads = reads
-    this.session = durable.number
-    this.last = durable.storedSequence
+    this.durable = durable
+this.unreadBytes = durable.storedBytes
+this.restored = { after: 0, before: durable.storedSequence + 1 }
+    this.last = this.youngest = durable.storedSequence
     this.unread = unread
     this.owner = owner
   }
@@ -100,7 +125,7 @@ export class Backlog {
     return this.unread + this.fresh.length
   }
 
-  /** Estimated size of their packets in bytes. */
+  /** Their size in bytes. After a restart it includes the topic filter and the publisher of each. */
   get bytes(): number {
     return this.unreadBytes + this.freshBytes
   }
@@ -111,23 +136,35 @@ export class Backlog {
   }
 
   /**
-   * Frees the memory of a durable session while the memory for queued messages is full. The store has the messages, so
+   * Frees the memory of a durable session. The store has the messages, so
    * none is lost: they are read back as after a restart. Messages that are in no store (QoS 0) stay in the queue.
    * Returns the backlog that takes the place of the former one.
    */
   static fromMemory(messages: SessionMessages): Backlog | null {
-    const { backlog, durable, inflight, isConnected, queue, services, session } = messages
-    const queued = queue.removeWhere(({ record }) => record !== null)
-    const exchanges = isConnected ? [] : inflight.inOrder().filter(({ record }) => record !== null)
-    const sequences = [...exchanges, ...queued].map(({ record }) => record?.sequence ?? 0)
+    const { backlog, durable, inflight, keepsExchanges, kept, queue, services, session } = messages
+    let passed = 0
+    const queued = queue.removeWhere(({ record }) => record !== null && ++passed > kept)
+    const firstQueued = queued[0]?.record?.sequence ?? (backlog === null ? Infinity : backlog.after + 1)
+    // An exchange from another node may be younger than queued messages. It stays, because exchanges are read first.
+    const exchanges = keepsExchanges ? [] : inflight.inOrder().filter(({ record }) => record !== null && record.sequence < firstQueued)
+    const leaving = [...exchanges, ...queued]
+    const sequences = Float64Array.from(leaving, ({ record }) => record?.sequence ?? 0).sort()
     const count = sequences.length + (backlog?.size ?? 0)
     if (count === 0) return backlog
-    const oldest = Math.min(...sequences.slice(0, 1), backlog === null ? Infinity : backlog.after + 1)
     const next = new Backlog(services, durable, count, session)
-    next.after = isConnected ? oldest - 1 : 0
-    next.last = backlog?.youngest ?? sequences[sequences.length - 1] ?? 0
-    next.unreadBytes = queued.reduce((sum, { message }) => sum + sizeOf(message), backlog?.bytes ?? 0)
+    next.after = next.youngest = (sequences[0] ?? firstQueued) - 1
+    for (const sequence of sequences) next.advanceTo(sequence)
+    if (backlog !== null) {
+      next.advanceTo(backlog.after + 1)
+      next.gaps = next.gaps.concat(backlog.gaps)
+      next.youngest = backlog.youngest
+    }
+    next.last = next.youngest
+    next.restored = backlog === null ? { after: 0, before: 0 } : { ...backlog.restored, after: Math.max(backlog.after, backlog.restored.after) }
+    next.unreadBytes = backlog?.bytes ?? 0
+    for (const { message } of leaving) if (message !== null) next.unreadBytes += storedSize(message)
     next.excess = backlog?.excess ?? 0
+    next.isTooLarge = backlog?.isTooLarge ?? false
     next.exchangesUnread = exchanges.length > 0 || backlog?.exchangesUnread === true
     // The journal has all of them by now. Nothing is read before they are committed.
     next.batch = next.notBefore = services.journal.barrier()
@@ -136,13 +173,21 @@ export class Backlog {
     return next
   }
 
-  /** The sequence of the youngest delivery. */
-  private get youngest(): number {
-    return this.fresh[this.fresh.length - 1]?.record.sequence ?? this.last
+  private advanceTo(sequence: number): void {
+    if (sequence > this.youngest + 1) this.gaps.push({ after: this.youngest, before: sequence })
+    this.youngest = sequence
+  }
+
+  /** Drops a new delivery. It needs no gap if it never reaches the disk. */
+  refuse(record: DurableDelivery): void {
+    if (record.sequence === this.youngest + 1 && record.batch === this.journal.batch) this.youngest++
+    this.journal.done(record)
   }
 
   /** Adds a new delivery, which the journal has already. */
   add(delivery: RecordedDelivery): void {
+    if (delivery.record.sequence <= this.youngest) return this.recordAgain(delivery)
+    this.advanceTo(delivery.record.sequence)
     const last = this.fresh[this.fresh.length - 1]
     if (last !== undefined && (this.fresh.length >= freshAtMost || this.freshBytes >= freshBytesAtMost)) {
       this.unread += this.fresh.length
@@ -154,8 +199,15 @@ export class Backlog {
       this.release()
     }
     this.fresh.push(delivery)
-    this.freshBytes += sizeOf(delivery.message)
+    this.freshBytes += storedSize(delivery.message)
     this.memory.hold(delivery.message)
+  }
+
+  /** The delivery has waited while younger ones came from another node. It has to follow them on disk too. */
+  private recordAgain({ message, record, route }: RecordedDelivery): void {
+    const again = this.durable.deliver(message, route, record.retain)
+    this.journal.done(record)
+    if (again !== null) this.add({ message, route, record: again })
   }
 
   /** Gives back the memory of all deliveries. */
@@ -173,13 +225,26 @@ export class Backlog {
     const older = rows.filter((row) => row.sequence <= this.last)
     const last = older[older.length - 1]
     if (last !== undefined) this.after = last.sequence
-    this.short = !hasMore(rows, pageSize)
+    this.short = !hasMore(rows, this.pageSize)
     // If the store has no more rows, the deliveries that are still counted were finished in the meantime.
     const ended = older.length < rows.length || (this.short && this.askedWhole)
-    this.unread = ended ? 0 : Math.max(1, this.unread - older.length)
-    const read = older.reduce((sum, { stored }) => sum + stored.packet.byteLength, 0)
+    const own = this.gaps.length === 0 ? older : this.outsideGaps(older)
+    this.unread = ended ? 0 : Math.max(1, this.unread - own.length)
+    const read = own.reduce((sum, row) => sum + (isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length), 0)
     this.unreadBytes = ended ? 0 : Math.max(0, this.unreadBytes - read)
-    return older
+    return own
+  }
+
+  /** Also forgets the gaps that lie before the last row. */
+  private outsideGaps(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
+    let passed = 0
+    const outside = rows.filter(({ sequence }) => {
+      let gap = this.gaps[passed]
+      while (gap !== undefined && gap.before <= sequence) gap = this.gaps[++passed]
+      return gap === undefined || !isIn(gap, sequence)
+    })
+    this.gaps.splice(0, passed)
+    return outside
   }
 
   /** If nothing is unread, returns the deliveries in memory, which come next. */
@@ -193,7 +258,9 @@ export class Backlog {
    */
   readOn(queued: number, present: boolean, queuedBytes = 0): void {
     if (this.reading || this.arrived !== null || this.unread === 0) return
-    if (this.excess === 0 && (!present || queued >= lowWater || queuedBytes >= freshBytesAtMost)) return
+    this.pageSize = this.unread > longBacklog ? largePage : smallPage
+    const isWanted = present && queued < this.pageSize / 2 && queuedBytes < freshBytesAtMost
+    if (!isWanted && this.excess === 0 && !this.isTooLarge) return
     const { committed } = this.journal
     if (committed < this.notBefore) return this.journal.wait(this.owner)
     // A page has only committed deliveries. After the last page, the backlog waits for a commit.
@@ -202,9 +269,9 @@ export class Backlog {
     this.askedWhole = committed >= this.batch
     this.reading = true
     this.reads.request({
-      session: this.session,
+      session: this.durable.number,
       after: this.after,
-      limit: pageSize,
+      limit: this.pageSize,
       reply: (rows) => {
         this.reading = false
         this.arrived = rows

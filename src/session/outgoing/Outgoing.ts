@@ -79,7 +79,7 @@ export class Outgoing implements MemoryHolder {
     return this.queue.size + this.inflight.size + (this.backlog?.size ?? 0)
   }
 
-  /** The messages that are on disk and not in memory. Their size is an estimate, and 0 after a restart. */
+  /** The messages that are on disk and not in memory. */
   get onDisk(): { readonly messages: number; readonly bytes: number } {
     return { messages: this.backlog?.size ?? 0, bytes: this.backlog?.bytes ?? 0 }
   }
@@ -139,16 +139,28 @@ export class Outgoing implements MemoryHolder {
   private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
     const { queue } = this
     const isLong = queue.size + backlog.size >= queue.capacity
-    if (isLong || queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes) {
+    const isLarge = queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes
+    if ((isLong || isLarge) && queue.whenFull === "drop_newest") {
       this.drops.queueFull(message, isLong ? "queue.capacity" : "queue.max_bytes")
-      if (queue.whenFull === "drop_newest") return this.journal.done(record)
+      return backlog.refuse(record)
+    }
+    if (isLong) {
+      this.drops.queueFull(message, "queue.capacity")
       const oldest = queue.shift()
       if (oldest === undefined) backlog.excess++
       else this.forget(oldest.record)
     }
     backlog.add({ message, route, record })
+    if (isLarge) this.dropOldestBytes(backlog)
     this.watchMemory()
-    if (backlog.excess > 0) this.readBack()
+    if (backlog.excess > 0 || backlog.isTooLarge) this.readBack()
+  }
+
+  /** If the messages in memory are not enough, this goes on after the next page. */
+  private dropOldestBytes(backlog: Backlog): void {
+    const room = this.queue.maxBytes - backlog.bytes
+    this.shorten(room, 0, "queue.max_bytes")
+    backlog.isTooLarge = room < 0
   }
 
   /** Drops messages by the policy of the queue until it has at most `bytes`, or only `fewest` messages. */
@@ -284,6 +296,7 @@ export class Outgoing implements MemoryHolder {
       if (isQueued || !this.exchanges.restore(message, route, record)) this.enqueue(message, route, record)
     }
     const { rest } = backlog
+    if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
     if (rest === null) return backlog.readOn(this.queue.size, this.connection !== null, this.queue.bytes)
     this.backlog = null
     for (const { message, record, route } of rest) this.enqueue(message, route, record)
@@ -327,7 +340,7 @@ export class Outgoing implements MemoryHolder {
   private relieveMemory(): void {
     this.mustGiveBack = false
     if (this.memory.isFull && this.durable !== null) {
-      this.leaveOnDisk(this.durable)
+      this.leaveOnDisk(this.durable, 0)
       this.drops.leftOnDisk(this.backlog?.size ?? 0)
     }
     // The remaining messages are not stored.
@@ -340,13 +353,15 @@ export class Outgoing implements MemoryHolder {
     const { backlog, durable, queue: { bytes, qos0Size, size } } = this
     if (durable === null || backlog !== null) return
     const stored = size - qos0Size
-    if (stored > longQueue || (bytes > longQueueBytes && stored > qos0Size)) this.leaveOnDisk(durable)
+    if (stored <= longQueue && (bytes <= longQueueBytes || stored <= qos0Size)) return
+    // The oldest messages stay. They go first, and the session of a node that returns may have copies of them.
+    this.leaveOnDisk(durable, Math.ceil(Math.min(stored, longQueue) / 10))
   }
 
-  private leaveOnDisk(durable: DurableState): void {
+  private leaveOnDisk(durable: DurableState, kept: number): void {
     const { backlog, connection, inflight, queue, services, session } = this
-    const isConnected = connection !== null
-    this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, isConnected })
+    const keepsExchanges = connection !== null || kept > 0
+    this.backlog = Backlog.fromMemory({ services, session, durable, queue, inflight, backlog, keepsExchanges, kept })
   }
 
   /** The session does not need its messages any more. */

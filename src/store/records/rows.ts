@@ -1,7 +1,8 @@
 // Encodes each row of the store as bytes, in the same way for all engines. The key of a row is stored beside these
 // bytes.
 // Invariant: every later version can read these rows. A different layout needs a new store version.
-import type { DeliveryRow, DeliveryState, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
+import { Buffer } from "node:buffer"
+import type { StoredDelivery, DeliveryRow, DeliveryState, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 
@@ -103,6 +104,14 @@ export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   to.uint16(row.subscriptionIdentifiers.length)
   for (const identifier of row.subscriptionIdentifiers) to.uint32(identifier)
 }
+
+/** Size in bytes of the fields that `writeDelivery` and `writeMessage` write for every delivery. */
+export const fixedDeliveryBytes = 15 + 28
+
+/** Size of the other fields. An engine gets this from the length of its rows, so it does not have to decode them. */
+export const deliveryBytes = ({ stored, subscriptionIdentifiers, topicFilter }: StoredDelivery): number =>
+  stored.packet.length + Buffer.byteLength(stored.publisher) + Buffer.byteLength(topicFilter) +
+  4 * subscriptionIdentifiers.length
 
 /** State and packet identifier as one number. 0 means queued, without a packet identifier. */
 export const exchangeOf = ({ packetIdentifier, state }: Pick<DeliveryRow, "packetIdentifier" | "state">): number =>

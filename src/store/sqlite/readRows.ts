@@ -3,12 +3,16 @@
 import { deliveryPageBytes } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
+import { checksumSize } from "../records/packBatch.ts"
+import { fixedDeliveryBytes } from "../records/rows.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import type { Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
 /** Deliveries are read in small steps, because their messages may be large and a page has a size limit. */
 const rowsAtOnce = 32
+
+const deliveryBytes = `length(d.body) - ${fixedDeliveryBytes + checksumSize} + ifnull(length(m.body) - ${checksumSize}, 0)`
 
 type Key = number | string
 
@@ -22,7 +26,7 @@ export type Damage = (row: DamagedRow) => void
 
 type Row = Readonly<Record<string, unknown>>
 
-/** For each session: its number, row, subscriptions, awaited PUBRELs, number of deliveries and last sequence. */
+/** For each session: its number, row, subscriptions, awaited PUBRELs, and count, last sequence and size of deliveries. */
 export const readSessionPage = (
   statements: Statements,
   after: number,
@@ -52,7 +56,8 @@ export const readSessionPage = (
       last
     ))
     const owed = grouped(statements.all(
-      "SELECT session, count(*) AS owed, max(sequence) AS last FROM delivery WHERE session BETWEEN ? AND ? GROUP BY session",
+      `SELECT session, count(*) AS owed, max(sequence) AS last, total(${deliveryBytes}) AS bytes FROM delivery d ` +
+ "LEFT JOIN message m ON m.message = d.message WHERE session BETWEEN ? AND ? GROUP BY session",
       first,
       last
     ))
@@ -70,6 +75,7 @@ export const readSessionPage = (
       const [sums] = owed.get(session) ?? []
       to.float64(Number(sums?.["owed"] ?? 0))
       to.float64(Number(sums?.["last"] ?? 0))
+      to.float64(Number(sums?.["bytes"] ?? 0))
     }
   }
   return to.finish()
