@@ -57,8 +57,8 @@ export class BridgeLanes {
   // --- where the bridge runs ---------------------------------------------------------------------------------------
 
   /**
-   * This node has to run the bridge. `done` is called once, when its sessions are here or this node does not run it any
-   * more. Returns false if they were here before: `done` is not called then.
+   * Opens the sessions, because this node has to run the bridge. Calls `done` once, when they are here or when another
+   * node runs the bridge. Returns false without calling `done` if the sessions were here already.
    */
   open(done: () => void): boolean {
     if (this.place === "here") return false
@@ -92,7 +92,7 @@ export class BridgeLanes {
     this.answer()
   }
 
-  /** Undefined: the connections may be open. */
+  /** Ends the connections for the given reason. Undefined lets them connect again. */
   steer(bar: Bar | undefined): void {
     this.bar = bar
     const { older = Infinity } = this.parts.sessions.bridges.sizeOf(this.parts.name)
@@ -146,7 +146,7 @@ export class BridgeLanes {
     }
   }
 
-  /** Only for connections whose sessions are not here, or have ended. */
+  /** Call this only for connections whose sessions are on another node or have ended. */
   private shorten(connections: number): void {
     for (const lane of this.all.splice(connections)) this.parts.run(this.endLane(lane), () => {})
   }
@@ -158,10 +158,7 @@ export class BridgeLanes {
     for (const { consumer } of lanes) openBridgeSession(consumer, this.parts.supervisor, opened)
   }
 
-  /**
-   * All sessions are here, and from now on they share the messages. `before` is the number of sessions that shared them
-   * until now.
-   */
+  /** Spreads new messages over all sessions, which are here now. `before` is the former number of sessions. */
   private use(before: number): void {
     const { name, sessions: { bridges } } = this.parts
     const connections = this.all.length

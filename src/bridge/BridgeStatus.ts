@@ -32,14 +32,14 @@ export interface BridgeLane {
   readonly state: BridgeState
   /** Why the bridge is in this state, in words. */
   readonly reason: string
-  /** Why the last attempt or connection failed, and when. "" and undefined: none has. */
+  /** Why the last attempt or connection failed, and when. Without a failure they are "" and undefined. */
   readonly failure: string
   readonly failedAt: number | undefined
   /** The address that is in use or was tried last. "" before the first attempt. */
   readonly address: string
   /** When this state began. Attempts and the pauses between them count as one state. */
   readonly since: number
-  /** Only while it waits. */
+  /** This is set only in the state "waiting". */
   readonly retryAt: number | undefined
   readonly version: 4 | 5 | undefined
   /** Messages that wait for the peer or are not acknowledged by it. */

@@ -27,7 +27,7 @@ export class BridgeTally {
     this.dropped = dropped
   }
 
-  /** True if the answer that has come is to be measured. */
+  /** Returns true if the round trip of this answer should be measured. */
   measures(now: number): boolean {
     if (now - this.measuredAt < measurePauseMillis) return false
     this.measuredAt = now

@@ -33,7 +33,7 @@ export interface BridgesParts {
   readonly sessions: Sessions
   readonly supervisor: Supervisor
   readonly placement: Placement
-  /** Stays the same for this cluster, and no other has it. Called when a bridge connects. */
+  /** Returns the lasting and unique name of this cluster. It is called when a bridge connects. */
   readonly identity: () => string
   readonly run: RunBeside
   readonly onState: OnState
@@ -44,7 +44,7 @@ const noFilters = new Map<string, never>()
 const keptMillis = 7 * 24 * 3_600_000
 const storePatienceMillis = 1_000
 
-/** Messages of the peer that were in this broker before are counted for the bridge that has brought them. */
+/** Counts a duplicate for the bridge that has received it. */
 const countingCopies = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
   const publish = (message: Message, source: Source): PublishResult => {
     const result = services.publish(message, source)

@@ -1,6 +1,6 @@
-// One connection of a bridge, over all its attempts: which address is tried, in which version of MQTT, and when to try
-// again. It ends a connection that this node should not have any more. Invariant: at most one attempt or connection
-// exists at a time.
+// Keeps one connection of a bridge open. It chooses the address, the version of MQTT and the time of each attempt. It
+// ends a connection that this node should not have any more. Invariant: at most one attempt or connection exists at a
+// time.
 import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { bridgeClientId } from "../config/bridgeNames.ts"
@@ -68,7 +68,7 @@ const lookMillis = 1_000
  */
 const barrenAllowed = 2
 const strikesAllowed = 3
-/** The topics of dropped messages that are remembered. The next message there is dropped sooner. */
+/** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
 const maxRefusedTopics = 1_000
 
 /** While the peer is away, attempts and pauses take turns. */
@@ -467,9 +467,9 @@ export class Lane extends Actor implements PeerOwner, Timed {
   // --- messages that the peer does not take ------------------------------------------------------------------------
 
   /**
-   * A peer of the older versions cannot refuse a message. Some services close the connection instead, each time that
-   * they get it. A bad link looks similar, so a message is blamed only if it was alone on its way, over a link that had
-   * just answered a PINGREQ, and only if that happens several times.
+   * A peer with MQTT 3 cannot refuse a message, so some services close the connection whenever they get it. A bad link
+   * looks similar. So the lane blames a message only if it was alone in flight, and the peer had just answered a
+   * PINGREQ. This has to happen several times.
    */
   private judgeBarren(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
     if (connection.acknowledged > 0) {

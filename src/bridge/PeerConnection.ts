@@ -7,20 +7,16 @@ import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
-import { ByteReader } from "../mqtt/ByteReader.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import {
   encodeConnect,
   encodeDisconnect,
-  encodeSubscribe,
-  encodeUnsubscribe,
-  pingreq,
-  SubscriptionOption
+pingreq
 } from "../mqtt/encodeClient.ts"
 import { publishSize, writePublish } from "../mqtt/encodePublish.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import { Message } from "../mqtt/Message.ts"
-import { noMaximumPacketSize, PacketType, type QoS } from "../mqtt/Packet.ts"
+import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
 import { Property } from "../mqtt/Properties.ts"
 import type { PropertyList } from "../mqtt/propertyList.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -36,21 +32,16 @@ import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type PeerLogin, statusPayload } from "./peerLogin.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
-import type { PeerLimits } from "../config/peerLimits.ts"
+import { PeerSubscriptions, type WantedSubscriptions } from "./PeerSubscriptions.ts"
 
-export interface PeerParts extends ConsumerParts {
+export interface PeerParts extends ConsumerParts, WantedSubscriptions {
   readonly login: PeerLogin
   readonly translation: BridgeTranslation
   readonly tally: BridgeTally
-  /** The filters that the bridge subscribes to at the peer. */
-  readonly filters: ReadonlyMap<string, QoS>
-  readonly peerLimits: PeerLimits
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The peer gets one message at a time, because one of them may end the connection. */
   readonly isCautious: boolean
-  /** The value of `filters` when the bridge was last connected to this address. The peer may have kept them. */
-  readonly subscribed: ReadonlyMap<string, QoS> | undefined
 }
 
 /** How a connection ended. */
@@ -61,9 +52,9 @@ export interface PeerEnding {
   readonly reasonCode: number | undefined
   /** True if the peer or the network ended the connection, and not this broker. */
   readonly isByPeer: boolean
-  /** True if the peer may have closed it because of a message. It has not done so if it was only silent. */
+  /** True if a message may have caused the end. False after a time-out. */
   readonly mayBlameMessage: boolean
-  /** How far the connection came. */
+  /** The step that the connection had reached. */
   readonly step: "connack" | "session" | "connected"
 }
 
@@ -75,8 +66,6 @@ export interface PeerOwner {
 const Phase = { AwaitingConnack: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4 } as const
 type Phase = (typeof Phase)[keyof typeof Phase]
 
-/** Topic filters in one SUBSCRIBE, if the peer has no lower limit. */
-const filtersAtATime = 100
 const statusHop = {
   qos: 0,
   dup: false,
@@ -91,8 +80,6 @@ const framesPerTurn = 512
 const stepsPerFrame = 8
 /** A peer that does not close its half of the connection is cut off after this time, ms. */
 const lingerMillis = 2_000
-/** The session counts its packet identifiers up from 1, so SUBSCRIBE takes them from the other end. */
-const firstSubscribeIdentifier = 65_535
 
 /** A DISCONNECT with one of these reasons may be about a message. */
 const blaming: ReadonlySet<number> = new Set([
@@ -141,7 +128,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private incoming: Incoming | null = null
   private timer: Timer<Timed> | undefined
   private readonly begunAt: number
-  /** When PINGREQ was sent. 0: its answer is there. */
+  /** When PINGREQ was sent. 0 means that no PINGREQ waits for an answer. */
   private pingedAt = 0
   private nextPingAt = Infinity
   private pingMillis = Infinity
@@ -150,9 +137,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private pausedUntil = Infinity
   private drained = false
   private socketGone = false
-  private subscribeIdentifier = firstSubscribeIdentifier
-  /** The filters of each SUBSCRIBE that waits for its answer. */
-  private readonly subscribing = new Map<number, ReadonlyArray<string>>()
+  private readonly subscriptions: PeerSubscriptions
 
   constructor(socket: TcpSocket, parts: PeerParts, owner: PeerOwner) {
     const { peerLimits: { maxPublishRate }, services: all } = parts
@@ -165,6 +150,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.socket = socket
     this.owner = owner
     this.version = login.version
+this.subscriptions = new PeerSubscriptions(parts, login.version)
     this.translation = parts.translation
     this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
     this.begunAt = services.scheduler.refresh()
@@ -379,7 +365,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     }
     if (this.phase !== Phase.Opening) return
     this.phase = Phase.Connected
-    this.subscribeAtPeer()
+for (const packet of this.subscriptions.requests(this.limits?.sessionPresent === true)) this.outlet.appendBytes(packet)
     // A suspected message is sent only when the link has proved to work. Otherwise it would be blamed for a broken
     // link.
     if (this.parts.isCautious) this.ping()
@@ -398,7 +384,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.owner.connectionReady(this)
   }
 
-  /** The will says the same if the connection breaks. */
+  /** Publishes the status of the bridge at the peer. If the connection breaks, the will does this. */
   private tellStatus(isConnected: boolean): void {
     const { will } = this.parts.login
     if (will === undefined) return
@@ -423,50 +409,12 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.disconnect(reason)
   }
 
-  // --- subscriptions at the peer -----------------------------------------------------------------------------------
-
-  /** A peer that has kept the session has its subscriptions too. */
-  private subscribeAtPeer(): void {
-    const { filters, peerLimits: { maxFiltersPerSubscribe }, subscribed } = this.parts
-    const known = this.limits?.sessionPresent === true ? subscribed : undefined
-    const filtersPerSubscribe = Math.min(maxFiltersPerSubscribe, filtersAtATime)
-    const unwanted = [...known?.keys() ?? []].filter((filter) => !filters.has(filter))
-    for (let from = 0; from < unwanted.length; from += filtersPerSubscribe) {
-      const topicFilters = unwanted.slice(from, from + filtersPerSubscribe)
-      this.outlet.appendBytes(encodeUnsubscribe(this.version, this.subscribeIdentifier--, topicFilters, []))
-    }
-    for (const qos of [0, 1, 2] as const) {
-      const wanted = [...filters].filter(([filter, its]) => its === qos && known?.get(filter) !== qos)
-      for (let from = 0; from < wanted.length; from += filtersPerSubscribe) {
-        const topicFilters = wanted.slice(from, from + filtersPerSubscribe).map(([filter]) => filter)
-        const options = SubscriptionOption.NoLocal | SubscriptionOption.RetainAsPublished |
-          SubscriptionOption.NewRetained
-        const identifier = this.subscribeIdentifier--
-        this.subscribing.set(identifier, topicFilters)
-        this.outlet.appendBytes(
-          encodeSubscribe(this.version, identifier, { topicFilters, qos, options, properties: [] })
-        )
-      }
-    }
-  }
-
   private onSuback(): void {
-    const { bodyStart, buffer, end } = this.reader
-    const bytes = new ByteReader(buffer, bodyStart, end)
-    const identifier = bytes.uint16()
-    if (this.version === 5) {
-      const length = bytes.variableByteInteger()
-      bytes.position += length
-    }
-    const filters = this.subscribing.get(identifier) ?? []
-    this.subscribing.delete(identifier)
-    for (const [index, filter] of filters.entries()) {
-      const code = buffer[bytes.position + index] ?? ReasonCode.UnspecifiedError
-      if (code < 0x80) continue
+for (const { reasonCode, topicFilter } of this.subscriptions.refusedIn(this.reader)) {
       this.services.log.warning("bridge: the peer refuses a subscription", {
         client_id: this.clientId,
-        topic_filter: filter,
-        reason: reasonName(code)
+        topic_filter: topicFilter,
+reason: reasonName(reasonCode)
       })
     }
   }

@@ -7,7 +7,7 @@ import { peerLimits } from "../config/peerLimits.ts"
 /** The fields of the CONNECT for the peer. */
 export interface PeerLogin {
   readonly version: 4 | 5
-  /** Sets bit 7 of the protocol level, by which brokers with 3.1.1 know a bridge. */
+  /** Sets bit 7 of the protocol level, which tells a broker with 3.1.1 that this client is a bridge. */
   readonly asBridge: boolean
   readonly clientId: string
   readonly username: string | undefined
@@ -43,7 +43,7 @@ export const statusPayload = (isConnected: boolean): Buffer => Buffer.from(isCon
 export const hasStatus = ({ peer, remoteStatusTopic }: BridgeSettings): boolean =>
   remoteStatusTopic !== "" && peerLimits(peer).willAvailable
 
-/** Without a `way` it is the first one. */
+/** Without a `way`, it uses the first version of MQTT that the bridge tries. */
 export const loginOf = (
   settings: BridgeSettings,
   way: PeerWay | undefined,

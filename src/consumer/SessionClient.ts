@@ -148,7 +148,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     return this.parts.subscriptions.filter((one) => !sameOptions(one, subscriptions?.get(one.topicFilter)))
   }
 
-  /** First removes what is not wanted any more, then adds what is missing. */
+  /** Removes unwanted subscriptions first, and then adds the missing ones. */
   private align(session: SessionHandle): void {
     const wanted = new Set(this.parts.subscriptions.map(({ topicFilter }) => topicFilter))
     const topicFilters = (this.present?.subscriptions?.topicFilters() ?? []).filter((one) => !wanted.has(one))

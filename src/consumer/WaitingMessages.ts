@@ -16,7 +16,7 @@ export interface Waiting extends WaitingSize {
 
 /** The store is not read again within this time, ms. */
 const goodForMillis = 5_000
-/** Later, the oldest message has probably left. */
+/** After this time in ms, the oldest message has probably been sent, so its age no longer counts. */
 const knownForMillis = 120_000
 
 export class WaitingMessages {
@@ -38,7 +38,7 @@ export class WaitingMessages {
     })
   }
 
-  /** The first time, it does not know the age of messages that are on disk, and asks the store for it. */
+  /** The first call does not know the age of messages on disk. It asks the store, so a later call knows it. */
   look(session: Session | undefined): Waiting {
     this.request(session)
     return { ...this.sizeOf(session), oldestMillis: session === undefined ? undefined : this.oldestOf(session) }

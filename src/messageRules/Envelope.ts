@@ -11,7 +11,7 @@ export interface Envelope {
   /** The client id of the publisher. The results of one client stay in order. */
   readonly clientId: string
   readonly topic: string
-  /** How many rules have published this message again before. */
+  /** The number of rules that this message has passed. */
   readonly hops: number
   readonly fields: ValueMap
 }

@@ -47,7 +47,7 @@ interface Active {
   readers: RuleReaders | undefined
   writer: ResultWriter | undefined
   scope: Scope.Closeable | undefined
-  /** Undefined: the sink takes results. */
+  /** Why the sink fails. Undefined while it works. */
   trouble: string | undefined
   fault: string | undefined
 }
@@ -58,7 +58,7 @@ const mostOut = 20_000
 /** Results in flight do not count for `queue_messages`, so they are limited to this share of it. */
 const partOut = 0.1
 const storePatienceMillis = 1_000
-/** Messages that wait for an answer of the access rules or a plugin, for all rules that publish again. */
+/** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
 const publishCapacity = 100_000
 
 const sinkOfRepublish = { batchMillis: 0, batchSize: 1_000, poolSize: 1, retryMinMillis: 100, retryMaxMillis: 10_000 }

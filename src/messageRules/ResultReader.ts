@@ -78,7 +78,7 @@ export class ResultReader extends SessionClient {
     if (!this.ended) this.handOn()
   }
 
-  /** While the store fails, results do not wait for it, because writing them may be what frees a full disk. */
+  /** While the store fails, results do not wait for it, because writing them to the sink may free a full disk. */
   private handOn(): void {
     const { journal } = this.services
     for (let next = this.held[0]; next !== undefined; next = this.held[0]) {

@@ -1,7 +1,7 @@
 // Brings the results of one rule to its sink, in batches. Results of one client stay in their order, because they go
 // through the same lane. While the target does not answer, one batch is tried now and then, and the others wait. If the
 // target refuses a batch because of its data, the batch is halved until the bad result stands alone. Invariant: each
-// result is reported once, as written or as refused.
+// result is reported once, as written, refused or expired.
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Effect, Fiber } from "effect"
 import { fnv1a } from "../router/textHash.ts"
@@ -116,7 +116,7 @@ export class ResultWriter {
   readonly owner: WriterOwner
   private readonly lanes: ReadonlyArray<WriterLane>
   private pauseMillis = 0
-  /** While the target is in trouble, only this lane tries. */
+  /** While the target fails, only this lane sends requests. */
   private probing: WriterLane | undefined
   private retry: ReturnType<typeof setTimeout> | undefined
   private isStopped = false
@@ -141,7 +141,7 @@ export class ResultWriter {
     return this.probing === lane
   }
 
-  /** The results of the lane that tries may all have expired. Then another lane has to try. */
+  /** All results of the probing lane may have expired. Then another lane has to probe. */
   emptied(lane: WriterLane): void {
     if (this.probing === lane) this.lanes.find(({ isIdle }) => !isIdle)?.go()
   }

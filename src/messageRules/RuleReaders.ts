@@ -1,6 +1,6 @@
-// Reads the sessions of one rule. Its own session gets the new results. Others hold results from before: those of a node
-// that has left the cluster, or of this node under another name. Invariant: every session of the rule that is on this node
-// is read until it is empty.
+// Reads the sessions of one rule. Its own session gets the new results. Other sessions come from a node that has left
+// the cluster, or from a former name of this node. Invariant: every session of the rule that is on this node is read
+// until it is empty.
 import { Effect } from "effect"
 import { ruleClientId } from "../config/ruleNames.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
@@ -31,7 +31,7 @@ export class RuleReaders {
   private readonly readers = new Map<string, ResultReader>()
   private timer: ReturnType<typeof setInterval> | undefined
 
-  /** `former` has read the rule before a reload. */
+  /** `former` has the readers of this rule from before a reload. */
   constructor(parts: RuleReadersParts, former: RuleReaders | undefined) {
     this.parts = parts
     this.clientId = former?.parts.rule.keep === parts.rule.keep ? former.clientId : this.firstClientId
@@ -42,7 +42,7 @@ export class RuleReaders {
     return ruleClientId(name, keep, services.settings.node.name)
   }
 
-  /** Finishes when the own session has its subscriptions, or is not available. */
+  /** Finishes when the rule's own session has its subscriptions, or is not available. */
   get start(): Effect.Effect<void> {
     return Effect.callback<void>((resume) => {
       this.timer = setInterval(() => this.look(), lookMillis)

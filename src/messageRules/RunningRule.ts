@@ -16,7 +16,7 @@ export interface RuleTally {
   retried: number
   /** Messages that are dropped because their results are too many or too large. Each counts as one result. */
   tooLarge: number
-  /** Refused results that the operator has deleted, or that had to go because there were too many. */
+  /** Refused results that the operator has deleted, or that were dropped at the limit. */
   discarded: number
   /** Messages of the rule's topics for which there was no result. */
   withoutResult: number

@@ -36,7 +36,7 @@ export class SetAside {
     return this.byRule.get(rule)?.size ?? 0
   }
 
-  /** Returns the number of older results that had to go for it. */
+  /** Returns the number of older results that were dropped to make room. */
   add(rule: string, refused: RefusedResult): number {
     const { at, reason, result } = refused
     const value = Buffer.from(jsonOf({ at, reason, result: { ...result } }))

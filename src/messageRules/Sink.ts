@@ -5,9 +5,9 @@ import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
 
 /**
- * passing: the target does not answer or has no room now, so the same results are tried again later. data: the target
- * refuses at least one of these results for good. setting: nothing can be written before somebody changes the settings
- * or the target, for example because a table is missing; it is tried again now and then.
+ * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that it will
+ * never accept at least one of them. "setting" means that an operator has to change the settings or the target, for
+ * example add a missing table. The writer then tries again after its longest pause.
  */
 export type SinkTrouble = "passing" | "data" | "setting"
 
@@ -22,7 +22,9 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
    * nothing was written and the faulty result is unknown.
    */
   readonly refused?: ReadonlyMap<number, string>
-  /** For all but "data": the results before this place are written or refused, so only the others are tried again. */
+  /**
+   * The results before this position are written or refused, so only the others are tried again. Not used with "data".
+   */
   readonly done?: number
 }> {}
 

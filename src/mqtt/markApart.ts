@@ -5,8 +5,8 @@ import { skipPublishProperty } from "./publishProperties.ts"
 import { withoutProperty } from "./withoutProperty.ts"
 
 /**
- * For messages from the store and from other nodes, whose bytes may have the mark of bridges. Returns a copy that has it
- * beside its bytes, or the message itself if there is no mark.
+ * Moves the mark of bridges from the bytes of a message into `Message.mark`. Messages from the store and from other
+ * nodes need this. Returns a copy, or the message itself if there is no mark.
  */
 export const markApart = (message: Message): Message => {
   const { buffer, end, expiresAt, payloadLength, publisher, receivedAt, shape, start, topicName } = message

@@ -67,7 +67,7 @@ export class HostedPlugin {
     return this.instead(isLate ? onTimeout : onFailure, hook)
   }
 
-  /** Also for a plugin that ends while it has nothing to do. */
+  /** This is also called if a plugin ends between two calls. */
   failed(reason: string): void {
     if (this.offBecause !== undefined) return
     const { log, name, policies: { maxFailures } } = this.parts
@@ -86,7 +86,7 @@ export class HostedPlugin {
 
   private instead(policy: PluginPolicy, hook: Hook): Verdict {
     if (policy === "pass") return pass
-    // Only a message can be dropped. A client would believe that it is connected.
+    // Only a message can be dropped. Connections and subscriptions need an answer, so they are refused.
     if (policy === "drop" && hook === "onMessage") return { _tag: "Drop" }
     return { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no answer`, reasonCode: undefined }
   }

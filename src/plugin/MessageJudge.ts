@@ -79,7 +79,8 @@ export class MessageJudge implements MessageHooks {
     const waiting = this.waiting.get(source)
     if (waiting !== undefined) {
       this.waiting.delete(source)
-      // The access rules may have refused the message in the meantime. Then this is another one.
+      // The access rules may have refused the waiting message in the meantime. Then this is the publisher's next
+      // message.
       if (waiting.judged !== undefined && isSame(waiting.asked, message)) return waiting.judged
     }
     if (plugins.length === 0 || this.own.has(message)) return message

@@ -29,7 +29,7 @@ interface Entry {
   readonly tally: PluginTally
   inProcess: boolean
   current: HostedPlugin | undefined
-  /** Why its file cannot be loaded. "" = it can. */
+  /** Why its file cannot be loaded. It is "" if there is no fault. */
   fault: string
 }
 
@@ -186,7 +186,7 @@ export class Plugins {
     return made.plugin = new HostedPlugin(parts, host)
   }
 
-  /** Tells the steps of the broker which plugins there are. Plugins that are off and let all pass are not asked. */
+  /** Installs the plugins in the hooks of the broker. It leaves out those that are off and have the policy "pass". */
   private arrange(): void {
     const { clientHooks, log, publish } = this.parts.services
     const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) =>

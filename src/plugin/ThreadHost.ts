@@ -1,6 +1,6 @@
-// Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch. If the thread
-// does not answer in time, or ends, the call that ran then gets the blame; a new thread takes the others.
-// Invariant: each call is answered once.
+// Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch. If the
+// thread does not answer in time, or ends, the running call fails. A new thread takes the other calls. Invariant: each
+// call is answered once.
 import { Worker } from "node:worker_threads"
 import { threadUrl } from "../platform/threadUrl.ts"
 import { type Call, packCalls } from "./batch.ts"
@@ -192,7 +192,7 @@ export class ThreadHost implements PluginHost {
     if (!this.isReady) return
     const now = performance.now()
     const running = Atomics.load(this.progress, 0)
-    // If the thread has sent more than has arrived here, it is the broker that is busy.
+    // If messages of the thread have not been read here yet, the broker is late and not the plugin.
     if (running !== this.running || Atomics.load(this.progress, 1) !== this.received) {
       this.running = running
       this.movedAt = now

@@ -36,7 +36,7 @@ export type Outcome =
   | { readonly _tag: "Drop" }
   | { readonly _tag: "Change"; readonly change: Change }
   | { readonly _tag: "Refuse"; readonly reason: string; readonly reasonCode: number | undefined }
-  /** The plugin threw, ended, or returned what no hook may return. */
+  /** The plugin threw, ended, or returned an invalid result. */
   | { readonly _tag: "Failed"; readonly reason: string }
   /** It took longer than the time limit. */
   | { readonly _tag: "Late" }

@@ -6,7 +6,7 @@ import { validateTopicFilter } from "../mqtt/Topic.ts"
 import { allHooks, type Hook, type PluginFacts } from "./calls.ts"
 import { shown } from "./readOutcome.ts"
 
-/** Takes plain values, because the checks of the compiler do not hold for what a file exports. */
+/** Takes unknown values, because no compiler has checked the exports of the file. */
 export type HookFunction = (input: unknown, context: unknown) => unknown
 
 export interface LoadedPlugin {

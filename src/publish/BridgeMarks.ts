@@ -14,8 +14,7 @@ import { SeenMessages } from "./SeenMessages.ts"
 
 export interface BridgeMarksParts {
   /**
-   * The name that this broker or cluster has for all others, and former ones. Asked when they are first needed, and after
-   * each call of `renamed`.
+   * Returns the current and the former names of this broker or cluster. It is called on first use and after `renamed`.
    */
   readonly names: () => { readonly current: string; readonly former: ReadonlyArray<string> }
   readonly journal: Pick<Journal, "committed">

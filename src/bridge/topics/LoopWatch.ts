@@ -11,7 +11,7 @@ interface Content {
   readonly topic: string
   readonly hash: number
   readonly since: number
-  /** The first one was from a client of this broker. */
+  /** True if a client of this broker published the first of these messages. */
   readonly isOurs: boolean
   /** How often clients of this broker have published it. It begins with 1. */
   published: number
@@ -21,8 +21,8 @@ interface Content {
 }
 
 /**
- * "everything": the messages have other ways in both directions. "copies": messages of clients still go to the peer, but
- * not those that have come over another bridge.
+ * With "everything", the entry carries no messages. With "copies", it carries those of clients, but none that came over
+ * another bridge.
  */
 export type Stopped = "everything" | "copies"
 
@@ -55,7 +55,7 @@ export class LoopWatch {
   private readonly contents = new Array<Content | undefined>(places).fill(undefined)
   private readonly stopped = new Map<BridgeTopic, { readonly until: number; readonly what: Stopped }>()
   private lookedAt = 0
-  /** All outgoing messages are looked at until this time, because some have come again. */
+  /** Until this time the watch checks every outgoing message, because some messages have returned. */
   private looksUntil = 0
 
   constructor(parts: LoopWatchParts) {
@@ -78,7 +78,7 @@ export class LoopWatch {
   goes(message: Message, entry: BridgeTopic, now: number): boolean {
     const stopped = this.whatIsStopped(entry, now)
     if (stopped !== undefined) return stopped === "copies" && !this.parts.isBridge(message.publisher)
-    // A loop shows itself soon enough if one message of each turn is looked at.
+    // Checking one message in each turn finds a loop soon enough.
     if (now === this.lookedAt && now > this.looksUntil) return true
     this.lookedAt = now
     const { topic } = message
@@ -128,7 +128,7 @@ export class LoopWatch {
 
 const samples = 8
 
-/** Takes the length and a few places of the payload, so a long one costs no more than a short one. */
+/** Hashes the length and a few bytes of the payload, so long payloads cost no more than short ones. */
 const hashOf = ({ buffer, end, payloadLength }: Message): number => {
   const start = end - payloadLength
   let h = payloadLength

@@ -27,7 +27,9 @@ const mostNodes = 10_000
 interface Offer {
   readonly epoch: number
   readonly version: number
-  /** The bridges in the settings of the node. The number is a stamp: since when it runs the bridge. 0: it does not. */
+  /**
+   * The bridges in the settings of the node, each with the time since when the node runs it. 0 means that it does not.
+   */
   readonly bridges: ReadonlyMap<string, number>
 }
 
@@ -44,7 +46,7 @@ export class BridgePlaces implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Bridges]
   /** Called when answers of `nodeOf` may have changed. */
   onChange: () => void = () => {}
-  /** The stamp since when this node has the session of the bridge, from before its start. 0: it has none. */
+  /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
   heldSince: (bridge: string) => number = () => 0
   private readonly options: BridgePlacesOptions
   private startedAt: number | undefined
@@ -134,7 +136,7 @@ export class BridgePlaces implements BusPart, MembersListener {
     for (const peer of this.options.bus.peers.keys()) this.tell(peer, [this.options.bus.self.name])
   }
 
-  /** True once this node has heard of all others, or has waited for long enough. */
+  /** Begins to choose nodes when this node has heard from all others, or has waited long enough. */
   private settle(): void {
     if (this.isSettled) return
     const { bus, expectsPeers, members, now } = this.options

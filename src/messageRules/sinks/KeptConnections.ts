@@ -1,5 +1,5 @@
 // The connections of a sink to its database. They are opened when they are needed, and kept for the next batch.
-// Invariants: there are never more than `pool_size`; one that has failed or was left in the middle is never used again.
+// Invariants: there are never more than `pool_size`. A connection that failed or was interrupted is never used again.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { SinkFailed } from "../Sink.ts"

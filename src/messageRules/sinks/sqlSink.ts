@@ -18,8 +18,8 @@ export type OpenSql = (
 ) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>
 
 /**
- * The SQLSTATE of errors that other values would not cause: a value that was cut (01), the same key twice in one batch
- * (21), bad values (22), constraints (23, 44), a value too large for an index (54), and the refusal of a trigger (45, P0).
+ * These classes of SQLSTATE are caused by the data: truncation (01), a repeated key in one batch (21), bad values (22),
+ * constraints (23, 44), a value too large for an index (54), and triggers (45, P0).
  */
 const aboutData = /^(?:01|2[123]|4[45]|54|P0)/
 /** A conflict with another transaction (40), a lock (55), a statement that was cancelled (57, 70). */

@@ -1,5 +1,5 @@
-// The values that the expressions of a rule can read while it runs on one message or event: the fields of the message,
-// what SELECT has found so far, and the element of a list for FOREACH.
+// The values that the expressions of a rule can read. These are the fields of the message or event, the names that
+// SELECT has defined so far, and the current element of FOREACH.
 import { newMap, parseJson, setPart, type Value, type ValueMap } from "./Value.ts"
 
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */

@@ -35,7 +35,7 @@ const ofValues = (fewest: number, most: number, call: RuleFunction["call"]): Rul
 const ofTexts = (fewest: number, most: number, call: (...texts: Array<string>) => Value): RuleFunction =>
   ofValues(fewest, most, (values) => values.includes(null) ? null : call(...values.map(textOf)))
 
-/** All arguments are numbers or texts of numbers. Otherwise the result is null, as for a result without a value. */
+/** All arguments must be numbers or numeric texts, and the result must be finite. Otherwise the result is null. */
 const ofNumbers = (fewest: number, most: number, call: (...numbers: Array<number>) => number): RuleFunction =>
   ofValues(fewest, most, (values) => {
     const numbers = values.map(numberOf)

@@ -121,7 +121,7 @@ export class BridgeRegister {
   /** Returns numbers below `count`, one after the other. The session of this client id uses the range of that number. */
   nextRange(clientId: string, count: number): number {
     const range = (Number(this.entries.get(`range ${clientId}`) ?? -1) + 1) % count
-    // This happens in the middle of a turn of the session, and nobody else needs to know it.
+    // This runs within a turn of the session. Listeners do not need this change, so they are not called.
     this.entries.set(`range ${clientId}`, String(range))
     this.journal.putRecord(bridgeRecords, `range ${clientId}`, encoder.encode(String(range)))
     return range
@@ -129,7 +129,7 @@ export class BridgeRegister {
 
   // --- the name at the peers ---------------------------------------------------------------------------------------
 
-  /** If nodes have brought several, the oldest one counts, because peers have known it for longest. */
+  /** Nodes may bring different names. The oldest name counts, because peers have known it longest. */
   get identity(): BridgeIdentity | undefined {
     let oldest: BridgeIdentity | undefined
     for (const [key, value] of this.entries) {
