@@ -1,6 +1,6 @@
 // The documented limits of the cloud services to which bridges connect. The check of the settings refuses what can
 // never work, and the connection of a bridge respects the rest. Plain data without I/O.
-// Invariant: a limit that an MQTT 5 peer names in CONNACK takes precedence over the one here.
+// Invariant: if an MQTT 5 peer names a lower limit in CONNACK, the bridge follows that one.
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePeer } from "./sections/bridges.ts"
 
@@ -115,10 +115,10 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
     service: "Azure Event Grid",
     needsTls: true,
     maximumQoS: 1,
-    maxPayloadBytes: 512 * 1024,
-    maxPacketBytes: 512 * 1024,
-    maxTopicBytes: 256,
-    maxTopicLevels: 8,
+    maxPayloadBytes: 1024 * 1024,
+maxPacketBytes: 1024 * 1024,
+maxTopicBytes: 256,
+maxTopicLevels: 15,
     maxClientIdBytes: 128,
     maxFiltersPerSubscribe: 10,
     maxFilters: 50,

@@ -135,6 +135,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
   }
 
+  get listenerAddress(): string {
+    const { address, port } = this.listener.settings
+    return address.startsWith("unix:") ? address : `${address}:${port}`
+  }
+
   /** Bytes that the socket has not taken yet. */
   get bufferedBytes(): number {
     return this.socket.bufferedBytes

@@ -15,6 +15,7 @@ interface Logged {
   readonly clientId: string
   readonly version: ProtocolVersion
   readonly peer: string
+  readonly listenerAddress: string
   readonly subject: Subject
   /** The client has got its CONNACK. */
   readonly accepting: boolean
@@ -80,10 +81,12 @@ const connected = (
     return { client_id: clientId, peer, version, session_present: sessionPresent }
   })
   const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
-  counters.follower?.connected(presentClient(connection), terms)
+  counters.follower?.connected(followedClient(connection), terms)
   if (presence === null || !presence.isWanted) return
   presence.connected(presentClient(connection), terms)
 }
+
+const followedClient = (connection: Logged) => ({ ...presentClient(connection), listenerAddress: connection.listenerAddress })
 
 const presentClient = ({ clientId, peer, subject, version }: Logged): PresentClient => ({
   clientId,
@@ -163,7 +166,7 @@ const closed = (connection: Logged, wasIn: boolean, ending: Ending | undefined):
       reason
     }))
   }
-  counters.follower?.disconnected(presentClient(connection), because)
+  counters.follower?.disconnected(followedClient(connection), because)
   if (presence?.isWanted === true) presence.disconnected(presentClient(connection), because)
 }
 

@@ -61,7 +61,7 @@ const storePatienceMillis = 1_000
 /** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
 const publishCapacity = 100_000
 
-const sinkOfRepublish = { batchMillis: 0, batchSize: 1_000, poolSize: 1, retryMinMillis: 100, retryMaxMillis: 10_000 }
+const sinkOfRepublish = { batchBytes: 1024 * 1024, batchMillis: 0, batchSize: 1_000, poolSize: 1, retryMinMillis: 100, retryMaxMillis: 10_000 }
 
 const hasNoFiles = (sink: SinkSettings | undefined): boolean =>
   sink === undefined || (sink.ca === "" && sink.certificate === "" && sink.key === "")
@@ -233,7 +233,7 @@ export class MessageRules {
         },
         refused: (taken, reason) => {
           const { log } = this.parts.services
-          rule.tally.discarded += this.setAside.add(one.name, { result: taken.result, reason, at: Date.now() })
+          rule.tally.discarded += this.setAside.add(one, { result: taken.result, reason, at: Date.now() })
           log.warning("message rule: the sink refuses a result, which is set aside", { rule: one.name, reason })
           taken.done()
         },

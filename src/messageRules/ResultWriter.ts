@@ -24,11 +24,8 @@ export type RunWrite = (
 
 type WriterSettings = Pick<
   SinkSettings,
-  "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"
+  "batchBytes" | "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"
 >
-
-/** A batch ends at this size, because servers limit their requests. A larger result goes alone. */
-const batchBytes = 1024 * 1024
 
 /** One batch at a time, in order. */
 class WriterLane {
@@ -75,7 +72,7 @@ class WriterLane {
   }
 
   private nextBatch(): ReadonlyArray<Taken> {
-    const { settings: { batchSize }, writer } = this.parent
+    const { settings: { batchBytes, batchSize }, writer } = this.parent
     let count = 0
     let bytes = 0
     for (const taken of this.waiting) {

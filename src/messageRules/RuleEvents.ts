@@ -103,9 +103,10 @@ export class RuleEvents implements EventFollower {
   }
 }
 
-const factsOf = ({ peer, userName, version }: FollowedClientFacts): ValueMap => ({
+const factsOf = ({ listenerAddress, peer, userName, version }: FollowedClientFacts): ValueMap => ({
   username: userName ?? null,
   peername: peer,
+sockname: listenerAddress,
   peerhost: hostOf(peer),
   proto_name: version === 3 ? "MQIsdp" : "MQTT",
   proto_ver: version

@@ -27,9 +27,6 @@ export interface RuleTally {
 /** Topics whose last result is remembered for `on_change` and `every`. */
 const rememberedTopics = 100_000
 
-/** Limit for all results of one message. FOREACH can copy a large payload into each of them. */
-const mostResultBytes = 64 * 1024 * 1024
-
 /** Returns a hash, so that a text of any length needs little memory. */
 const digestOf = (text: string): string => text.length < 64 ? text : createHash("sha256").update(text).digest("hex")
 
@@ -74,7 +71,7 @@ export class RunningRule {
   /** Returns the results as the rule's session keeps them. `now` is a time in ms. */
   resultsOf(columns: Columns, hops: number, now: number, json?: JsonMemo): ReadonlyArray<Message> {
     try {
-      const results = this.rule.run(columns, json)
+      const results = this.rule.run(columns, json, this.settings.maxElements)
       if (results.length > 0) return this.seal(results, columns, hops, now)
       this.tally.withoutResult++
     } catch (error) {
@@ -97,7 +94,7 @@ export class RunningRule {
       const fields = own !== id && selected["id"] === id ? { ...selected, id: own } : selected
       const message = sealed({ id: own, clientId, topic, hops, fields }, now, this.settings.maxAgeMillis)
       bytes += message.payloadLength
-      if (bytes > mostResultBytes) throw new RangeError("the results are too large")
+      if (bytes > this.settings.maxResultBytes) throw new RangeError("the results are too large")
       return message
     })
     // Events about connections have no topic.

@@ -2,6 +2,7 @@
 // so that an operator can look at them, mend the cause and try them again. Invariant: each rule has a limited number of
 // them; the oldest one goes first.
 import { Buffer } from "node:buffer"
+import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Envelope, envelopeOf } from "./Envelope.ts"
 import { isMap, jsonOf, parseOwnJson, textOf } from "./sql/Value.ts"
@@ -15,9 +16,7 @@ export interface RefusedResult {
   readonly at: number
 }
 
-/** Limit of refused results for each rule. */
-const most = 10_000
-const mostBytes = 64 * 1024 * 1024
+type RuleLimits = Pick<MessageRuleSettings, "name" | "setAsideBytes" | "setAsideMessages">
 
 export class SetAside {
   private readonly journal: Pick<Journal, "putRecord" | "deleteRecord">
@@ -37,24 +36,24 @@ export class SetAside {
   }
 
   /** Returns the number of older results that were dropped to make room. */
-  add(rule: string, refused: RefusedResult): number {
+  add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
     const { at, reason, result } = refused
     const value = Buffer.from(jsonOf({ at, reason, result: { ...result } }))
     this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
-    return this.keep(rule, refused, value.length)
+    this.keep(rule, refused, value.length)
+    const before = this.count(rule)
+    for (const oldest of this.byRule.get(rule)?.keys() ?? []) {
+      if (this.count(rule) <= setAsideMessages && (this.bytesByRule.get(rule) ?? 0) <= setAsideBytes) break
+      this.remove(rule, oldest)
+    }
+    return before - this.count(rule)
   }
 
-  private keep(rule: string, refused: RefusedResult, bytes: number): number {
+  private keep(rule: string, refused: RefusedResult, bytes: number): void {
     let results = this.byRule.get(rule)
     if (results === undefined) this.byRule.set(rule, results = new Map())
     this.grow(rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
     results.set(refused.result.id, { ...refused, bytes })
-    const before = results.size
-    for (const oldest of results.keys()) {
-      if (results.size <= most && (this.bytesByRule.get(rule) ?? 0) <= mostBytes) break
-      this.remove(rule, oldest)
-    }
-    return before - results.size
   }
 
   private grow(rule: string, bytes: number): void {

@@ -34,6 +34,9 @@ const names: ReadonlyArray<string> = [
   "node"
 ]
 
+/** DUP in the first byte of a PUBLISH. */
+const dupFlag = 8
+
 const propertiesOf = ({ properties }: Message): Value => {
   if (properties === null) return newMap()
   const { contentType, correlationData, messageExpiryInterval, payloadFormatIndicator, responseTopic, userProperties } =
@@ -68,7 +71,7 @@ const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | u
     case "qos":
       return message.qos
     case "flags":
-      return newMap({ retain: message.retain, dup: false })
+      return newMap({ retain: message.retain, dup: (message.buffer.readUInt8(message.start) & dupFlag) !== 0 })
     case "peerhost":
       return facts.publisher()?.address ?? null
     case "timestamp":

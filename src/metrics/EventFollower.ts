@@ -8,6 +8,8 @@ export interface FollowedClientFacts {
   readonly userName: string | undefined
   /** "address:port" */
   readonly peer: string
+  /** The address of the client's listener, as the settings have it. */
+  readonly listenerAddress: string
   readonly version: number
 }
 

@@ -1,6 +1,7 @@
 // A bridge through a long outage: no acknowledged message is missing, nothing of QoS 2 comes twice, and each publisher's
 // messages keep their order.
 import { describe, expect, it } from "vitest"
+import { BridgedCluster } from "../bridge/BridgedCluster.ts"
 import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
 import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
@@ -34,4 +35,30 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
       await far.stop()
     }
   })
+
+it(`stores ${stored} messages in constant memory in a cluster, and they follow when their killed node returns`, async () => {
+  const cluster = await BridgedCluster.start(2)
+  try {
+    const runner = await cluster.runner()
+    const other = cluster.nodes.find((node) => node !== runner) ?? runner
+    await cluster.killPeer()
+    const { publishers } = cluster
+    publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
+    for (const publisher of publishers) await publisher.connect(other.door)
+    const early = await storeAll(publishers, runner.process.pid)
+    const peak = peakMegabytes(runner.process.pid)
+    expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+    await runner.kill()
+    await cluster.restartPeer()
+    await cluster.runner([other])
+    cluster.merged = 1
+    await cluster.publish(5)
+    await cluster.restart(runner)
+    expect(await cluster.findings()).toEqual(nothing)
+    const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
+    process.stdout.write(`cluster, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`)
+  } finally {
+    cluster.close()
+  }
+})
 })

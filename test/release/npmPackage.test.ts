@@ -45,6 +45,11 @@ describe.skipIf(isDeno)("the npm package", { timeout: 600_000 }, () => {
     install(path.join(folder, packed))
     assert.strictEqual(run(project, "npx", "--no-install", "emqttd", "--version").trim(), `emqttd ${version}`)
 
+    // The package has the types of plugins. The compiler fails if the wrong line is not an error.
+    const plugin = ['import type { Plugin } from "emqttd"', "export default { api: 1, hooks: {} } satisfies Plugin", "// @ts-expect-error", "export const wrong: Plugin = { api: 2, hooks: {} }"]
+    fs.writeFileSync(path.join(project, "plugin.mts"), plugin.join("\n"))
+    run(project, path.join(projectRoot, "node_modules/.bin/tsc"), "--noEmit", "--module", "nodenext", "plugin.mts")
+
     const options = ["--port", String(await freePort()), "--host", "127.0.0.1", "--data", path.join(project, "data")]
     const broker = spawn(path.join(project, "node_modules/.bin/emqttd"), options, { stdio: ["ignore", "pipe", "pipe"] })
     const ended = new Promise((resolve) => broker.once("exit", (code, signal) => resolve(code ?? signal)))

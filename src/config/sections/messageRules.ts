@@ -30,6 +30,12 @@ export interface MessageRuleSettings {
   readonly whenFull: WhenQueueFull
   /** A message that has waited longer is dropped. */
   readonly maxAgeMillis: number
+  /** Limits for the results of one message. FOREACH runs in one turn of the publisher, while all other clients wait. */
+  readonly maxElements: number
+  readonly maxResultBytes: number
+  /** Limits for the results that the sink has refused. Above them, the oldest result is dropped. */
+  readonly setAsideMessages: number
+  readonly setAsideBytes: number
 }
 
 export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
@@ -45,7 +51,11 @@ export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
   queueMessages: 10_000_000,
   queueBytes: 10 * 1024 ** 3,
   whenFull: "drop_oldest",
-  maxAgeMillis: Infinity
+  maxAgeMillis: Infinity,
+maxElements: 10_000,
+maxResultBytes: 64 * 1024 * 1024,
+setAsideMessages: 10_000,
+setAsideBytes: 64 * 1024 * 1024
 }
 
 const anyText = text("a text", (value) => !value.includes("\0"))
@@ -64,5 +74,9 @@ export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
   queueMessages: ["queue_messages", integer(1, 100_000_000)],
   queueBytes: ["queue_bytes", size(64 * 1024, 16 * 1024 ** 4)],
   whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
-  maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })]
+  maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })],
+maxElements: ["max_elements", integer(1, 100_000)],
+maxResultBytes: ["max_result_bytes", size(1024, 128 * 1024 * 1024)],
+setAsideMessages: ["set_aside_messages", integer(1, 100_000)],
+setAsideBytes: ["set_aside_bytes", size(1024, 1024 ** 3)]
 }

@@ -36,6 +36,8 @@ export interface SinkSettings {
   /** Results in one request, and the time that the first of them waits for others. */
   readonly batchSize: number
   readonly batchMillis: number
+  /** A batch ends at this size, because servers limit their requests. A larger result goes alone. */
+  readonly batchBytes: number
   readonly timeoutMillis: number
   readonly poolSize: number
   /** The first and the longest pause between two attempts. */
@@ -59,6 +61,7 @@ export const sinkDefaults: Omit<SinkSettings, "name" | "type"> = {
   maxFiles: 10,
   batchSize: 1_000,
   batchMillis: 100,
+batchBytes: 1024 * 1024,
   timeoutMillis: 10_000,
   poolSize: 4,
   retryMinMillis: 1_000,
@@ -90,6 +93,7 @@ export const sink: Fields<Omit<SinkSettings, "name">> = {
   maxFileBytes: ["max_file_size", size(64 * 1024, 1024 ** 4)],
   maxFiles: ["max_files", integer(1, 10_000)],
   batchSize: ["batch_size", integer(1, 10_000)],
+batchBytes: ["batch_bytes", size(1024, 64 * 1024 * 1024)],
   batchMillis: ["batch_time", duration({ minimum: "1ms", maximum: "1m", zero: true })],
   timeoutMillis: ["timeout", duration({ minimum: "100ms", maximum: "10m" })],
   poolSize: ["pool_size", integer(1, 64)],

@@ -1,5 +1,6 @@
 // The SQL of a message rule as a function: it gets the fields of a message and returns the results. `emqttd rule test`
 // and the rules of the broker use it.
+import { messageRuleDefaults } from "../../config/sections/messageRules.ts"
 import { type Columns, JsonMemo, Scope } from "./Scope.ts"
 import { Parser, type Selection, type Statement } from "./Parser.ts"
 import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
@@ -14,12 +15,10 @@ export interface ParsedRule {
    * SELECT gives one result or none, FOREACH one for each element. `json` may be shared by the rules of a message. Throws
    * RangeError if the message makes a list or a text too long.
    */
-  readonly run: (columns: Columns, json?: JsonMemo) => ReadonlyArray<ValueMap>
+  readonly run: (columns: Columns, json?: JsonMemo, maxElements?: number) => ReadonlyArray<ValueMap>
 }
 
 const longestRule = 64 * 1024
-/** FOREACH runs in one turn of the publisher, while all other clients wait. */
-const mostElements = 10_000
 
 export const parseRule = (sql: string): ParsedRule | RuleFault => {
   if (sql.length > longestRule) {
@@ -27,7 +26,7 @@ export const parseRule = (sql: string): ParsedRule | RuleFault => {
   }
   try {
     const statement = new Parser(sql).statement()
-    return { sources: statement.sources, run: (columns, json = new JsonMemo()) => run(statement, columns, json) }
+    return { sources: statement.sources, run: (columns, json = new JsonMemo(), maxElements = messageRuleDefaults.maxElements) => run(statement, columns, json, maxElements) }
   } catch (error) {
     if (error instanceof RuleSyntaxError) return faultAt(sql, error.at, error.message)
     throw error
@@ -52,7 +51,7 @@ const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap =>
   return result
 }
 
-const run = ({ each, selections, where }: Statement, columns: Columns, json: JsonMemo): ReadonlyArray<ValueMap> => {
+const run = ({ each, selections, where }: Statement, columns: Columns, json: JsonMemo, maxElements: number): ReadonlyArray<ValueMap> => {
   const scope = new Scope(columns, json)
   const selected = select(selections, scope)
   if (where !== undefined && where(scope) !== true) return []
@@ -60,7 +59,7 @@ const run = ({ each, selections, where }: Statement, columns: Columns, json: Jso
   // The last selection is the list.
   const list = selections.at(-1)?.path.reduce<Value>(partOf, selected) ?? null
   const elements: ReadonlyArray<Value> = isList(list) ? list : []
-  if (elements.length > mostElements) throw new RangeError(`FOREACH takes at most ${mostElements} elements`)
+  if (elements.length > maxElements) throw new RangeError(`FOREACH takes at most ${maxElements} elements`)
   // DO and INCASE can use the names that FOREACH has given.
   const within: Columns = { names: columns.names, get: (name) => scope.get(name) }
   return elements.flatMap((value) => {
