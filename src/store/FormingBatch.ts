@@ -146,10 +146,8 @@ export class FormingBatch {
     for (const { message, recorded } of this.messages) {
       if (recorded.users === 0 || recorded.withdrawn) continue
       const content = contents.of(message)
-      const place = recordedPlace(recorded)
       if (content === undefined) recorded.users = 0
-      else if (place === undefined) messages.push({ message: recorded.number, ...content })
-      else messages.push({ message: recorded.number, ...content, publisher: withPlace(content.publisher, place) })
+      else messages.push(messageRowOf(recorded, content))
     }
     const changes: Changes = {
       sessionsEnded: [...ended],
@@ -193,6 +191,15 @@ class Contents {
       return undefined
     }
   }
+}
+
+const messageRowOf = (
+  recorded: Recorded,
+  { expiresAt, packet, publisher, receivedAt, shape }: StoredContent
+): MessageRow => {
+  const place = recordedPlace(recorded)
+  const placed = place === undefined ? publisher : withPlace(publisher, place)
+  return { message: recorded.number, packet, shape, publisher: placed, receivedAt, expiresAt }
 }
 
 const rowOf = (delivery: DurableDelivery): DeliveryRow => ({

@@ -14,7 +14,8 @@ export type StoredContent = Omit<MessageRow, "message">
 
 const isStoredAsReceived = ({ mark, shape }: Message): boolean => (shape & Shape.TopicAlias) === 0 && mark === undefined
 
-const withMark = (message: Message): Message => message.mark === undefined ? message : message.forBridge(message.topicName)
+const withMark = (message: Message): Message =>
+  message.mark === undefined ? message : message.forBridge(message.topicName)
 
 const hopToStore = ({ expiresAt, qos, receivedAt, retain, shape }: Message): PublishHop => ({
   version: 5,

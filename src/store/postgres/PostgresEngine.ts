@@ -20,7 +20,14 @@ import {
 import type { OpenReader, StoreReader } from "../StoreReader.ts"
 import { packBatch } from "../records/packBatch.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { fixedDeliveryBytes, readDelivery, readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
+import {
+  fixedDeliveryBytes,
+  readDelivery,
+  readMessage,
+  readRecord,
+  readSession,
+  readSubscription
+} from "../records/rows.ts"
 import { parseAddress } from "./address.ts"
 import { recordKeyText } from "./recordKeyText.ts"
 import { applyBatch } from "./applyBatch.ts"
@@ -153,8 +160,8 @@ class PostgresEngine implements Engine {
         )
         const owed = yield* connection.query(
           "SELECT session::float8, count(*)::float8 AS owed, max(sequence)::float8 AS last, " +
-`sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS bytes ` +
-`FROM ${schema}.delivery d LEFT JOIN ${schema}.message m USING (message) ${within} GROUP BY session`,
+            `sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS bytes ` +
+            `FROM ${schema}.delivery d LEFT JOIN ${schema}.message m USING (message) ${within} GROUP BY session`,
           range
         )
         const subscriptionsOf = grouped(subscriptions.rows)
@@ -173,8 +180,8 @@ class PostgresEngine implements Engine {
               since: new RecordReader(bytesIn(one, "body")).float64()
             })),
             owed: Number(sums?.["owed"] ?? 0),
-owedBytes: Number(sums?.["bytes"] ?? 0),
-lastSequence: Number(sums?.["last"] ?? 0)
+            owedBytes: Number(sums?.["bytes"] ?? 0),
+            lastSequence: Number(sums?.["last"] ?? 0)
           }
         })
       })

@@ -19,7 +19,6 @@ import {
 import type { StoreFailure } from "../Engine.ts"
 import type { Lease } from "./Lease.ts"
 import { recordKeyText } from "./recordKeyText.ts"
-import { RecordReader } from "../records/RecordReader.ts"
 
 export const numbers = (values: ReadonlyArray<number | null>): PgTypes.Parameter =>
   Result.getOrThrow(PgTypes.array(values, PgTypes.OID.float8))
@@ -33,6 +32,7 @@ const bodies = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter =>
 
 const a = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.a))
 const b = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.b))
+const exchanges = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.exchange))
 
 const hash = (text: string): string => `sha256(convert_to(${text}, 'UTF8'))`
 
@@ -115,14 +115,15 @@ const apply = (
     case Operation.PutDelivery: {
       const rows = lastOfEach(items, keysOf)
       return run(
-        `INSERT INTO ${schema}.delivery SELECT k.session, k.sequence, k.message, 0, k.body ` +
-          "FROM unnest($1::float8[]::bigint[], $2::float8[]::bigint[], $3::float8[]::bigint[], $4::bytea[]) " +
-          "AS k(session, sequence, message, body) ON CONFLICT (session, sequence) DO UPDATE " +
-          "SET message = excluded.message, exchange = 0, body = excluded.body",
+        `INSERT INTO ${schema}.delivery SELECT k.session, k.sequence, k.message, k.exchange::int, k.body ` +
+          "FROM unnest($1::float8[]::bigint[], $2::float8[]::bigint[], $3::float8[]::bigint[], $4::bytea[], $5::float8[]) " +
+          "AS k(session, sequence, message, body, exchange) ON CONFLICT (session, sequence) DO UPDATE " +
+          "SET message = excluded.message, exchange = excluded.exchange, body = excluded.body",
         a(rows),
         b(rows),
         numbers(rows.map(messageOf)),
-        bodies(rows)
+        bodies(rows),
+        exchanges(rows)
       )
     }
     case Operation.SetExchange: {
@@ -133,7 +134,7 @@ const apply = (
           "WHERE d.session = k.session AND d.sequence = k.sequence",
         a(rows),
         b(rows),
-        numbers(rows.map(({ body }) => new RecordReader(body).uint32()))
+        exchanges(rows)
       )
     }
     case Operation.EndDelivery:

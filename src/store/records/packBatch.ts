@@ -1,6 +1,6 @@
 // Packs a batch of changes into bytes. The event loop packs it, and an engine applies it; the SQLite engine does so in
-// its own thread. A record has an operation, the size of its body, two keys and the body. A stored body ends with room
-// for a checksum.
+// its own thread. A record has an operation, an exchange, the size of its body, two keys and the body. A stored body
+// ends with room for a checksum.
 // Invariant: the records are in the order in which they must be applied.
 import type { Changes, MessageRow } from "../Engine.ts"
 import { RecordReader } from "./RecordReader.ts"
@@ -33,6 +33,8 @@ export const checksumSize = 4
 
 export interface GroupItem {
   readonly operation: number
+  /** The exchange of a delivery (rows.ts). 0 for other rows. */
+  readonly exchange: number
   readonly a: number
   readonly b: number
   readonly body: Uint8Array
@@ -47,13 +49,32 @@ export interface GroupRun {
 /** Larger messages are stored as separate rows, so that a page of the table holds many deliveries. */
 const inlineMaximum = 1024
 const noBody = () => {}
+const noBytes = new Uint8Array(0)
+const keyBytes = 16
+/** Size of a record without its body. */
+const headBytes = 9 + keyBytes
+
+/** Writes the head of a record, and returns the position of its body. */
+const begin = (to: RecordWriter, operation: Operation, a: number, b: number, exchange: number): number => {
+  to.uint8(operation)
+  to.uint32(exchange)
+  to.uint32(0)
+  to.float64(a)
+  to.float64(b)
+  return to.length
+}
+
+const end = (to: RecordWriter, bodyStart: number, stored: boolean): void => {
+  if (stored) to.uint32(0)
+  to.overwriteUint32(bodyStart - keyBytes - 4, to.length - bodyStart)
+}
 
 /**
  * Estimates the size of the packed batch. If the buffer had to grow while it is written, the copy would block the event
  * loop.
  */
-const roomFor = ({ deliveries, deliveriesDone, messages, retained }: Changes): number => {
-  let room = 4096 + deliveries.length * 256 + deliveriesDone.length * 21
+const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, retained }: Changes): number => {
+  let room = 4096 + deliveries.length * 192 + (deliveriesDone.length + deliveryStates.length) * headBytes
   for (const { packet } of messages) room += packet.length
   for (const { message, topic } of retained) room += 256 + topic.length + (message?.packet.length ?? 0)
   return room
@@ -63,14 +84,9 @@ const roomFor = ({ deliveries, deliveriesDone, messages, retained }: Changes): n
 export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer> => {
   const to = new RecordWriter(roomFor(changes))
   const record = (operation: Operation, a: number, b: number, body: () => void, stored: boolean): void => {
-    to.uint8(operation)
-    const start = to.length
-    to.uint32(0)
-    to.float64(a)
-    to.float64(b)
+    const start = begin(to, operation, a, b, 0)
     body()
-    if (stored) to.uint32(0)
-    to.overwriteUint32(start, to.length - start - 20)
+    end(to, start, stored)
   }
   to.float64(now)
   to.float64(highestOf(changes.sessions, (row) => row.session))
@@ -86,12 +102,12 @@ export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer
   for (const row of changes.subscriptions) {
     record(Operation.PutSubscription, row.session, 0, () => writeSubscription(to, row), true)
   }
-  packDeliveries(changes, to, record)
+  packDeliveries(changes, to)
   for (const row of changes.deliveryStates) {
-    record(Operation.SetExchange, row.session, row.sequence, () => to.uint32(exchangeOf(row)), false)
+    begin(to, Operation.SetExchange, row.session, row.sequence, exchangeOf(row))
   }
   for (const { sequence, session } of changes.deliveriesDone) {
-    record(Operation.EndDelivery, session, sequence, noBody, false)
+    begin(to, Operation.EndDelivery, session, sequence, 0)
   }
   for (const { packetIdentifier, session, since } of changes.awaitingPubrel) {
     if (since === 0) record(Operation.EndAwaitingPubrel, session, packetIdentifier, noBody, false)
@@ -119,34 +135,40 @@ export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer
   return to.written()
 }
 
-type PutRecord = (operation: Operation, a: number, b: number, body: () => void, stored: boolean) => void
+const packDeliveries = (changes: Changes, to: RecordWriter): void => {
+  const inline = areAllInline(changes) ? changes.messages : packMessages(changes, to)
+  changes.deliveries.forEach((row, index) => {
+    const message = inline[index]
+    const operation = message === undefined ? Operation.PutSharedDelivery : Operation.PutDelivery
+    const start = begin(to, operation, row.session, row.sequence, exchangeOf(row))
+    writeDelivery(to, row)
+    if (message !== undefined) writeMessage(to, message)
+    end(to, start, true)
+  })
+}
 
-const packDeliveries = ({ deliveries, messages }: Changes, to: RecordWriter, record: PutRecord): void => {
-  const rows = new Map<number, MessageRow>()
-  for (const row of messages) rows.set(row.message, row)
+/** True if each delivery has a small message of its own at the same position. This usual case needs no maps. */
+const areAllInline = ({ deliveries, messages }: Changes): boolean =>
+  deliveries.length === messages.length &&
+  messages.every(({ message, packet }, index) =>
+    deliveries[index]?.message === message && packet.length <= inlineMaximum
+  )
+
+/** Packs the messages that need separate rows. Returns the other messages at the positions of their deliveries. */
+const packMessages = ({ deliveries, messages }: Changes, to: RecordWriter): ReadonlyArray<MessageRow | undefined> => {
   const receivers = new Map<number, number>()
   for (const { message } of deliveries) receivers.set(message, (receivers.get(message) ?? 0) + 1)
-  const isInline = (row: MessageRow) => row.packet.length <= inlineMaximum && receivers.get(row.message) === 1
+  const inline = new Map<number, MessageRow>()
   for (const row of messages) {
-    if (receivers.has(row.message) && !isInline(row)) {
-      record(Operation.PutMessage, row.message, 0, () => writeMessage(to, row), true)
+    const count = receivers.get(row.message) ?? 0
+    if (count === 1 && row.packet.length <= inlineMaximum) inline.set(row.message, row)
+    else if (count > 0) {
+      const start = begin(to, Operation.PutMessage, row.message, 0, 0)
+      writeMessage(to, row)
+      end(to, start, true)
     }
   }
-  for (const row of deliveries) {
-    const message = rows.get(row.message)
-    if (message === undefined || !isInline(message)) {
-      record(Operation.PutSharedDelivery, row.session, row.sequence, () => writeDelivery(to, row), true)
-      continue
-    }
-    record(Operation.PutDelivery, row.session, row.sequence, () => {
-      writeDelivery(to, row)
-      writeMessage(to, message)
-    }, true)
-  }
-  for (const row of deliveries) {
-    if (exchangeOf(row) === 0) continue
-    record(Operation.SetExchange, row.session, row.sequence, () => to.uint32(exchangeOf(row)), false)
-  }
+  return deliveries.map(({ message }) => inline.get(message))
 }
 
 const highestOf = <Row>(rows: ReadonlyArray<Row>, number: (row: Row) => number): number => {
@@ -171,8 +193,15 @@ export const readBatch = (
   let run: GroupRun | undefined
   while (!from.atEnd) {
     const operation = from.uint8()
+    const exchange = from.uint32()
     const size = from.uint32()
-    const item = { operation, a: from.float64(), b: from.float64(), body: from.take(size) }
+    const item = {
+      operation,
+      exchange,
+      a: from.float64(),
+      b: from.float64(),
+      body: size === 0 ? noBytes : from.take(size)
+    }
     // Both kinds of deliveries are applied together, because they share one order.
     const kind = operation === Operation.PutSharedDelivery ? Operation.PutDelivery : operation
     if (run?.operation !== kind) {

@@ -2,7 +2,15 @@
 // bytes.
 // Invariant: every later version can read these rows. A different layout needs a new store version.
 import { Buffer } from "node:buffer"
-import type { StoredDelivery, DeliveryRow, DeliveryState, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
+import type {
+  DeliveryRow,
+  DeliveryState,
+  MessageRow,
+  RecordRow,
+  SessionRow,
+  StoredDelivery,
+  SubscriptionRow
+} from "../Engine.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 

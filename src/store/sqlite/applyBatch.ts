@@ -2,7 +2,6 @@
 // because neighbouring rows are on the same page.
 // Invariant: a message row exists exactly as long as a delivery row refers to it.
 import type { SQLInputValue } from "node:sqlite"
-import { RecordReader } from "../records/RecordReader.ts"
 import {
   checksumSize,
   type GroupItem as Item,
@@ -72,8 +71,7 @@ const apply = (statements: Statements, operation: number, items: Array<Item>, ma
     case Operation.PutDelivery:
       return putDeliveries(statements, items)
     case Operation.SetExchange:
-      for (const { a, b, body } of items.sort(byKey)) {
-        const exchange = new RecordReader(body).uint32()
+      for (const { a, b, exchange } of items.sort(byKey)) {
         statements.run(
           "UPDATE delivery SET exchange = ? WHERE session = ? AND sequence = ?",
           sealExchange(a, b, exchange),
@@ -121,7 +119,7 @@ const apply = (statements: Statements, operation: number, items: Array<Item>, ma
 const putDeliveries = (statements: Statements, items: Array<Item>): void => {
   const values: Array<SQLInputValue> = []
   for (const item of items.sort(byKey)) {
-    values.push(item.a, item.b, messageOf(item), 0, sealed(item))
+    values.push(item.a, item.b, messageOf(item), sealExchange(item.a, item.b, item.exchange), sealed(item))
   }
   statements.insert("INSERT OR REPLACE INTO delivery VALUES", 5, values)
 }

@@ -3,8 +3,10 @@
 import { crc32 } from "node:zlib"
 import { checksumSize } from "../records/packBatch.ts"
 
-const keys = new DataView(new ArrayBuffer(16))
-const keyBytes = new Uint8Array(keys.buffer)
+/** Two keys, and room for the three bytes of an exchange. */
+const keys = new DataView(new ArrayBuffer(20))
+const keyBytes = new Uint8Array(keys.buffer, 0, 16)
+const keyAndExchangeBytes = new Uint8Array(keys.buffer, 0, 19)
 
 /** The checksum of two keys and a body without its checksum. */
 export const checksumOf = (a: number, b: number, content: Uint8Array): number => {
@@ -26,8 +28,10 @@ export const contentOf = (a: number, b: number, body: unknown): Uint8Array | und
 /** The exchange of a delivery, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
 export const sealExchange = (session: number, sequence: number, exchange: number): number => {
   if (exchange === 0) return 0
-  return (checksumOf(session, sequence, Uint8Array.of(exchange, exchange >> 8, exchange >> 16)) & 0xffff) * 2 ** 18 +
-    exchange
+  keys.setFloat64(0, session, true)
+  keys.setFloat64(8, sequence, true)
+  keys.setUint32(16, exchange, true)
+  return (crc32(keyAndExchangeBytes) & 0xffff) * 2 ** 18 + exchange
 }
 
 /** Returns undefined if the value is damaged. */

@@ -18,7 +18,14 @@ export const decodeSessions = (page: Uint8Array): ReadonlyArray<StoredSession> =
     const row = readSession(from, session)
     const subscriptions = repeat(from.uint32(), () => readSubscription(from, session))
     const awaitingPubrel = repeat(from.uint32(), () => ({ packetIdentifier: from.uint32(), since: from.float64() }))
-    sessions.push({ row, subscriptions, awaitingPubrel, owed: from.float64(), lastSequence: from.float64(), owedBytes: from.float64() })
+    sessions.push({
+      row,
+      subscriptions,
+      awaitingPubrel,
+      owed: from.float64(),
+      lastSequence: from.float64(),
+      owedBytes: from.float64()
+    })
   }
   return sessions
 }

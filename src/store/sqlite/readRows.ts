@@ -12,7 +12,9 @@ import { asBytes, wholeText } from "./wholeText.ts"
 /** Deliveries are read in small steps, because their messages may be large and a page has a size limit. */
 const rowsAtOnce = 32
 
-const deliveryBytes = `length(d.body) - ${fixedDeliveryBytes + checksumSize} + ifnull(length(m.body) - ${checksumSize}, 0)`
+const deliveryBytes = `length(d.body) - ${
+  fixedDeliveryBytes + checksumSize
+} + ifnull(length(m.body) - ${checksumSize}, 0)`
 
 type Key = number | string
 
@@ -57,7 +59,7 @@ export const readSessionPage = (
     ))
     const owed = grouped(statements.all(
       `SELECT session, count(*) AS owed, max(sequence) AS last, total(${deliveryBytes}) AS bytes FROM delivery d ` +
- "LEFT JOIN message m ON m.message = d.message WHERE session BETWEEN ? AND ? GROUP BY session",
+        "LEFT JOIN message m ON m.message = d.message WHERE session BETWEEN ? AND ? GROUP BY session",
       first,
       last
     ))
