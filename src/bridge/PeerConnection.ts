@@ -8,11 +8,7 @@ import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
-import {
-  encodeConnect,
-  encodeDisconnect,
-pingreq
-} from "../mqtt/encodeClient.ts"
+import { encodeConnect, encodeDisconnect, pingreq } from "../mqtt/encodeClient.ts"
 import { publishSize, writePublish } from "../mqtt/encodePublish.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import { Message } from "../mqtt/Message.ts"
@@ -150,7 +146,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.socket = socket
     this.owner = owner
     this.version = login.version
-this.subscriptions = new PeerSubscriptions(parts, login.version)
+    this.subscriptions = new PeerSubscriptions(parts, login.version)
     this.translation = parts.translation
     this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
     this.begunAt = services.scheduler.refresh()
@@ -365,7 +361,9 @@ this.subscriptions = new PeerSubscriptions(parts, login.version)
     }
     if (this.phase !== Phase.Opening) return
     this.phase = Phase.Connected
-for (const packet of this.subscriptions.requests(this.limits?.sessionPresent === true)) this.outlet.appendBytes(packet)
+    for (const packet of this.subscriptions.requests(this.limits?.sessionPresent === true)) {
+      this.outlet.appendBytes(packet)
+    }
     // A suspected message is sent only when the link has proved to work. Otherwise it would be blamed for a broken
     // link.
     if (this.parts.isCautious) this.ping()
@@ -410,11 +408,11 @@ for (const packet of this.subscriptions.requests(this.limits?.sessionPresent ===
   }
 
   private onSuback(): void {
-for (const { reasonCode, topicFilter } of this.subscriptions.refusedIn(this.reader)) {
+    for (const { reasonCode, topicFilter } of this.subscriptions.refusedIn(this.reader)) {
       this.services.log.warning("bridge: the peer refuses a subscription", {
         client_id: this.clientId,
         topic_filter: topicFilter,
-reason: reasonName(reasonCode)
+        reason: reasonName(reasonCode)
       })
     }
   }

@@ -57,7 +57,10 @@ export class PeerSubscriptions {
     const codes = buffer.subarray(bytes.position + propertiesLength, end)
     const filters = this.unanswered.get(identifier) ?? []
     this.unanswered.delete(identifier)
-    return filters.map((topicFilter, index) => ({ topicFilter, reasonCode: codes[index] ?? ReasonCode.UnspecifiedError }))
+    return filters.map((topicFilter, index) => ({
+      topicFilter,
+      reasonCode: codes[index] ?? ReasonCode.UnspecifiedError
+    }))
       .filter(({ reasonCode }) => reasonCode >= 0x80)
   }
 

@@ -15,10 +15,13 @@ interface Logged {
   readonly clientId: string
   readonly version: ProtocolVersion
   readonly peer: string
-  readonly listenerAddress: string
   readonly subject: Subject
   /** The client has got its CONNACK. */
   readonly accepting: boolean
+}
+
+interface Followed extends Logged {
+  readonly listenerAddress: string
 }
 
 /** The names are those that the client claims, until authentication has checked them. */
@@ -63,7 +66,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
 }
 
 const connected = (
-  connection: Logged,
+  connection: Followed,
   sessionPresent: boolean,
   { connect, expiryMillis, keepAliveSeconds }: Pick<ConnectAttempt, "connect" | "expiryMillis" | "keepAliveSeconds">
 ): void => {
@@ -86,7 +89,10 @@ const connected = (
   presence.connected(presentClient(connection), terms)
 }
 
-const followedClient = (connection: Logged) => ({ ...presentClient(connection), listenerAddress: connection.listenerAddress })
+const followedClient = (connection: Followed) => ({
+  ...presentClient(connection),
+  listenerAddress: connection.listenerAddress
+})
 
 const presentClient = ({ clientId, peer, subject, version }: Logged): PresentClient => ({
   clientId,
@@ -151,7 +157,7 @@ const ending = (connection: Logged, ending: Ending, claimedId: string): void => 
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 
 /** `wasIn`: the connection had a session. `ending` is undefined after a crash. */
-const closed = (connection: Logged, wasIn: boolean, ending: Ending | undefined): void => {
+const closed = (connection: Followed, wasIn: boolean, ending: Ending | undefined): void => {
   const { because, reason } = ending ?? crashedEnding
   const { bans, counters, presence } = connection.services
   counters.connections_closed_total++

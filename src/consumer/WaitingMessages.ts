@@ -79,7 +79,7 @@ export class WaitingMessages {
     reads.request({
       session: session.durable.number,
       after: 0,
-      limit: sampleSize,
+      limit: 1,
       reply: (rows) => {
         if (this.session === session) this.take(rows[0]?.stored.receivedAt)
       }
@@ -87,12 +87,14 @@ export class WaitingMessages {
   }
 
   private take(storedSince: number | undefined): void {
-this.storedSince = storedSince
+    this.storedSince = storedSince
     this.isReading = false
     for (const done of this.readers) done()
     this.readers.clear()
   }
 }
 
-const onDisk = ({ details: { outgoing, stored }, durable }: Session): { readonly messages: number; readonly bytes: number } =>
+const onDisk = (
+  { details: { outgoing, stored }, durable }: Session
+): { readonly messages: number; readonly bytes: number } =>
   outgoing?.onDisk ?? { messages: stored, bytes: stored === 0 ? 0 : durable?.storedBytes ?? 0 }

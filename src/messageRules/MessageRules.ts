@@ -61,7 +61,14 @@ const storePatienceMillis = 1_000
 /** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
 const publishCapacity = 100_000
 
-const sinkOfRepublish = { batchBytes: 1024 * 1024, batchMillis: 0, batchSize: 1_000, poolSize: 1, retryMinMillis: 100, retryMaxMillis: 10_000 }
+const sinkOfRepublish = {
+  batchBytes: 1024 * 1024,
+  batchMillis: 0,
+  batchSize: 1_000,
+  poolSize: 1,
+  retryMinMillis: 100,
+  retryMaxMillis: 10_000
+}
 
 const hasNoFiles = (sink: SinkSettings | undefined): boolean =>
   sink === undefined || (sink.ca === "" && sink.certificate === "" && sink.key === "")

@@ -106,7 +106,7 @@ export class RuleEvents implements EventFollower {
 const factsOf = ({ listenerAddress, peer, userName, version }: FollowedClientFacts): ValueMap => ({
   username: userName ?? null,
   peername: peer,
-sockname: listenerAddress,
+  sockname: listenerAddress,
   peerhost: hostOf(peer),
   proto_name: version === 3 ? "MQIsdp" : "MQTT",
   proto_ver: version

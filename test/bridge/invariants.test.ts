@@ -35,7 +35,8 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
   it("one connection takes a message, and a publisher moves only to a new connection", () => {
     const random = seeded(seed)
     const spread = new BridgeSpread("bridge:far", 1)
-    const takers = (publisher: string) => [...Array(spread.connections).keys()].filter((index) => spread.isFor(index, publisher))
+    const takers = (publisher: string) =>
+      [...Array(spread.connections).keys()].filter((index) => spread.isFor(index, publisher))
     for (let step = 0; step < 300; step++) {
       const publisher = `client-${random(1_000_000)}`
       spread.connections = 1 + random(63)
@@ -54,7 +55,11 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
       const message = [`series${random(3)}`, random(50) * 100, 4 + 4 * random(3), 1] as const
       const isNew = !known.has(message.join())
       known.add(message.join())
-      expect([large.add(...message), small.add(...message) || !isNew, small.blockCount <= 4]).toEqual([isNew, true, true])
+      expect([large.add(...message), small.add(...message) || !isNew, small.blockCount <= 4]).toEqual([
+        isNew,
+        true,
+        true
+      ])
     }
   })
 
@@ -70,7 +75,9 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
     const [publishers, subscribers] = [await connect(), await connect()]
     for (const subscriber of subscribers) await subscriber.subscribe("t/#", 0)
     const sent = [...Array(40).keys()]
-    for (const number of sent) await publishers[random(4)]?.publish(`t/${random(3)}`, `${number}`, { qos: random(2) === 0 ? 1 : 2 })
+    for (const number of sent) {
+      await publishers[random(4)]?.publish(`t/${random(3)}`, `${number}`, { qos: random(2) === 0 ? 1 : 2 })
+    }
     await brokers.settle()
     for (const subscriber of subscribers) {
       expect((await publishesOf(subscriber)).map(({ payload }) => Number(payload)).sort((a, b) => a - b)).toEqual(sent)

@@ -411,7 +411,7 @@ describe("docs/bridges.md", () => {
     assert.deepStrictEqual(rowOf("highest QoS"), peers.map(({ maximumQoS }) => String(maximumQoS)))
     assert.deepStrictEqual(
       rowOf("payload"),
-      peers.map(({ maxPayloadBytes: bytes }) => or("by plan", bytes, formatSize(bytes).replace("K", " K")))
+      peers.map(({ maxPayloadBytes: bytes }) => or("by plan", bytes, formatSize(bytes).replace(/[KM]/, " $&")))
     )
     assert.deepStrictEqual(rowOf("levels of a topic"), peers.map(({ maxTopicLevels }) => or("none", maxTopicLevels)))
     assert.deepStrictEqual(rowOf("incoming filters"), peers.map(({ maxFilters }) => or("none", maxFilters)))

@@ -36,29 +36,29 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
     }
   })
 
-it(`stores ${stored} messages in constant memory in a cluster, and they follow when their killed node returns`, async () => {
-  const cluster = await BridgedCluster.start(2)
-  try {
-    const runner = await cluster.runner()
-    const other = cluster.nodes.find((node) => node !== runner) ?? runner
-    await cluster.killPeer()
-    const { publishers } = cluster
-    publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
-    for (const publisher of publishers) await publisher.connect(other.door)
-    const early = await storeAll(publishers, runner.process.pid)
-    const peak = peakMegabytes(runner.process.pid)
-    expect(peak - early).toBeLessThan(mostGrowthMegabytes)
-    await runner.kill()
-    await cluster.restartPeer()
-    await cluster.runner([other])
-    cluster.merged = 1
-    await cluster.publish(5)
-    await cluster.restart(runner)
-    expect(await cluster.findings()).toEqual(nothing)
-    const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
-    process.stdout.write(`cluster, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`)
-  } finally {
-    cluster.close()
-  }
-})
+  it(`stores ${stored} messages in constant memory in a cluster, and they follow when their killed node returns`, async () => {
+    const cluster = await BridgedCluster.start(2)
+    try {
+      const runner = await cluster.runner()
+      const other = cluster.nodes.find((node) => node !== runner) ?? runner
+      await cluster.killPeer()
+      const { publishers } = cluster
+      publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
+      for (const publisher of publishers) await publisher.connect(other.door)
+      const early = await storeAll(publishers, runner.process.pid)
+      const peak = peakMegabytes(runner.process.pid)
+      expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+      await runner.kill()
+      await cluster.restartPeer()
+      await cluster.runner([other])
+      cluster.merged = 1
+      await cluster.publish(5)
+      await cluster.restart(runner)
+      expect(await cluster.findings()).toEqual(nothing)
+      const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
+      process.stdout.write(`cluster, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`)
+    } finally {
+      cluster.close()
+    }
+  })
 })

@@ -11,7 +11,13 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { withService } from "./withService.ts"
 
-const resultOf = (id: number, clientId: string, text = "") => ({ id: `${id}`, clientId, topic: "t", hops: 0, fields: { text } })
+const resultOf = (id: number, clientId: string, text = "") => ({
+  id: `${id}`,
+  clientId,
+  topic: "t",
+  hops: 0,
+  fields: { text }
+})
 
 describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
   it("the writer reports each result once, refuses only bad ones, and keeps the order of each client", () => {
@@ -24,10 +30,14 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
     const write: Writer["write"] = (results) =>
       Effect.suspend(() => {
         const ids = results.map(({ id }) => Number(id))
-        if (ids.some((id) => fates[id] === "refused")) return Effect.fail(new SinkFailed({ trouble: "data", message: "" }))
+        if (ids.some((id) => fates[id] === "refused")) {
+          return Effect.fail(new SinkFailed({ trouble: "data", message: "" }))
+        }
         const done = random(4) === 0 ? random(ids.length) : ids.length
         arrived.push(...ids.slice(0, done))
-        return done === ids.length ? Effect.void : Effect.fail(new SinkFailed({ trouble: "passing", message: "", done }))
+        return done === ids.length
+          ? Effect.void
+          : Effect.fail(new SinkFailed({ trouble: "passing", message: "", done }))
       })
     const run: RunWrite = (effect, done) => {
       setTimeout(() => Effect.runSync(Effect.match(effect, { onFailure: done, onSuccess: done })), random(200))
@@ -40,7 +50,12 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
       troubled: () => {}
     })
     for (const [id, fate] of fates.entries()) {
-      writer.push([{ done: () => {}, bytes: 100, result: resultOf(id, `c${id % 7}`), expiresAt: fate === "expired" ? 0 : Infinity }])
+      writer.push([{
+        done: () => {},
+        bytes: 100,
+        result: resultOf(id, `c${id % 7}`),
+        expiresAt: fate === "expired" ? 0 : Infinity
+      }])
       vi.advanceTimersByTime(random(50))
     }
     vi.runAllTimers()
@@ -89,7 +104,8 @@ describe.each([1, 2, 3])("message rules, seed %i", (seed) => {
       const rules = at.broker.messageRules.current
       const isBalanced = () =>
         rules?.list().every(({ dropped, matched, setAside, stored, written }) =>
-          matched === Object.values(dropped).reduce((sum, count) => sum + count, written + setAside + stored)) === true
+          matched === Object.values(dropped).reduce((sum, count) => sum + count, written + setAside + stored)
+        ) === true
       const client = await at.connect(5)
       for (let step = 0; step < 60; step++) {
         if (random(4) === 0) status = [200, 400, 503][random(3)] ?? 200

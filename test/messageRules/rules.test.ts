@@ -299,24 +299,33 @@ describe("a message rule", () => {
     })
   })
 
-it("follows its settings for the results of one message, for batches and for refused results", () =>
- withService((_, response) => void response.writeHead(400).end(), (url, seen) => {
-  const sink = { ...file, type: "http", body: "lines", url, batchBytes: 1, timeoutMillis: 60_000 } as const
-  const limits = { maxElements: 3, maxResultBytes: 1_024, setAsideMessages: 2 }
-  return withRules([rule({ sink: "f", sql: `FOREACH payload.l AS n FROM "t/#"`, ...limits })], [sink], async (at) => {
-    const client = await at.connect(5)
-    for (const l of [[1, 2, 3, 4], ["x".repeat(1_024)], [5, 6, 7]]) await client.publish("t/a", JSON.stringify({ l }), { qos: 1 })
-    await eventually("nothing waits", () => statusOf(at).stored === 0)
-    assert.deepInclude(statusOf(at), { matched: 5, setAside: 2, dropped: { too_large: 2, discarded: 1 } })
-    assert.deepEqual(seen.map(({ body }) => body.trim()), [`{"n":5}`, `{"n":6}`, `{"n":7}`])
-  })
- }))
+  it("follows its settings for the results of one message, for batches and for refused results", () =>
+    withService((_, response) => void response.writeHead(400).end(), (url, seen) => {
+      const sink = { ...file, type: "http", body: "lines", url, batchBytes: 1, timeoutMillis: 60_000 } as const
+      const limits = { maxElements: 3, maxResultBytes: 1_024, setAsideMessages: 2 }
+      return withRules(
+        [rule({ sink: "f", sql: `FOREACH payload.l AS n FROM "t/#"`, ...limits })],
+        [sink],
+        async (at) => {
+          const client = await at.connect(5)
+          for (const l of [[1, 2, 3, 4], ["x".repeat(1_024)], [5, 6, 7]]) {
+            await client.publish("t/a", JSON.stringify({ l }), { qos: 1 })
+          }
+          await eventually("nothing waits", () => statusOf(at).stored === 0)
+          assert.deepInclude(statusOf(at), { matched: 5, setAside: 2, dropped: { too_large: 2, discarded: 1 } })
+          assert.deepEqual(
+            seen.map(({ body }) => body.trim()),
+            [`{"n":5}`, `{"n":6}`, `{"n":7}`]
+          )
+        }
+      )
+    }))
 
-it("knows the DUP flag of a message", () =>
- withRules([rule({ sink: "f", sql: `SELECT flags.dup AS dup FROM "t"` })], [file], async (at) => {
-  const client = await at.connect(4)
-  client.send("32 05 00 01 74 00 01 3a 05 00 01 74 00 02")
-  await eventually("both are in the file", () => linesOf(at).length === 2)
-  assert.deepEqual(linesOf(at), [{ dup: false }, { dup: true }])
- }))
+  it("knows the DUP flag of a message", () =>
+    withRules([rule({ sink: "f", sql: `SELECT flags.dup AS dup FROM "t"` })], [file], async (at) => {
+      const client = await at.connect(4)
+      client.send("32 05 00 01 74 00 01 3a 05 00 01 74 00 02")
+      await eventually("both are in the file", () => linesOf(at).length === 2)
+      assert.deepEqual(linesOf(at), [{ dup: false }, { dup: true }])
+    }))
 })

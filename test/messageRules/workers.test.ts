@@ -25,29 +25,35 @@ url = "${url}"
 timeout = "2m"
 `
 
-it("workers run rules and plugins once for each message, and ctl reaches all of them", { timeout: 120_000 }, () =>
-  withService((_, response) => void response.end(), async (url, seen) => {
-    const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-rules-"))
-    onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }))
-    fs.writeFileSync(path.join(folder, "mark.js"), plugin)
-    fs.writeFileSync(path.join(folder, "settings.toml"), settings(folder, url))
-    const node = await WorkerNode.start("--config", path.join(folder, "settings.toml"))
-    onTestFinished(() => node.close())
-    const clients = await node.spread()
-    for (const client of clients) await client.subscribe("t", 0)
-    const expected = clients.map(() => JSON.stringify({ sockname: `127.0.0.1:${node.port}` }))
-    const publishAll = async (added: string) => {
-      for (const [index, publisher] of clients.entries()) {
-        await publisher.publish("t", `${index}`, { qos: 0 })
-        for (const client of clients) expect(String((await client.receive("publish")).payload)).toBe(`${index}${added}`)
-        expected.push(JSON.stringify({ payload: `${index}${added}` }))
+it(
+  "workers run rules and plugins once for each message, and ctl reaches all of them",
+  { timeout: 120_000 },
+  () =>
+    withService((_, response) => void response.end(), async (url, seen) => {
+      const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-rules-"))
+      onTestFinished(() => fs.rmSync(folder, { recursive: true, force: true }))
+      fs.writeFileSync(path.join(folder, "mark.js"), plugin)
+      fs.writeFileSync(path.join(folder, "settings.toml"), settings(folder, url))
+      const node = await WorkerNode.start("--config", path.join(folder, "settings.toml"))
+      onTestFinished(() => node.close())
+      const clients = await node.spread()
+      for (const client of clients) await client.subscribe("t", 0)
+      const expected = clients.map(() => JSON.stringify({ sockname: `127.0.0.1:${node.port}` }))
+      const publishAll = async (added: string) => {
+        for (const [index, publisher] of clients.entries()) {
+          publisher.send({ cmd: "publish", topic: "t", payload: `${index}`, qos: 0, retain: false, dup: false })
+          for (const client of clients) {
+            expect(String((await client.receive("publish")).payload)).toBe(`${index}${added}`)
+          }
+          expected.push(JSON.stringify({ payload: `${index}${added}` }))
+        }
       }
-    }
-    await publishAll("!")
-    expect((await node.ctl("plugins", "unload", "mark")).code).toBe(0)
-    await publishAll("")
-    await eventually("the service has all results", () => seen.length >= expected.length)
-    const { stdout } = await node.ctl("message-rules", "show", "messages", "--json")
-    expect(JSON.parse(stdout)).toMatchObject({ matched: 2 * clients.length })
-    expect(seen.map(({ body }) => body).sort()).toEqual(expected.sort())
-  }))
+      await publishAll("!")
+      expect((await node.ctl("plugins", "unload", "mark")).code).toBe(0)
+      await publishAll("")
+      await eventually("the service has all results", () => seen.length >= expected.length)
+      const { stdout } = await node.ctl("message-rules", "show", "messages", "--json")
+      expect(JSON.parse(stdout)).toMatchObject({ matched: 2 * clients.length })
+      expect(seen.map(({ body }) => body).sort()).toEqual(expected.sort())
+    })
+)

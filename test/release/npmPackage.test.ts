@@ -46,7 +46,12 @@ describe.skipIf(isDeno)("the npm package", { timeout: 600_000 }, () => {
     assert.strictEqual(run(project, "npx", "--no-install", "emqttd", "--version").trim(), `emqttd ${version}`)
 
     // The package has the types of plugins. The compiler fails if the wrong line is not an error.
-    const plugin = ['import type { Plugin } from "emqttd"', "export default { api: 1, hooks: {} } satisfies Plugin", "// @ts-expect-error", "export const wrong: Plugin = { api: 2, hooks: {} }"]
+    const plugin = [
+      'import type { Plugin } from "emqttd"',
+      "export default { api: 1, hooks: {} } satisfies Plugin",
+      "// @ts-expect-error",
+      "export const wrong: Plugin = { api: 2, hooks: {} }"
+    ]
     fs.writeFileSync(path.join(project, "plugin.mts"), plugin.join("\n"))
     run(project, path.join(projectRoot, "node_modules/.bin/tsc"), "--noEmit", "--module", "nodenext", "plugin.mts")
 

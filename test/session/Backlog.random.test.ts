@@ -34,8 +34,15 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
   services.reads.request = (wanted) => void asked.push(wanted)
   journal.session(sessionRow(1))
   const durable = new DurableState(journal, 1, 0)
-  const queue = new OutgoingQueue(Infinity, "drop_newest")
-  const parts = { services, durable, queue, session: { wake: () => {} }, inflight: new InflightWindow(1), keepsExchanges: true }
+  const queue = new OutgoingQueue(Infinity, "drop_newest", Infinity, services.memory)
+  const parts = {
+    services,
+    durable,
+    queue,
+    session: { wake: () => {} },
+    inflight: new InflightWindow(1),
+    keepsExchanges: true
+  }
   let backlog = null as Backlog | null
   const expected: Array<Message> = []
   /** These deliveries are in the store, but the session has them elsewhere. */
@@ -44,7 +51,15 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
 
   const recorded = (): RecordedDelivery => {
     const payload = Buffer.alloc(random(40))
-    const message = Message.make({ topic: "a", payload, qos: 1, retain: false, publisher: `${++number}`, properties: null, now: 1 })
+    const message = Message.make({
+      topic: "a",
+      payload,
+      qos: 1,
+      retain: false,
+      publisher: `${++number}`,
+      properties: null,
+      now: 1
+    })
     if (random(2) === 0) message.mark = { way, number }
     return { message, route, record: durable.deliver(message, route, false) as DurableDelivery }
   }
@@ -60,7 +75,9 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
     journal.unpark()
   }
   const read = () => {
-    for (const row of backlog?.take() ?? []) queue.push(messageOf(row.stored, topics), route, DurableDelivery.stored(row))
+    for (const row of backlog?.take() ?? []) {
+      queue.push(messageOf(row.stored, topics), route, DurableDelivery.stored(row))
+    }
     if (backlog?.rest) {
       for (const { message, record } of backlog.rest) queue.push(message, route, record)
       backlog.release()
@@ -72,7 +89,9 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
   const send = () => {
     const sent = queue.first(random(300))
     for (const _ of sent) journal.done(queue.shift()?.record as DurableDelivery)
-    expect(sent.map(({ message }) => message.publisher).join()).toBe(expected.splice(0, sent.length).map(({ publisher }) => publisher).join())
+    expect(sent.map(({ message }) => message.publisher).join()).toBe(
+      expected.splice(0, sent.length).map(({ publisher }) => publisher).join()
+    )
   }
   const steps = [
     commit,
@@ -88,7 +107,7 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
   for (let step = 0; step < 300; step++) {
     steps[random(steps.length)]?.()
     expect(backlog?.bytes ?? 0).toBe(expected.slice(queue.size).reduce((sum, one) => sum + storedSize(one), 0))
-    expect(services.memory.used).toBeLessThan(256 * 600)
+    expect(services.memory.used).toBeLessThan((queue.size + 256) * 560)
   }
   for (let round = 0; round < 200; round++) for (const step of [commit, read, send]) step()
   expect([expected.length, backlog]).toEqual([0, null])

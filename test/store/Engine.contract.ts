@@ -152,8 +152,8 @@ export const engineContract = (
           )
           const [stored] = yield* engine.readSessions(0, 10)
           assert.strictEqual(stored?.owed, 2)
-const rows = yield* engine.readDeliveries(1, 0, 10)
-assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBytes(row), 0))
+          const rows = yield* engine.readDeliveries(1, 0, 10)
+          assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBytes(row), 0))
           assert.strictEqual(stored?.lastSequence, 2 ** 40)
         })
     )
@@ -213,7 +213,8 @@ assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBy
             row: session(1, { clientId: "again" }),
             subscriptions: [],
             awaitingPubrel: [],
-            owed: 0, owedBytes: 0,
+            owed: 0,
+            owedBytes: 0,
             lastSequence: 0
           })
           assert.deepStrictEqual(second?.subscriptions, [subscription(2, "kept")])
@@ -260,7 +261,8 @@ assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBy
             row: session(1, { connected: false }),
             subscriptions: [subscription(1, "a", { qos: 2 })],
             awaitingPubrel: [{ packetIdentifier: 9, since: 2 }],
-            owed: 1, owedBytes: "second".length + "packet 1".length + "publisher".length,
+            owed: 1,
+            owedBytes: "second".length + "packet 1".length + "publisher".length,
             lastSequence: 1
           }])
           assert.deepStrictEqual(yield* engine.readDeliveries(1, 0, 10), [{
@@ -299,7 +301,8 @@ assert.strictEqual(stored?.owedBytes, rows.reduce((sum, row) => sum + deliveryBy
           row: session(1),
           subscriptions: [],
           awaitingPubrel: [],
-          owed: 0, owedBytes: 0,
+          owed: 0,
+          owedBytes: 0,
           lastSequence: 0
         })
       }))

@@ -52,10 +52,10 @@ export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
   queueBytes: 10 * 1024 ** 3,
   whenFull: "drop_oldest",
   maxAgeMillis: Infinity,
-maxElements: 10_000,
-maxResultBytes: 64 * 1024 * 1024,
-setAsideMessages: 10_000,
-setAsideBytes: 64 * 1024 * 1024
+  maxElements: 10_000,
+  maxResultBytes: 64 * 1024 * 1024,
+  setAsideMessages: 10_000,
+  setAsideBytes: 64 * 1024 * 1024
 }
 
 const anyText = text("a text", (value) => !value.includes("\0"))
@@ -75,8 +75,8 @@ export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
   queueBytes: ["queue_bytes", size(64 * 1024, 16 * 1024 ** 4)],
   whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
   maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })],
-maxElements: ["max_elements", integer(1, 100_000)],
-maxResultBytes: ["max_result_bytes", size(1024, 128 * 1024 * 1024)],
-setAsideMessages: ["set_aside_messages", integer(1, 100_000)],
-setAsideBytes: ["set_aside_bytes", size(1024, 1024 ** 3)]
+  maxElements: ["max_elements", integer(1, 100_000)],
+  maxResultBytes: ["max_result_bytes", size(1024, 128 * 1024 * 1024)],
+  setAsideMessages: ["set_aside_messages", integer(1, 100_000)],
+  setAsideBytes: ["set_aside_bytes", size(1024, 1024 ** 3)]
 }

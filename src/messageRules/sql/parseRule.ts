@@ -26,7 +26,11 @@ export const parseRule = (sql: string): ParsedRule | RuleFault => {
   }
   try {
     const statement = new Parser(sql).statement()
-    return { sources: statement.sources, run: (columns, json = new JsonMemo(), maxElements = messageRuleDefaults.maxElements) => run(statement, columns, json, maxElements) }
+    return {
+      sources: statement.sources,
+      run: (columns, json = new JsonMemo(), maxElements = messageRuleDefaults.maxElements) =>
+        run(statement, columns, json, maxElements)
+    }
   } catch (error) {
     if (error instanceof RuleSyntaxError) return faultAt(sql, error.at, error.message)
     throw error
@@ -51,7 +55,12 @@ const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap =>
   return result
 }
 
-const run = ({ each, selections, where }: Statement, columns: Columns, json: JsonMemo, maxElements: number): ReadonlyArray<ValueMap> => {
+const run = (
+  { each, selections, where }: Statement,
+  columns: Columns,
+  json: JsonMemo,
+  maxElements: number
+): ReadonlyArray<ValueMap> => {
   const scope = new Scope(columns, json)
   const selected = select(selections, scope)
   if (where !== undefined && where(scope) !== true) return []

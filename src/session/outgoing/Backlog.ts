@@ -113,8 +113,8 @@ export class Backlog {
     this.journal = journal
     this.reads = reads
     this.durable = durable
-this.unreadBytes = durable.storedBytes
-this.restored = { after: 0, before: durable.storedSequence + 1 }
+    this.unreadBytes = durable.storedBytes
+    this.restored = { after: 0, before: durable.storedSequence + 1 }
     this.last = this.youngest = durable.storedSequence
     this.unread = unread
     this.owner = owner
@@ -146,7 +146,9 @@ this.restored = { after: 0, before: durable.storedSequence + 1 }
     const queued = queue.removeWhere(({ record }) => record !== null && ++passed > kept)
     const firstQueued = queued[0]?.record?.sequence ?? (backlog === null ? Infinity : backlog.after + 1)
     // An exchange from another node may be younger than queued messages. It stays, because exchanges are read first.
-    const exchanges = keepsExchanges ? [] : inflight.inOrder().filter(({ record }) => record !== null && record.sequence < firstQueued)
+    const exchanges = keepsExchanges
+      ? []
+      : inflight.inOrder().filter(({ record }) => record !== null && record.sequence < firstQueued)
     const leaving = [...exchanges, ...queued]
     const sequences = Float64Array.from(leaving, ({ record }) => record?.sequence ?? 0).sort()
     const count = sequences.length + (backlog?.size ?? 0)
@@ -160,7 +162,9 @@ this.restored = { after: 0, before: durable.storedSequence + 1 }
       next.youngest = backlog.youngest
     }
     next.last = next.youngest
-    next.restored = backlog === null ? { after: 0, before: 0 } : { ...backlog.restored, after: Math.max(backlog.after, backlog.restored.after) }
+    next.restored = backlog === null
+      ? { after: 0, before: 0 }
+      : { ...backlog.restored, after: Math.max(backlog.after, backlog.restored.after) }
     next.unreadBytes = backlog?.bytes ?? 0
     for (const { message } of leaving) if (message !== null) next.unreadBytes += storedSize(message)
     next.excess = backlog?.excess ?? 0
@@ -230,7 +234,10 @@ this.restored = { after: 0, before: durable.storedSequence + 1 }
     const ended = older.length < rows.length || (this.short && this.askedWhole)
     const own = this.gaps.length === 0 ? older : this.outsideGaps(older)
     this.unread = ended ? 0 : Math.max(1, this.unread - own.length)
-    const read = own.reduce((sum, row) => sum + (isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length), 0)
+    const read = own.reduce(
+      (sum, row) => sum + (isIn(this.restored, row.sequence) ? deliveryBytes(row) : row.stored.packet.length),
+      0
+    )
     this.unreadBytes = ended ? 0 : Math.max(0, this.unreadBytes - read)
     return own
   }
