@@ -299,6 +299,11 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     }, (done) => whenAnswered(this.services.publish, source, done))
   }
 
+  /** Part of `Publisher`. The connection stays open, because the peer would send the same message on the next one. */
+  onDenied(): void {
+    this.parts.tally.count("denied")
+  }
+
   /** The peer may refuse a message for good. It is dropped, so that the others go on. */
   private onAcknowledgement(type: number, packed: number): void {
     const reasonCode = packed >>> 16

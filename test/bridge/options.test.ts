@@ -74,6 +74,7 @@ topics = [{ filter = "valve", max_age = "1s" }, { filter = "meter/#" }]`)
 [authorization]
 sources = ["built_in"]
 no_match = "allow"
+deny_action = "disconnect"
 [bridges.far]
 addresses = ["mqtt://127.0.0.1:${far.broker.port}"]
 user = "neighbour"

@@ -35,6 +35,8 @@ export interface Publisher {
   readonly asking: { readonly permissions: Permissions }
   /** Reads nothing until access rules and plugins have answered, then calls `onPublish` with the same frame. */
   awaitAnswers(source: Source): void
+  /** Takes the place of `authorization.deny_action`. */
+  onDenied?(): void
 }
 
 const aboveRate = refusedWith(ReasonCode.QuotaExceeded)
@@ -275,6 +277,7 @@ export class Incoming implements RateOwner, Source {
       by
     })
     log.history.record(this.clientId, { event: "publish_denied", topic: asked, by })
+    if (this.owner.onDenied !== undefined) return this.owner.onDenied()
     if (settings.authorization.denyAction === "ignore") return
     throw new ProtocolError(ReasonCode.NotAuthorized, "authorization.deny_action", "not authorized to publish this")
   }
