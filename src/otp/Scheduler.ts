@@ -89,7 +89,7 @@ export class Scheduler {
     const { clock = new SteadyClock() } = settings
     this.clock = clock instanceof SteadyClock ? clock : new SteadyClock()
     this.readClock = clock instanceof SteadyClock ? clock.now : clock
-    this.turnMillis = settings.turnMillis ?? 10
+    this.turnMillis = settings.turnMillis ?? 5
     this.taskMillis = settings.taskMillis ?? 2
     this.slowMillis = settings.slowMillis ?? 100
     this.onSlow = settings.onSlow

@@ -7,6 +7,7 @@
 import type { Socket, SocketHandler, UnixSocketOptions } from "bun"
 import { Effect } from "effect"
 import type { Socket as NodeSocket } from "node:net"
+import { closeInTurn } from "./closeInTurn.ts"
 import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
@@ -186,7 +187,7 @@ export const acceptOnBun = <S>(
       ...bunHandlers<S>(reasonOf),
       // Sockets of node:net stay open for writing when the peer has closed.
       end(ended) {
-        ended.data?.end()
+        closeInTurn(() => ended.data?.end())
       }
     }
   })
@@ -208,8 +209,13 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
       ...bunHandlers<S>(messageOf),
       open(socket) {
         socket.data = new Seen(socket, handlers)
+      },
+      end(socket) {
+        closeInTurn(() => socket.close())
       }
     },
+    // Otherwise Bun closes the socket itself, at once.
+    allowHalfOpen: true,
     data: undefined
   }
   if (path !== undefined) {
