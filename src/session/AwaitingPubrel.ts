@@ -12,8 +12,10 @@ const timedAtMost = 256
 export class AwaitingPubrel {
   readonly capacity: number
   private readonly durable: DurableState | null
-  /** Maps a packet identifier to the time when it came, ms. The first identifier makes the map. */
-  private since: Map<number, number> | undefined
+  // A packet identifier and the time when it came, in ms, have the same position. There is no order. For a few entries
+  // that change all the time, a search is faster than a Map.
+  private readonly identifiers: Array<number> = []
+  private readonly times: Array<number> = []
   private bits: Uint32Array | undefined
   private bitCount = 0
   /** The time when the last identifier of `bits` came, ms. */
@@ -33,17 +35,18 @@ export class AwaitingPubrel {
   }
 
   get size(): number {
-    return (this.since?.size ?? 0) + this.bitCount
+    return this.identifiers.length + this.bitCount
   }
 
   has(packetIdentifier: number): boolean {
-    return this.since?.has(packetIdentifier) === true || (this.bits !== undefined && this.hasBit(packetIdentifier))
+    return this.identifiers.includes(packetIdentifier) || (this.bits !== undefined && this.hasBit(packetIdentifier))
   }
 
   get isFull(): boolean {
     return this.size >= this.capacity
   }
 
+  /** The identifier must not be in the set. */
   add(packetIdentifier: number, now: number): void {
     this.keep(packetIdentifier, now)
     this.record(packetIdentifier, now)
@@ -52,6 +55,7 @@ export class AwaitingPubrel {
   /** Takes the identifiers that the store has from before a restart. */
   restore(exchanges: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>): void {
     for (const { packetIdentifier, since } of exchanges.toSorted((a, b) => a.since - b.since)) {
+      if (!this.removeTimed(packetIdentifier)) this.clearBit(packetIdentifier)
       this.keep(packetIdentifier, since)
     }
   }
@@ -63,13 +67,13 @@ export class AwaitingPubrel {
   }
 
   toArray(): ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }> {
-    const timed = [...this.since ?? []].map(([packetIdentifier, since]) => ({ packetIdentifier, since }))
+    const timed = this.identifiers.map((packetIdentifier, at) => ({ packetIdentifier, since: this.times[at] ?? 0 }))
     return [...timed, ...this.bitIdentifiers().map((packetIdentifier) => ({ packetIdentifier, since: this.bitsSince }))]
   }
 
   /** Returns false if no such exchange is open. */
   release(packetIdentifier: number): boolean {
-    if (this.since?.delete(packetIdentifier) !== true && !this.clearBit(packetIdentifier)) return false
+    if (!this.removeTimed(packetIdentifier) && !this.clearBit(packetIdentifier)) return false
     this.record(packetIdentifier, 0)
     return true
   }
@@ -80,10 +84,7 @@ export class AwaitingPubrel {
    */
   expire(before: number): number {
     const expired = this.bitsSince < before ? this.bitIdentifiers() : []
-    for (const [packetIdentifier, at] of this.since ?? []) {
-      if (at >= before) break
-      expired.push(packetIdentifier)
-    }
+    expired.push(...this.identifiers.filter((_, at) => (this.times[at] ?? 0) < before))
     for (const packetIdentifier of expired) this.release(packetIdentifier)
     return expired.length
   }
@@ -93,9 +94,9 @@ export class AwaitingPubrel {
   }
 
   private keep(packetIdentifier: number, since: number): void {
-    this.since ??= new Map()
-    if (this.since.size < timedAtMost) {
-      this.since.set(packetIdentifier, since)
+    if (this.identifiers.length < timedAtMost) {
+      this.identifiers.push(packetIdentifier)
+      this.times.push(since)
       return
     }
     this.bits ??= new Uint32Array(65_536 / 32)
@@ -103,6 +104,18 @@ export class AwaitingPubrel {
     this.bits[word] = (this.bits[word] ?? 0) | (1 << (packetIdentifier & 31))
     this.bitCount++
     this.bitsSince = Math.max(this.bitsSince, since)
+  }
+
+  /** The last entry moves to the free position. */
+  private removeTimed(packetIdentifier: number): boolean {
+    const { identifiers, times } = this
+    const at = identifiers.indexOf(packetIdentifier)
+    if (at < 0) return false
+    identifiers[at] = identifiers[identifiers.length - 1] ?? 0
+    times[at] = times[times.length - 1] ?? 0
+    identifiers.pop()
+    times.pop()
+    return true
   }
 
   private hasBit(packetIdentifier: number): boolean {
