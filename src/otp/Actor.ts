@@ -1,6 +1,7 @@
 /**
  * Base class of everything that owns state. An actor lives in an ordinary supervised fiber, which sleeps until the
- * actor ends. A life is the time from a start to the next crash or stop. The Scheduler runs the actor's batches as
+ * actor ends. A supervisor starts that fiber only when it is needed (`watch`).
+ * A life is the time from a start to the next crash or stop. The Scheduler runs the actor's batches as
  * plain code (docs/adr/0001). Other code leaves input for an actor and calls `wake`.
  * Invariant: `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
  * crashes, as a defect of its fiber.
@@ -9,6 +10,11 @@ import { Effect } from "effect"
 import type { Scheduler, Task } from "./Scheduler.ts"
 
 type Resume = (effect: Effect.Effect<void>) => void
+
+/** Stands in for the fiber of an actor. `exit` is `Effect.void` after `stop`, and has the defect after a crash. */
+export interface Watcher {
+  lifeEnded(exit: Effect.Effect<void>): void
+}
 
 const idle = 0
 const patient = 1
@@ -22,6 +28,7 @@ export abstract class Actor implements Task {
   private over = false
   private wasStopped = false
   private resume: Resume | undefined
+  private watcher: Watcher | undefined
   /** The result of a life that ended while no fiber waited for it. The next run of `life` reports it. */
   private unreported: Effect.Effect<void> | undefined
 
@@ -105,21 +112,24 @@ export abstract class Actor implements Task {
   get life(): Effect.Effect<void> {
     return Effect.callback<void>((resume) => {
       this.park(resume)
-      return Effect.sync(() => this.interrupted())
+      return Effect.sync(() => this.end(undefined))
     })
   }
 
-  /**
-   * `life` for a supervisor, which calls `interrupted` itself when the fiber ends. This saves 300 bytes for each
-   * sleeping actor.
-   */
-  get bareLife(): Effect.Effect<void> {
-    return Effect.callback<void>((resume) => this.park(resume))
+  /** Reports the end of the present life without a fiber. Returns false if the actor has ended or has a fiber. */
+  watch(watcher: Watcher): boolean {
+    if (this.over || this.isAwaited) return false
+    this.watcher = watcher
+    return true
   }
 
-  /** Must be called when the fiber of a life was interrupted. */
-  interrupted(): void {
-    this.end(undefined)
+  /** After this, a fiber may run `life`. */
+  unwatch(): void {
+    this.watcher = undefined
+  }
+
+  private get isAwaited(): boolean {
+    return this.resume !== undefined || this.watcher !== undefined
   }
 
   private park(resume: Resume): void {
@@ -128,7 +138,7 @@ export abstract class Actor implements Task {
       this.unreported = undefined
       return resume(unreported)
     }
-    if (this.resume !== undefined) return resume(Effect.die(new Error(`${this.name} is alive already`)))
+    if (this.isAwaited) return resume(Effect.die(new Error(`${this.name} is alive already`)))
     if (this.over) {
       this.over = false
       this.wasStopped = false
@@ -154,15 +164,16 @@ export abstract class Actor implements Task {
   private end(exit: Effect.Effect<void> | undefined): void {
     if (this.over) return
     this.over = true
-    const resume = this.resume
-    this.resume = undefined
+    const { resume, watcher } = this
+    this.resume = this.watcher = undefined
     try {
       this.closed()
     } catch (defect) {
       if (exit !== undefined) exit = Effect.die(defect)
     }
     if (exit === undefined) return
-    if (resume === undefined) this.unreported = exit
-    else resume(exit)
+    if (watcher !== undefined) watcher.lifeEnded(exit)
+    else if (resume !== undefined) resume(exit)
+    else this.unreported = exit
   }
 }

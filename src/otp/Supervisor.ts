@@ -7,7 +7,7 @@
  */
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
 import type { Scope } from "effect"
-import { Actor } from "./Actor.ts"
+import { Actor, type Watcher } from "./Actor.ts"
 import type { ChildId, ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
 import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
 
@@ -56,15 +56,27 @@ interface Recovery {
   delay: Fiber.Fiber<unknown> | undefined
 }
 
+type OnWatchedEnd = (child: Child, exit: Effect.Effect<void>) => void
+
 /** There can be many of these: keep the class small. */
-class Child {
+class Child implements Watcher {
   readonly spec: ChildSpec
   status: TreeNode["status"] = "ended"
   fiber: Fiber.Fiber<unknown, unknown> | undefined = undefined
+  /** Set while the child is an actor that lives without a fiber. */
+  onWatchedEnd: OnWatchedEnd | undefined = undefined
   recovery: Recovery | undefined = undefined
 
   constructor(spec: ChildSpec) {
     this.spec = spec
+  }
+
+  get isAlive(): boolean {
+    return this.fiber !== undefined || this.onWatchedEnd !== undefined
+  }
+
+  lifeEnded(exit: Effect.Effect<void>): void {
+    this.onWatchedEnd?.(this, exit)
   }
 }
 
@@ -207,7 +219,7 @@ export class Supervisor {
     this.limit.reset()
     for (const child of [...this.byId.values()]) {
       if (child.recovery !== undefined) child.recovery.failures = 0
-      if (this.phase === "up" && child.fiber === undefined) this.begin(child)
+      if (this.phase === "up" && !child.isAlive) this.begin(child)
     }
   }
 
@@ -215,7 +227,20 @@ export class Supervisor {
     const { start } = child.spec
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
-    const fiber = this.fork(start instanceof Actor ? start.bareLife : Effect.scoped(start))
+    if (!(start instanceof Actor)) this.startFiber(child, Effect.scoped(start))
+    // Most actors never crash and are never interrupted. A fiber would only sleep for them, and take 600 bytes.
+    else if (start.watch(child)) child.onWatchedEnd = this.onWatchedEnd
+    else this.startFiber(child, start.life)
+  }
+
+  private readonly onWatchedEnd: OnWatchedEnd = (child, exit) => {
+    child.onWatchedEnd = undefined
+    if (exit === Effect.void) this.ended(child, Exit.void)
+    else this.startFiber(child, exit)
+  }
+
+  private startFiber(child: Child, life: Effect.Effect<unknown, unknown>): void {
+    const fiber = this.fork(life)
     child.fiber = fiber
     fiber.addObserver((exit) => {
       if (child.fiber === fiber) this.ended(child, exit)
@@ -224,11 +249,7 @@ export class Supervisor {
 
   private ended(child: Child, exit: Exit.Exit<unknown, unknown>): void {
     child.fiber = undefined
-    let cause: Cause.Cause<unknown> | undefined
-    if (Exit.isFailure(exit)) {
-      if (!Cause.hasInterruptsOnly(exit.cause)) cause = exit.cause
-      else if (child.spec.start instanceof Actor) child.spec.start.interrupted()
-    }
+    const cause = Exit.isFailure(exit) && !Cause.hasInterruptsOnly(exit.cause) ? exit.cause : undefined
     if (child.status === "stopping") {
       child.status = "ended"
       if (cause !== undefined) this.report(child, cause, "ended", 0)
@@ -284,7 +305,7 @@ export class Supervisor {
     // All children are marked at once: a child that fails because another one is gone must not count as crashed.
     for (const child of affected) {
       this.crashedMeanwhile.delete(child)
-      if (child.fiber !== undefined) child.status = "stopping"
+      if (child.isAlive) child.status = "stopping"
     }
     const program = Effect.gen({ self: this }, function* () {
       yield* this.endInOrder(affected.toReversed())
@@ -297,7 +318,7 @@ export class Supervisor {
         // A child may have been terminated in the meantime. If another child crashed, its own group restart starts the
         // rest.
         if (this.crashedMeanwhile.size > 0 || this.phase !== "up") break
-        if (this.byId.get(child.spec.id) === child && child.fiber === undefined) this.begin(child)
+        if (this.byId.get(child.spec.id) === child && !child.isAlive) this.begin(child)
       }
     })
     const fiber = this.fork(program)
@@ -346,7 +367,7 @@ export class Supervisor {
         const lastFirst = [...this.byId.values()].reverse()
         for (const child of lastFirst) {
           child.recovery?.delay?.interruptUnsafe()
-          child.status = child.fiber === undefined ? "ended" : "stopping"
+          child.status = child.isAlive ? "stopping" : "ended"
         }
         const program = Effect.andThen(
           this.options.shutdown === "together" ? this.endTogether(lastFirst) : this.endInOrder(lastFirst),
@@ -392,6 +413,12 @@ export class Supervisor {
     if (delay !== undefined) {
       delay.interruptUnsafe()
       if (child.recovery !== undefined) child.recovery.delay = undefined
+    }
+    const { start } = child.spec
+    if (child.onWatchedEnd !== undefined && start instanceof Actor) {
+      child.onWatchedEnd = undefined
+      start.unwatch()
+      this.startFiber(child, start.life)
     }
     if (child.fiber === undefined) {
       child.status = "ended"
