@@ -5,6 +5,7 @@ import { Effect, Exit, Fiber } from "effect"
 import { connect, createServer, type Server, type Socket } from "node:net"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
+import { burstWrites } from "../../src/cluster/links/WritePacer.ts"
 import { LinkedNode, type LinkedOptions, until } from "./LinkedNode.ts"
 
 const nodes: Array<LinkedNode> = []
@@ -44,6 +45,25 @@ describe("Links", () => {
     assert.deepStrictEqual(b.seen, Array.from({ length: 100 }, (_, index) => `a: ${index}`))
     assert.deepStrictEqual(a.seen, ["b: back"])
     assert.strictEqual(a.counters.cluster_queue_full_total, 0)
+  })
+
+  it("under load a route waits for more, and a message takes it along in order", async () => {
+    const [a, b] = await pair()
+    const { queue } = a.links.links.get("b")
+    let sent = 0
+    // The clock of the scheduler stands still within one call stack. `run` is the end of a turn.
+    const send = (kind) => {
+      a.links.send("b", kind, text(`${sent++}`))
+      a.links.run()
+      return queue.bytes
+    }
+    while (sent < burstWrites) assert.strictEqual(send(FrameKind.RoutesDelta), 0)
+    for (let more = 0; more < 10_000 && queue.bytes === 0; more++) send(FrameKind.RoutesDelta)
+    assert.isAbove(queue.bytes, 0)
+    assert.strictEqual(send(FrameKind.Messages), 0)
+    assert.isAbove(send(FrameKind.RoutesDelta), 0)
+    await until(() => b.seen.length === sent)
+    assert.deepStrictEqual(b.seen, Array.from({ length: sent }, (_, index) => `a: ${index}`))
   })
 
   it("a slow reader gets 100 MB in order with a bounded queue, and the sender learns when there is space", async () => {

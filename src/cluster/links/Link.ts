@@ -30,6 +30,7 @@ import {
 } from "./handshake.ts"
 import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
 import { needsCredit, SendQueue } from "./SendQueue.ts"
+import { mayWait } from "./WritePacer.ts"
 
 /** Limit of received bytes that wait to be handled. Above it the socket is not read. */
 const inboxBytes = 4 * 1024 * 1024
@@ -59,6 +60,8 @@ export interface LinkOwner {
   woken(link: Link): void
   /** Called when the link has bytes to write. */
   unflushed(link: Link): void
+  /** Like `unflushed`, for bytes that may wait some milliseconds under load. */
+  paced(link: Link): void
   /** Called after the other node has proved its identity. Returns the reason to reject it, or undefined. */
   judge(link: Link, theirs: Identity): Refusal | undefined
   /** Called before the parts get `linkUp`. */
@@ -135,7 +138,8 @@ export class Link {
   /** Returns false if the queue is full or the link is not up. */
   send(kind: number, body: Uint8Array): boolean {
     if (this.phase !== "up" || !this.queue.push(kind, body)) return false
-    this.owner.unflushed(this)
+    if (mayWait(kind)) this.owner.paced(this)
+    else this.owner.unflushed(this)
     return true
   }
 

@@ -17,6 +17,7 @@ import { lastBytesMillis, Link, type LinkOwner } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
 import { Newcomers } from "./Newcomers.ts"
 import { RepeatedLines } from "./RepeatedLines.ts"
+import { WritePacer } from "./WritePacer.ts"
 
 /** Number of heartbeat intervals without any input after which a link is closed. */
 const silentHeartbeats = 5
@@ -86,6 +87,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   private toWork: Array<Link> = []
   private toFlush: Array<Link> = []
   private flushing = false
+  private readonly pacer = new WritePacer<Link>((link) => this.unflushed(link))
   private isWithdrawn = false
   private readonly repeated: RepeatedLines
 
@@ -285,6 +287,10 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     link.isWoken = true
     this.toWork.push(link)
     this.options.wake()
+  }
+
+  paced(link: Link): void {
+    if (!link.isUnflushed) this.pacer.request(link, this.byName.size, this.options.scheduler.now)
   }
 
   unflushed(link: Link): void {
