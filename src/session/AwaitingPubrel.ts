@@ -68,6 +68,7 @@ export class AwaitingPubrel {
 
   toArray(): ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }> {
     const timed = this.identifiers.map((packetIdentifier, at) => ({ packetIdentifier, since: this.times[at] ?? 0 }))
+    timed.sort((a, b) => a.since - b.since)
     return [...timed, ...this.bitIdentifiers().map((packetIdentifier) => ({ packetIdentifier, since: this.bitsSince }))]
   }
 

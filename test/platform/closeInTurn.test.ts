@@ -1,0 +1,14 @@
+import { assert, it } from "@effect/vitest"
+import { setImmediate as nextTurn } from "node:timers/promises"
+import { closeInTurn, closesPerTurn } from "../../src/platform/closeInTurn.ts"
+
+it("many sockets are closed in their order, a limited number in each turn", async () => {
+  const all = Array.from({ length: 1_000 }, (_, n) => n)
+  const closed = []
+  for (const n of all) closeInTurn(() => closed.push(n))
+  for (let turns = 1; closed.length < all.length; turns++) {
+    assert.isAtMost(closed.length, turns * closesPerTurn)
+    await nextTurn()
+  }
+  assert.deepStrictEqual(closed, all)
+})
