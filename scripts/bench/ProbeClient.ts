@@ -21,9 +21,10 @@ export class ProbeClient {
   static async connect(
     port: number,
     clientId: string,
-    expiry: number
+    expiry: number,
+    localAddress?: string
   ): Promise<{ client: ProbeClient; millis: number; present: boolean }> {
-    const socket = net.connect({ host: "127.0.0.1", port, noDelay: true })
+    const socket = net.connect({ host: "127.0.0.1", port, localAddress, noDelay: true })
     await new Promise((resolve) => socket.once("connect", resolve))
     const client = new ProbeClient(socket)
     const began = performance.now()

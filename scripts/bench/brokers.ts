@@ -190,6 +190,13 @@ const mosquitto = (): Broker => {
 export const emqttdCommand = (runtimeOptions: ReadonlyArray<string> = []): ReadonlyArray<string> =>
   process.env["EMQTTD"]?.split(" ") ?? [process.execPath, ...runtimeOptions, path.join(projectRoot, "src/main.ts")]
 
+/** The executable of `make build`, unless EMQTTD names another command. */
+export const builtExecutable = (): ReadonlyArray<string> =>
+  process.env["EMQTTD"]?.split(" ") ?? [path.join(projectRoot, "dist/emqttd")]
+
+export const residentBytes = (pid: number | string): number =>
+  Number(/VmRSS:\s*(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024
+
 /** Set STORE_URL=postgres://… to measure the broker with PostgreSQL. */
 const storeLines = (keeping: Keeping): ReadonlyArray<string> => {
   const url = process.env["STORE_URL"]

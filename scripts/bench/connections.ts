@@ -1,6 +1,7 @@
 // `make bench-connections`: 500,000 clients with a subscription each on one machine, and then a message to each of them.
 // Workers and load generators have at most 19,000 connections each, so a limit of 20,000 open files is enough. It needs
-// about 12 GiB. Environment: CLIENTS=500000, WORKERS. Only a run without them writes docs/benchmarks.md.
+// about 12 GiB. Environment: CLIENTS=500000, RATE=1500, WORKERS.
+// Only a run without them writes docs/benchmarks.md.
 import { execFile, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -8,7 +9,7 @@ import * as path from "node:path"
 import { text } from "node:stream/consumers"
 import { setTimeout as pause } from "node:timers/promises"
 import { promisify } from "node:util"
-import { freePort, projectRoot, scratchFolder, startEmqttd } from "./brokers.ts"
+import { freePort, projectRoot, residentBytes, scratchFolder, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, program, type Result } from "./loadGenerator.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { median } from "./report.ts"
@@ -20,6 +21,8 @@ const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
 const executable = process.env["EMQTTD"] ?? path.join(projectRoot, "dist/emqttd")
 /** Limit of clients, in all generators together, that wait for their CONNACK at the same time. */
 const atOnce = 2_000
+/** New clients in a second. With 0 they come as fast as the broker takes them, and the machine has no time to spare. */
+const rate = Number(process.env["RATE"] ?? 1_500)
 
 /** The resident memory and the CPU time of all workers. */
 const usageOf = (parent: number) => {
@@ -29,7 +32,7 @@ const usageOf = (parent: number) => {
       const fields = fs.readFileSync(`/proc/${pid}/stat`, "utf8").replace(/^.*\) /, "").split(" ").map(Number)
       if (fields[1] !== parent) continue
       sum.seconds += ((fields[11] ?? 0) + (fields[12] ?? 0)) / 100
-      sum.bytes += Number(/VmRSS:\s*(\d+)/.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) * 1024
+      sum.bytes += residentBytes(pid)
     } catch {
       // This process has just ended.
     }
@@ -48,6 +51,7 @@ const startGenerator = (index: number, port: number) => {
     window: 100,
     keepalive: 3_600,
     "at-once": Math.ceil(atOnce / generators),
+    rate: rate / generators,
     "max-secs": 1_800
   }
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)])
@@ -111,7 +115,9 @@ try {
       os.cpus()[0]?.model
     }, ${os.cpus().length} cores shared by ${workers} workers and ${generators} load generators; \`make bench-connections\`.`,
     "",
-    `| ${clients.toLocaleString("en")} clients with a subscription each | |`,
+    `| ${clients.toLocaleString("en")} clients with a subscription each${
+      rate > 0 ? `, ${rate.toLocaleString("en")} new ones a second` : ""
+    } | |`,
     "| --- | ---: |",
     `| time until all have subscribed | ${(await served).toFixed(0)} s |`,
     `| refused attempts; lost connections | ${total("retries")}; ${total("conn_lost")} |`,
@@ -126,7 +132,7 @@ try {
     })
   ].join("\n")
   console.log(table)
-  if (["CLIENTS", "WORKERS", "EMQTTD"].every((name) => process.env[name] === undefined)) {
+  if (["CLIENTS", "RATE", "WORKERS", "EMQTTD"].every((name) => process.env[name] === undefined)) {
     writeSection("benchmarks.md", "bench-connections", table)
   }
 } finally {

@@ -1,0 +1,73 @@
+// `make bench-soak`: one hour of changing clients, topics, retained messages and sizes, without a limit on any rate. It
+// compares the broker's memory after 10 minutes and at the end. The exit code is 1 if they differ by 5 % or more, or if
+// a message was lost. Environment: MINUTES=60, EMQTTD. Only a run without them writes docs/benchmarks.md.
+import * as os from "node:os"
+import { builtExecutable, residentBytes, startEmqttd } from "./brokers.ts"
+import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
+import { median } from "./report.ts"
+import { faultKeys } from "./scenarios.ts"
+import { writeSection } from "./writtenSection.ts"
+
+const minutes = Number(process.env["MINUTES"] ?? 60)
+/** Memory rises and falls with each garbage collection, so a figure is the median of this many minutes. */
+const windowMinutes = 3
+
+/** A round takes about three seconds. If the script is suspended, that time does not count as load. */
+const longestRoundMillis = 10_000
+
+const layouts = ["pair", "fanout", "fanin", "shared", "wild"]
+const sizes = [16, 200, 2_000, 10_000]
+
+/** These loads run at the same time. Each has new client ids and topics, and removes what it has stored. */
+const loadsOf = (round: number): ReadonlyArray<ReadonlyArray<string>> =>
+  [
+    `pubsub --layout ${layouts[round % layouts.length]} --pubs 10 --subs 10 --qos ${round % 3} --outstanding 4 ` +
+    `--size ${sizes[round % sizes.length]} --secs 3 --warmup 0 --drain 30`,
+    "churn --conns 10 --secs 3",
+    round % 2 === 0
+      ? `retain --count 2000 --qos 1 --window 500 --size ${16 + round % 7 * 100} --clear`
+      : `offline --conns 100 --count 20 --qos 1 --window 500 --size ${16 + round % 7 * 100}`
+  ].map((load, index) => `${load} --prefix soak${round}-${index} --network ${1 + round % 200}`.split(" "))
+
+buildLoadGenerator()
+const broker = await startEmqttd({ command: builtExecutable() })
+const samples: Array<{ readonly minute: number; readonly bytes: number }> = []
+const total = { messages: 0, clients: 0, faults: 0 }
+const memoryAt = (end: number): number =>
+  median(samples.filter(({ minute }) => minute > end - windowMinutes && minute <= end).map(({ bytes }) => bytes)) ?? NaN
+const megabytes = (minute: number): string => `${(memoryAt(minute) / 1e6).toFixed(0)} MB`
+
+try {
+  for (let round = 1, minute = 0; minute < minutes; round++) {
+    const began = performance.now()
+    for (const result of await Promise.all(loadsOf(round).map((load) => runLoadGenerator(load, broker)))) {
+      total.messages += Number(result["received"] ?? result["replayed"] ?? result["messages"] ?? 0)
+      total.clients += Number(result["cycles"] ?? 0)
+      const faults = faultKeys.reduce((sum, key) => sum + Number(result[key] ?? 0), 0)
+      if (faults > 0) console.log(JSON.stringify(result))
+      total.faults += faults
+    }
+    minute += Math.min(longestRoundMillis, performance.now() - began) / 60_000
+    samples.push({ minute, bytes: residentBytes(broker.pid) })
+    if (round % 20 === 0) console.log(`minute ${minute.toFixed(0)}: ${megabytes(minute)}, ${JSON.stringify(total)}`)
+  }
+} finally {
+  await broker.stop()
+}
+
+const growth = memoryAt(minutes) / memoryAt(Math.min(10, minutes)) - 1
+const marks = Array.from({ length: Math.floor(minutes / 10) }, (_, index) => 10 * (index + 1))
+const section = [
+  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench-soak\`. ` +
+  `${total.messages.toLocaleString("en")} messages, ${total.clients.toLocaleString("en")} clients, ` +
+  `${total.faults} faults.`,
+  "",
+  `| minute | ${marks.join(" | ")} | change |`,
+  `| --- |${" ---: |".repeat(marks.length + 1)}`,
+  `| resident memory | ${marks.map(megabytes).join(" | ")} | ${(100 * growth).toFixed(1)} % |`
+].join("\n")
+console.log(section)
+if (["MINUTES", "EMQTTD"].every((name) => process.env[name] === undefined)) {
+  writeSection("benchmarks.md", "bench-soak", section)
+}
+process.exitCode = Math.abs(growth) < 0.05 && total.faults === 0 ? 0 : 1
