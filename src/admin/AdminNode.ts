@@ -28,7 +28,7 @@ import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "./faults.ts"
 import type { OtherNodes } from "./OtherNodes.ts"
 import type { InSlices } from "./pageAnswer.ts"
-import type { Page } from "./pages.ts"
+import type { Page, PageRequest } from "./pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
 import type { CallerFacts, CallerRole } from "./Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
@@ -85,7 +85,7 @@ export interface AdminRules {
 
 /** The keys of the HTTP API. A change completes when it is on disk. */
 export interface AdminKeys {
-  readonly list: () => ReadonlyArray<ListedKey>
+  readonly list: (query: PageRequest) => Effect.Effect<Page<ListedKey>, Invalid>
   readonly add: (key: NewKey) => Effect.Effect<AddedKey, Refused>
   /** Returns false if the store has no such key. */
   readonly remove: (name: string) => Effect.Effect<boolean, Refused>

@@ -2,14 +2,21 @@
 // only the program knows where the settings come from, and it owns the logger.
 import type { SettingsWithOrigin } from "../config/listSettings.ts"
 import type { LogLevel } from "../config/Settings.ts"
+import { LogTail } from "./LogTail.ts"
 
 export interface HostProgram {
+  readonly logTail: LogTail
   /** The settings of the last reload, then those of the start. */
-  readonly loaded: () => ReadonlyArray<SettingsWithOrigin>
+  readonly loaded: () => ReadonlyArray<SettingsWithOrigin & { readonly file: string | undefined }>
   readonly changeLogLevel: (level: LogLevel) => void
   /** True once all workers of this node have started. */
   readonly hasAllWorkers: () => boolean
 }
 
 /** The default for brokers that a test or another program starts from settings alone. */
-export const noProgram: HostProgram = { loaded: () => [], changeLogLevel: () => {}, hasAllWorkers: () => false }
+export const noProgram: HostProgram = {
+  logTail: new LogTail(),
+  loaded: () => [],
+  changeLogLevel: () => {},
+  hasAllWorkers: () => false
+}

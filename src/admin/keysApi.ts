@@ -4,7 +4,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { keyRoles } from "../access/keys/ApiKey.ts"
 import { about } from "./about.ts"
-import { NotFound, Refused } from "./faults.ts"
+import { Invalid, NotFound, Refused } from "./faults.ts"
+import { pageFields, pageQuery, paging } from "./pages.ts"
 
 export const ListedKey = Schema.Struct({
   name: Schema.String,
@@ -17,6 +18,7 @@ export const ListedKey = Schema.Struct({
   /** "store", or "file" for a key of http.keys_file. */
   from: Schema.Literals(["store", "file"])
 })
+export const KeysPage = Schema.Struct({ ...pageFields, keys: Schema.Array(ListedKey) })
 export const NewKey = Schema.Struct({
   name: Schema.String,
   role: Schema.optional(Schema.Literals(keyRoles)),
@@ -32,12 +34,13 @@ export const AddedKey = Schema.Struct({
 })
 
 export type ListedKey = typeof ListedKey.Type
+export type KeysPage = typeof KeysPage.Type
 export type NewKey = typeof NewKey.Type
 export type AddedKey = typeof AddedKey.Type
 
 export class KeysApi extends HttpApiGroup.make("keys").add(
-  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListedKey) }).annotateMerge(
-    about("List the API keys", "No answer contains a secret.")
+  HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }).annotateMerge(
+    about("List the API keys", `No answer contains a secret. ${paging}`)
   ),
   HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }).annotateMerge(
     about(

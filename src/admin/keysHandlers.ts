@@ -3,11 +3,12 @@ import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api, NotFound } from "./Api.ts"
+import { pageAnswer } from "./pageAnswer.ts"
 
 export const keysHandlers = (node: AdminNode) =>
   HttpApiBuilder.group(Api, "keys", (handlers) =>
     Effect.succeed(handlers.handleAll({
-      list: () => Effect.sync(node.keys.list),
+      list: ({ query }) => Effect.flatMap(node.keys.list(query), (page) => pageAnswer(node.inSlices, "keys", page)),
       add: ({ payload }) => node.keys.add(payload),
       remove: ({ params: { name } }) =>
         Effect.filterOrFail(

@@ -58,7 +58,10 @@ export type Diagnostics = typeof Diagnostics.Type
 
 export class SupportApi extends HttpApiGroup.make("support").add(
   HttpApiEndpoint.get("log", "/log", { success: LogLines }).annotateMerge(
-    about("Show the end of the log", "Answers with the last 200 warnings and errors, the oldest first.")
+    about(
+      "Show the end of the log",
+      "Answers with the last 200 warnings and errors and the last 200 info lines, the oldest first."
+    )
   ),
   HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }).annotateMerge(
     about("Show the log level", "The least important level that the node writes into its log.")

@@ -42,7 +42,10 @@ export type ReceiversQuery = typeof ReceiversQuery.Type
 
 export class TopicsApi extends HttpApiGroup.make("topics").add(
   HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }).annotateMerge(
-    about("List the topic filters", `Answers with the number of subscribers of each filter. ${paging}`)
+    about(
+      "List the topic filters and their routes",
+      `Answers with the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`
+    )
   ),
   HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid })
     .annotateMerge(

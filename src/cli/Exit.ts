@@ -1,6 +1,6 @@
 // Ends a command that failed: prints lines on stderr and sets the exit code. All subcommands use it.
 // The codes from 64 on are those of sysexits.h. Scripts and service managers rely on them.
-import { Data, Effect, Runtime } from "effect"
+import { Context, Data, Effect, Runtime } from "effect"
 
 export const ExitCode = {
   /** A part of the broker crashed too often. */
@@ -27,8 +27,25 @@ export class ExitWith extends Data.TaggedError("ExitWith")<{ readonly code: numb
   override readonly [Runtime.errorReported] = false
 }
 
-export const exitWith = (code: number, lines: ReadonlyArray<string>): Effect.Effect<never, ExitWith> =>
-  Effect.suspend(() => {
-    for (const line of lines) console.error(line)
-    return Effect.fail(new ExitWith({ code }))
+/** True if errors are printed as one line of JSON, in the form that the HTTP API uses. */
+export const JsonErrors = Context.Reference<boolean>("emqttd/cli/JsonErrors", { defaultValue: () => false })
+
+const tags = new Map<number, string>([
+  [ExitCode.Refused, "Refused"],
+  [ExitCode.Usage, "Invalid"],
+  [ExitCode.Unavailable, "Unavailable"]
+])
+
+/** `tag` names the kind of the error in JSON. */
+export const exitWith = (
+  code: number,
+  lines: ReadonlyArray<string>,
+  tag = tags.get(code) ?? "Failed"
+): Effect.Effect<never, ExitWith> =>
+  Effect.gen(function* () {
+    if (lines.length > 0 && (yield* JsonErrors)) {
+      const message = lines.map((line) => line.replace(/^emqttd: /, "")).join("\n")
+      console.error(JSON.stringify({ _tag: tag, message }))
+    } else for (const line of lines) console.error(line)
+    return yield* new ExitWith({ code })
   })

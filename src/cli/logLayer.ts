@@ -3,6 +3,7 @@
 // Invariant: an event takes one line, with its time, level, message and fields. Only a crash takes more lines, and only
 // in the text for terminals.
 import { Cause, Layer, Logger, LogLevel, Predicate, References } from "effect"
+import { LogTail } from "../admin/LogTail.ts"
 import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"
@@ -48,6 +49,8 @@ const formatter = (format: LogFormat): (record: LogRecord) => string => {
  */
 let lowest: LogLevel.LogLevel = "Info"
 
+export const logTail = new LogTail()
+
 export const changeLogLevel = (level: LevelSetting): void => {
   lowest = levels[level]
 }
@@ -57,7 +60,10 @@ export const logLayer = ({ format, level }: LogSettings): Layer.Layer<never> => 
   const write = formatter(format)
   changeLogLevel(level)
   const logger = Logger.make<unknown, void>((options) => {
-    if (LogLevel.isGreaterThanOrEqualTo(options.logLevel, lowest)) console.error(write(recordOf(options)))
+    if (!LogLevel.isGreaterThanOrEqualTo(options.logLevel, lowest)) return
+    const record = recordOf(options)
+    logTail.add(record)
+    console.error(write(record))
   })
   return Layer.mergeAll(Logger.layer([logger]), Layer.succeed(References.MinimumLogLevel, "All"))
 }

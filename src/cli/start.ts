@@ -16,7 +16,7 @@ import { onSignals } from "../platform/Signals.ts"
 import type { Engine } from "../store/Engine.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
-import { changeLogLevel, logLayer } from "./logLayer.ts"
+import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { reloadSettings } from "./reloadSettings.ts"
 import { type Systemd, systemd } from "./systemd.ts"
 import { warnOfUnreadData } from "./workers/warnOfUnreadData.ts"
@@ -126,7 +126,12 @@ export const start = <R>(
     const manager = yield* systemd(isWorker ? withoutManager : serviceEnvironment())
     let read = loaded
     let inForce = loaded
-    broker.program = { changeLogLevel, hasAllWorkers, loaded: () => inForce === loaded ? [loaded] : [inForce, loaded] }
+    broker.program = {
+      changeLogLevel,
+      hasAllWorkers,
+      logTail,
+      loaded: () => inForce === loaded ? [loaded] : [inForce, loaded]
+    }
     const apply = (next: Settings) =>
       Effect.suspend(() => {
         changeLogLevel(next.log.level)
@@ -146,7 +151,8 @@ export const start = <R>(
       milliseconds: Math.round(performance.now())
     })
     if (isWorker) tellParent()
-    else if (process.stderr.isTTY) yield* showLoginLink(broker)
+    // Only the first worker listens for HTTP.
+    if (process.stderr.isTTY && settings.node.worker <= 1) yield* showLoginLink(broker)
     return yield* broker.run.pipe(
       Effect.catchCause((cause) =>
         Effect.andThen(Effect.logFatal("the broker cannot continue and stops", cause), exitWith(ExitCode.Crash, []))

@@ -266,7 +266,15 @@ export const texts = {
     superuser: "superuser",
     allowAll: "Superuser: access rules do not apply",
     kick: "Disconnect the clients of this user",
-    notAsked: `The broker does not check these users yet. Add "users" to this setting and reload:`,
+    notAsked: "The broker does not check these users yet.",
+    enable: {
+      verb: "Reload settings",
+      title: "Let these users log in",
+      effect: "Users can then connect from other machines too. Clients with an unknown user name are refused."
+    },
+    createFile: "First create the file emqttd.toml in the folder where the broker was started, with these lines:",
+    editFile: (file: string) => `First set this in ${file}:`,
+    stillNotAsked: `authentication.links has no "users" yet. A flag or an environment variable may override the file.`,
     add: { verb: "Add user", title: "Add a user" },
     password: { verb: "Set password", title: "Set the password of this user" },
     remove: { verb: "Delete", title: "Delete this user?" }
@@ -274,7 +282,7 @@ export const texts = {
   accessRules: {
     title: "Access rules",
     none: "The store has no rules. Rules in files and databases are not listed here.",
-    notAsked: `The broker does not ask these rules yet. Add "built_in" to this setting and reload:`,
+    notAsked: `The broker does not ask these rules yet. Add "built_in" to the start of this list and reload:`,
     number: "No.",
     rule: "Rule",
     effect: "Effect",
@@ -365,6 +373,6 @@ export const texts = {
   log: {
     search: "Filter by level or text",
     none: "There is no such line.",
-    hint: "The broker keeps its last 200 warnings and errors."
+    hint: "The broker keeps its last 200 warnings and errors, and its last 200 info lines."
   }
 } as const

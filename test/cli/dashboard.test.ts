@@ -5,6 +5,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { brokerProgram, projectRoot } from "../support/brokerCommand.ts"
+import { freePort } from "../support/freePort.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 
 /** `script` of util-linux gives a program a terminal. */
@@ -66,13 +67,17 @@ const inTerminal = (args: ReadonlyArray<string>, until: RegExp, signal: AbortSig
     })
   })
 
-it.skipIf(!hasTerminal)("a broker that starts in a terminal prints a link", async ({ signal }) => {
-  const data = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-terminal-"))
-  const text = await inTerminal(
-    ["--data", data, "--port", "0", "--set", "http.port=0", "--set", "http.enabled=true"],
-    /\/login\?token=[\w-]{43}\s/,
-    signal
-  )
-  fs.rmSync(data, { recursive: true, force: true })
-  assert.match(text, /works once, within ten minutes:\s+http:\/\/127\.0\.0\.1:\d+\/login\?token=/)
-})
+it.skipIf(!hasTerminal).for(["1", "2"])(
+  "a start in a terminal with --workers %s prints a link",
+  async (workers, { signal }) => {
+    const data = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-terminal-"))
+    const sets = ["http.port=0", "http.enabled=true", "listeners.ws.enabled=false"].flatMap((one) => ["--set", one])
+    const text = await inTerminal(
+      ["--data", data, "--workers", workers, "--host", "127.0.0.1", "--port", String(await freePort()), ...sets],
+      /\/login\?token=[\w-]{43}\s/,
+      signal
+    )
+    fs.rmSync(data, { recursive: true, force: true })
+    assert.match(text, /works once, within ten minutes:\s+http:\/\/127\.0\.0\.1:\d+\/login\?token=/)
+  }
+)

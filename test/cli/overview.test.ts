@@ -24,5 +24,5 @@ it("ctl prints load, concerns, the log, and topics from before the first look", 
   assert.match(ctl("topics tree plant"), /^TOPIC.*\nplant\/boiler +0 +0.0 +no\n$/)
   assert.match(ctl("attention"), /^reconnecting +pump +3 connections lost/)
   assert.match(ctl("load"), /^clients +1\n/)
-  assert.match(ctl("log show"), /warning +message denied .*plant\/denied/)
+  assert.match(ctl("log show"), /info +emqttd \S+ is ready.*warning +message denied .*plant\/denied/s)
 })

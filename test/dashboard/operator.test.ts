@@ -1,6 +1,7 @@
 // An operator uses the dashboard in Chromium, directly and behind nginx. The browser has no internet.
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
 import { spawnSync } from "node:child_process"
+import { appendFileSync } from "node:fs"
 import { chromiumMissing, startChromium } from "../../scripts/dashboard/chromium.ts"
 import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { eventually } from "../support/eventually.ts"
@@ -23,7 +24,6 @@ describe.each(["directly", "behind nginx"])("the dashboard, %s", patient, (way) 
   beforeAll(async () => {
     if (missing !== undefined) return
     broker = await startBroker(`
-authentication.links = ["users", "anonymous"]
 authorization.sources = ["built_in", "default"]
 [bridges.cloud]
 addresses = ["mqtt://127.0.0.1:${peer.port}"]
@@ -84,7 +84,14 @@ topics = [{ filter = "up/#" }]`)
   it("creates a user who can log in, and a rule that the test names", async () => {
     await ui.open("Access")
     await ui.press("Add user")
-    await ui.confirm("Add user", { Name: "ann", Password: "sécret" })
+    const dialog = ui.page.getByRole("dialog")
+    await ui.fill(dialog, { Name: "ann", Password: "sécret" }, "Add user")
+    await ui.press("Reload settings")
+    await ui.sees(`authentication.links has no "users" yet`, dialog)
+    if (proxy === undefined) await ui.checkAccessibility("the dialog for the first user")
+    appendFileSync(`${broker.folder}/emqttd.toml`, `\n${await dialog.locator("code").textContent()}`)
+    await ui.confirm("Reload settings")
+    await ui.page.getByText("does not check these users").waitFor({ state: "detached" })
     assert.isTrue((await broker.connect("ann-1", { username: "ann", password: "sécret" })).connected)
     await ui.press("Add rule")
     await ui.page.getByLabel("Effect").selectOption("deny")

@@ -99,7 +99,10 @@ describe("a key", () => {
       await withBroker(async (broker) => {
         assert.strictEqual((await broker.ask(status, key)).status, 200)
         const { body } = await adminCall(broker, "GET", "/api/v1/keys/")
-        assert.deepStrictEqual(body.map(({ name, role }: Record<string, string>) => [name, role]), [["shop", "viewer"]])
+        assert.deepStrictEqual(body.keys.map(({ name, role }: Record<string, string>) => [name, role]), [[
+          "shop",
+          "viewer"
+        ]])
       }, here)
     }))
 

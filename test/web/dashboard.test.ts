@@ -210,7 +210,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${peer.address().port}"], topic
   })
 })
 
-it("one worker answers for the topics, rates and load of both", async (context) => {
+it("one worker answers for the topics, routes, rates and load of both", async (context) => {
   context.skip(
     process.platform !== "linux" || process.versions["deno"] !== undefined,
     "workers are tested with Bun on Linux"
@@ -232,6 +232,13 @@ it("one worker answers for the topics, rates and load of both", async (context) 
   assert.deepStrictEqual((await api("GET", "topics/tree?parent=shared")).branches.map(({ topic }) => topic), [
     "shared/topic"
   ])
+  for (const client of clients) await client.subscribeAsync("all/#")
+  await clients[0].subscribeAsync("one")
+  const nodes = (await api("GET", "clients")).clients.map(({ node }) => node)
+  assert.deepStrictEqual(
+    (await api("GET", "topics")).topics.map(({ node, topic_filter }) => [topic_filter, node]),
+    [...[...new Set(nodes)].sort().map((node) => ["all/#", node]), ["one", nodes[0]]]
+  )
   await eventually("the busiest client comes first", async () => {
     await clients[0].publishAsync("busy", "", { qos: 1 })
     return (await api("GET", "clients?sort=rate&order=desc&find=127.0.")).clients[0].client_id === "c0"

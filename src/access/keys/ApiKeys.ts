@@ -40,11 +40,10 @@ export class ApiKeys {
     return this.stored.size >= maximumKeys
   }
 
-  /** All keys in the order of their names, with their origin. */
-  list(): ReadonlyArray<ApiKey & { readonly isFromFile: boolean }> {
-    const all = new Map([...this.fromFile, ...this.stored])
-    return [...all.values()].sort((a, b) => a.name < b.name ? -1 : 1)
-      .map((key) => ({ ...key, isFromFile: !this.stored.has(key.name) }))
+  /** Returns the keys in force, in no particular order. */
+  *all(): Iterable<ApiKey> {
+    yield* this.stored.values()
+    for (const key of this.fromFile.values()) if (!this.stored.has(key.name)) yield key
   }
 
   find(name: string): ApiKey | undefined {

@@ -1,4 +1,5 @@
 // Combines the load, the concerns and the log lines of several nodes. Plain functions without I/O.
+import { lastOfEachKind } from "../LogTail.ts"
 import { type Attention, concernKinds, type CurrentLoad, type Load, type LoadHistory } from "../overviewApi.ts"
 import type { LogLines } from "../supportApi.ts"
 import { type All, sum } from "./combine.ts"
@@ -36,5 +37,5 @@ export const combinedAttention = (all: All<Attention>): Attention => {
 }
 
 export const combinedLog = (all: All<LogLines>): LogLines => ({
-  lines: all.flatMap(({ lines }) => lines).sort((one, other) => one.at - other.at).slice(-mostRows)
+  lines: lastOfEachKind(all.flatMap(({ lines }) => lines).sort((one, other) => one.at - other.at))
 })

@@ -5,22 +5,36 @@ import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminKeys } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { ListedKey, NewKey } from "../../admin/keysApi.ts"
+import type { InSlices } from "../../admin/pageAnswer.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { awaitDisk } from "./awaitDisk.ts"
 import { logChange } from "./logChange.ts"
+import { checkCursor, makePage } from "./pages/makePage.ts"
 
 export interface AdminKeysParts {
   readonly keys: ApiKeys
+  readonly inSlices: InSlices
   readonly journal: Journal
   readonly log: EventLog
   /** Returns the URL of the HTTP API for programs on this machine. */
   readonly url: () => string | undefined
 }
 
-export const adminKeys = ({ journal, keys, log, url: urlOf }: AdminKeysParts): AdminKeys => ({
-  list: () => keys.list().map((key) => listed(key, key.isFromFile)),
+export const adminKeys = ({ inSlices, journal, keys, log, url: urlOf }: AdminKeysParts): AdminKeys => ({
+  list: (query) =>
+    Effect.andThen(
+      checkCursor(query),
+      inSlices(() =>
+        makePage(query, {
+          entries: keys.all(),
+          nameOf: ({ name }) => name,
+          matches: () => true,
+          rowOf: (key) => listed(key, !keys.isStored(key.name))
+        })
+      )
+    ),
   add: (wanted) =>
     Effect.gen(function* () {
       const fault = faultOf(keys, wanted)

@@ -133,7 +133,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     }),
     rules: adminRules(broker.builtIn.rules, broker.services.rules, broker.services, broker.reloadRules()),
     keys: adminKeys({
-      ...broker.services,
+      ...parts,
       keys: broker.builtIn.keys,
       url: () => localUrl(broker.httpAddresses, broker.currentSettings.http)
     }),

@@ -29,16 +29,7 @@ export const adminSupport = (broker: SupportedBroker, node: () => Shown): AdminS
         : setting
     )
   return {
-    log: () =>
-      log.lastLines.all.map(({ at, fields, level, message }) => ({
-        node: broker.currentSettings.node.name,
-        at: Math.round(clock.toSystemTime(at)),
-        level,
-        message,
-        fields: Object.fromEntries(
-          Object.entries(fields).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])
-        )
-      })),
+    log: () => broker.program.logTail.all.map((line) => ({ node: broker.currentSettings.node.name, ...line })),
     logLevel: () => log.level,
     changeLogLevel: (level) =>
       Effect.gen(function* () {
@@ -47,6 +38,7 @@ export const adminSupport = (broker: SupportedBroker, node: () => Shown): AdminS
         broker.program.changeLogLevel(level)
       }),
     settings,
+    settingsFile: () => broker.program.loaded()[0]?.file,
     diagnostics: (withNames) => diagnostics({ ...node(), settings }, log.lastLines.all, clock.toSystemTime, withNames)
   }
 }

@@ -114,10 +114,10 @@ const askOne = <A, E>(
     Effect.flatMap(question),
     Effect.catch((error): Effect.Effect<never, ExitWith | Unreached> => {
       if (error instanceof Invalid || error instanceof NotFound || error instanceof Refused) {
-        return exitWith(ExitCode.Refused, [`emqttd: ${error.message}`])
+        return exitWith(ExitCode.Refused, [`emqttd: ${error.message}`], error._tag)
       }
       const cause = causeOf(error)
-      if (cause instanceof RemoteFailed) return exitWith(cause.exitCode, [`emqttd: ${cause.message}`])
+      if (cause instanceof RemoteFailed) return exitWith(cause.exitCode, [`emqttd: ${cause.message}`], cause.tag)
       const unreached = whyUnreached(target, error)
       if (unreached !== undefined) return unreached
       return exitWith(ExitCode.Refused, [

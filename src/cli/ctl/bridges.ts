@@ -79,7 +79,7 @@ export const bridgeShow = (target: Target, name: string): Told =>
     const found = bridges.find((one) => one.name === name)
     if (found === undefined) {
       const names = bridges.length === 0 ? "" : `. It has ${bridges.map((one) => one.name).join(", ")}`
-      return yield* exitWith(ExitCode.Refused, [`emqttd: the node has no bridge ${plain(name)}${names}.`])
+      return yield* exitWith(ExitCode.Refused, [`emqttd: the node has no bridge ${plain(name)}${names}.`], "NotFound")
     }
     yield* print(target, found, detailLines)
   })

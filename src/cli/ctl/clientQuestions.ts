@@ -25,7 +25,7 @@ const search = <A, E>(
       return holder === undefined ? Effect.as(tellMissing(missing), there[0].answer) : Effect.succeed(holder.answer)
     }))
 
-const refuse = ({ message }: NotFound) => exitWith(ExitCode.Refused, [`emqttd: ${plain(message)}`])
+const refuse = ({ message }: NotFound) => exitWith(ExitCode.Refused, [`emqttd: ${plain(message)}`], "NotFound")
 
 const expiryText = (seconds: number | null): string =>
   seconds === null ? "never expires" : seconds === 0 ? "ends with the connection" : `expires after ${seconds} s`

@@ -5,7 +5,7 @@ import { Effect, Option } from "effect"
 import { Command, Flag } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { ExitWith } from "../Exit.ts"
+import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
 import { bridgesCommand } from "./bridgesCommand.ts"
 import { messageRulesCommand } from "./messageRulesCommand.ts"
@@ -202,6 +202,7 @@ export const ctlCommand = <R>(
       pluginsCommand(target),
       dashboardCommand(target),
       counters
-    ])
+    ]),
+    Command.provideSync(JsonErrors, ({ json }) => json)
   )
 }

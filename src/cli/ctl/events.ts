@@ -43,7 +43,7 @@ const show = <E>(
       `emqttd: the node has no events of ${
         plain(name)
       }. It forgets them at a restart, and the oldest beyond the limits of [history].`
-    ])
+    ], "NotFound")
   })
 
 export const eventsOfClient = (target: Target, clientId: string): Told =>

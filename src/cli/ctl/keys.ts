@@ -2,28 +2,29 @@
 import { Effect } from "effect"
 import type { KeyRole } from "../../access/keys/ApiKey.ts"
 import type { ListedKey } from "../../admin/keysApi.ts"
+import type { PageRequest } from "../../admin/pages.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { ask, type Target } from "./askNode.ts"
+import { printPage } from "./lists.ts"
 import { print, type Told } from "./questions.ts"
-import { aligned, plain } from "./render.ts"
+import { plain } from "./render.ts"
 
-const keyLines = (keys: ReadonlyArray<ListedKey>): ReadonlyArray<string> =>
-  keys.length === 0 ? ["no keys"] : aligned([
-    ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
-    ...keys.map(({ expires_at, from, name, role, topics }) => [
-      name,
-      role,
-      expires_at === null ? "never" : new Date(expires_at).toISOString(),
-      from,
-      topics.map(plain).join(" ") || "all"
-    ])
-  ])
-
-export const keysList = (target: Target): Told =>
+export const keysList = (target: Target, query: PageRequest): Told =>
   Effect.gen(function* () {
-    const answer = yield* ask(target, (node) => node.keys.list())
-    yield* print(target, answer, keyLines)
+    const { keys, ...page } = yield* ask(target, (node) => node.keys.list({ query }))
+    yield* printPage<ListedKey & { readonly node?: undefined }>(target, { ...page, rows: keys }, {
+      field: "keys",
+      noun: "keys",
+      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
+      cells: ({ expires_at, from, name, role, topics }) => [
+        name,
+        role,
+        expires_at === null ? "never" : new Date(expires_at).toISOString(),
+        from,
+        topics.map(plain).join(" ") || "all"
+      ]
+    })
   })
 
 export const keyAdd = (

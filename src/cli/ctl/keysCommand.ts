@@ -4,6 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import type { ExitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"
+import { given, listFlags } from "./listFlags.ts"
 import { namedArgument } from "./namedArgument.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")
@@ -11,15 +12,15 @@ const name = namedArgument("name", "The name of the key, which is also its user 
 export const keysCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   const questions = Effect.promise(() => import("./keys.ts"))
 
-  const list = Command.make("list", {}, () =>
+  const list = Command.make("list", listFlags, (flags) =>
     Effect.gen(function* () {
-      yield* (yield* questions).keysList(yield* target)
+      yield* (yield* questions).keysList(yield* target, given(flags))
     })).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
 
   const add = Command.make("add", {
     name,
     role: Flag.Literals("role", keyRoles).pipe(
-      Flag.withDescription("What the key may do: everything, read, or publish"),
+      Flag.withDescription("Let the key do everything, read, or publish"),
       Flag.withDefault("administrator")
     ),
     topics: Flag.String("topic").pipe(

@@ -19,9 +19,9 @@ interface Table<Row> {
   readonly cells: (row: Row) => ReadonlyArray<string>
 }
 
-const printed = <Row extends { readonly node?: string | undefined }>(
+export const printPage = <Row extends { readonly node?: string | undefined }>(
   target: Target,
-  page: WorkerPage<Row>,
+  page: Omit<WorkerPage<Row>, "missing"> & { readonly missing?: ReadonlyArray<object> | undefined },
   { cells, field, headings, noun }: Table<Row>
 ): Effect.Effect<void> => {
   const { missing, next = null, rows, total } = page
@@ -50,7 +50,8 @@ const list = <Row extends { readonly node?: string | undefined }, E>(
   Effect.gen(function* () {
     const { missing, there } = yield* askThere(target, question)
     yield* tellMissing(missing)
-    yield* printed(target, mergeLists(there.map(({ answer }) => answer), positionOf, query, join), table)
+    const page = mergeLists(there.map(({ answer }) => answer), positionOf, query, join)
+    yield* printPage(target, missing.length === 0 ? page : { ...page, missing }, table)
   })
 
 const at = (name: string, key: string | number = name): Position => ({ key, name })
@@ -160,7 +161,7 @@ export const topicsMatch = (target: Target, query: ReceiversQuery): Told =>
 export const retainedList = (target: Target, query: RetainedQuery): Told =>
   Effect.gen(function* () {
     const { retained, ...page } = yield* ask(target, (node) => node.retained.list({ query }))
-    yield* printed<ListedRetained & { readonly node?: undefined }>(target, { ...page, rows: retained }, {
+    yield* printPage<ListedRetained & { readonly node?: undefined }>(target, { ...page, rows: retained }, {
       field: "retained",
       noun: "messages",
       headings: ["TOPIC", "QOS", "SIZE", "SINCE", "EXPIRES", "PUBLISHER"],

@@ -60,7 +60,11 @@ export const ruleShow = (target: Target, name: string): Told =>
     const found = rules.find((one) => one.name === name)
     if (found === undefined) {
       const names = rules.length === 0 ? "" : `. It has ${rules.map((one) => plain(one.name)).join(", ")}`
-      return yield* exitWith(ExitCode.Refused, [`emqttd: the node has no message rule ${plain(name)}${names}.`])
+      return yield* exitWith(
+        ExitCode.Refused,
+        [`emqttd: the node has no message rule ${plain(name)}${names}.`],
+        "NotFound"
+      )
     }
     yield* print(target, found, detailLines)
   })

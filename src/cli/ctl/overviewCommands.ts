@@ -18,7 +18,7 @@ const withoutArguments =
 
 export const loadCommand = withoutArguments("load", "load", "Show the number of clients and the rates of messages")
 export const attentionCommand = withoutArguments("attention", "attention", "List what needs attention")
-export const logShowCommand = withoutArguments("show", "lastLog", "Show the last 200 warnings and errors")
+export const logShowCommand = withoutArguments("show", "lastLog", "Show the last lines of the log")
 
 export const topicTreeCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
   Command.make("tree", {

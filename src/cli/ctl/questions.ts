@@ -112,7 +112,7 @@ export const toldToAll = <E>(target: Target, order: (client: NodeClient) => Effe
       ))
     if (there.some(({ answer }) => answer === "")) return
     yield* tellMissing(missing)
-    return yield* exitWith(ExitCode.Refused, [`emqttd: ${there[0].answer}`])
+    return yield* exitWith(ExitCode.Refused, [`emqttd: ${there[0].answer}`], "NotFound")
   })
 
 export const kick = (target: Target, clientId: string): Told =>

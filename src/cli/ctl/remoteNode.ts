@@ -2,7 +2,7 @@
 // variables EMQTTD_CTL_….
 // Invariant: no message contains the secret of the key.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
-import { Console, Data, Effect } from "effect"
+import { Console, Data, Effect, Predicate } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
@@ -21,7 +21,7 @@ export interface RemoteFlags {
 export interface RemoteNode {
   readonly url: string
   readonly key: { readonly name: string; readonly secret: string } | undefined
-  /** The PEM of the authority that has signed the node's certificate. Undefined = those of the system. */
+  /** The PEM of the authority that has signed the node's certificate. By default those of the system count. */
   readonly authority: string | undefined
 }
 
@@ -29,6 +29,8 @@ export interface RemoteNode {
 export class RemoteFailed extends Data.TaggedError("RemoteFailed")<{
   readonly message: string
   readonly exitCode: number
+  /** The kind of the error, if the node has named one. */
+  readonly tag?: string | undefined
 }> {}
 
 const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])
@@ -125,9 +127,10 @@ const checked = (
       return response
     }
     const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
-    const message = typeof body === "object" && body !== null && "message" in body ? plain(String(body.message)) : ""
+    const message = Predicate.hasProperty(body, "message") ? plain(String(body.message)) : ""
     return yield* new RemoteFailed({
       message: message === "" ? `${url} answered with the status ${status}` : message,
+      tag: Predicate.hasProperty(body, "_tag") ? plain(String(body._tag)) : undefined,
       exitCode: status >= 500 ? ExitCode.Unavailable : ExitCode.Refused
     })
   })

@@ -53,7 +53,7 @@ export const AccessRules = () => {
     <Card title={t.title} count={total} command={ctl("acl", "list")} tools={adding}>
       {login.value?.asks_rules === false && (
         <p class="note warn">
-          {t.notAsked} <code>authorization.sources = ["built_in", "default"]</code>
+          {t.notAsked} <code>authorization.sources</code>
         </p>
       )}
       <Table

@@ -1,21 +1,23 @@
 // The keys of the HTTP API. The secret of a new key is shown once.
 import { useState } from "preact/hooks"
-import type { AddedKey, ListedKey } from "../../admin/keysApi.ts"
-import { inPath } from "../state/api.ts"
+import type { AddedKey, KeysPage } from "../../admin/keysApi.ts"
+import { inPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Command, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
-import { Table } from "../widgets/Table.tsx"
+import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Time } from "../widgets/Text.tsx"
 
 const t = texts.keys
 const c = texts.columns
+const perPage = 20
 
 export const Keys = () => {
-  const answer = useLive<ReadonlyArray<ListedKey>>("keys")
+  const pages = usePages()
+  const answer = useLive<KeysPage>(withQuery("keys", { limit: perPage, after: pages.after }))
   const [added, setAdded] = useState<AddedKey>()
   const add = async (field: Fields) => {
     const key = { name: field("name"), role: field("role"), milliseconds: Number(field("days")) * 86_400_000 || null }
@@ -29,7 +31,7 @@ export const Keys = () => {
     </Action>
   )
   return (
-    <Card title={t.title} count={answer.value?.length} command={ctl("keys", "list")} tools={adding}>
+    <Card title={t.title} count={answer.value?.total} command={ctl("keys", "list")} tools={adding}>
       {added && (
         <div class="note good">
           {t.once}
@@ -38,7 +40,7 @@ export const Keys = () => {
       )}
       <Table
         answer={answer}
-        rows={answer.value}
+        rows={answer.value?.keys}
         keyOf={(row) => row.name}
         empty={t.none}
         columns={[
@@ -64,6 +66,7 @@ export const Keys = () => {
           }
         ]}
       />
+      <Pager pages={pages} next={answer.value?.next} />
     </Card>
   )
 }

@@ -1,6 +1,6 @@
 // The MQTT users in the store of the broker.
 import type { UsersPage } from "../../admin/accessApi.ts"
-import { inPath, login, withQuery } from "../state/api.ts"
+import { inPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -9,6 +9,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Name } from "../widgets/Text.tsx"
+import { askToEnableUsers, EnableUsers } from "./EnableUsers.tsx"
 
 const t = texts.users
 const c = texts.columns
@@ -20,6 +21,7 @@ const Password = () => (
 
 const add = (field: Fields) =>
   change("POST", "users", { name: field("name"), password: field("password"), superuser: field("superuser") !== "" })
+    .then(askToEnableUsers)
 
 export const Users = () => {
   const pages = usePages()
@@ -34,11 +36,7 @@ export const Users = () => {
   )
   return (
     <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={adding}>
-      {login.value?.asks_users === false && (
-        <p class="note warn">
-          {t.notAsked} <code>authentication.links = ["users", "anonymous"]</code>
-        </p>
-      )}
+      <EnableUsers />
       <Table
         answer={answer}
         rows={users?.slice(0, perPage)}

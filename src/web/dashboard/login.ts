@@ -28,6 +28,9 @@ export interface Login {
   /** False if the built-in users, or the built-in rules, have no effect with the present settings. */
   readonly asks_users: boolean
   readonly asks_rules: boolean
+  /** The value of `authentication.links`. */
+  readonly authenticators: ReadonlyArray<string>
+  readonly settings_file: string | null
   /** Says from where clients may connect without a password. */
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
@@ -83,6 +86,8 @@ export const describeLogin = (
     payloads: node.showsPayloads(role),
     asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
     asks_rules: node.rules.isAsked(),
+    authenticators: links,
+    settings_file: node.support.settingsFile() ?? null,
     anonymous: links.includes("anonymous") ? access.anonymous : null,
     paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
   }

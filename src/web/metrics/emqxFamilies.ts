@@ -146,9 +146,22 @@ export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family>
   ]
 }
 
-/** `/prometheus/data_integration`: the metrics that EMQX has for its rules. */
-export const emqxDataIntegration = (): ReadonlyArray<Family> =>
-  ["rules_count", "actions_count", "connectors_count"].map((name) => family("gauge", name, 0))
+/** Answers `/prometheus/data_integration`. A message rule counts as a rule with one action, a bridge as a connector. */
+export const emqxDataIntegration = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
+  const samplesOf = (source: string) => families.find(({ name }) => name === `emqttd_${source}`)?.samples ?? []
+  const byRule = (name: string, source: string): Family => ({
+    ...family("counter", name, 0),
+    samples: samplesOf(source).map(({ labels, value }) => ({ labels: { id: labels["rule"] ?? "" }, value }))
+  })
+  const passed = byRule("rule_passed", "message_rule_matched_total")
+  return [
+    family("gauge", "rules_count", passed.samples.length),
+    family("gauge", "actions_count", passed.samples.length),
+    family("gauge", "connectors_count", samplesOf("bridge_reconnects_total").length),
+    passed,
+    byRule("rule_actions_success", "message_rule_written_total")
+  ]
+}
 
 const totalsOf = (families: ReadonlyArray<Family>): (source: Source) => number => {
   const byName = new Map(families.map(({ name, samples }) => [name, samples]))

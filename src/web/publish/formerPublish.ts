@@ -169,7 +169,7 @@ const btoaUtf8 = (text: string): string => Buffer.from(text).toString("base64")
 
 const badRequest = (message: string): Response => Response.json({ code: "BAD_REQUEST", message }, { status: 400 })
 
-/** Returns the name of a reason, such as "no_matching_subscribers". */
+/** The result names the reason, such as "no_matching_subscribers". */
 const resultOf = ({ reasonCode }: MessageFault) => ({
   reason_code: reasonCode,
   message: reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")

@@ -1,5 +1,7 @@
 // The metrics under the names of EMQX, as boards that were made for it read them.
 import { assert, describe, it } from "@effect/vitest"
+import { startBroker } from "../../../scripts/dashboard/startBroker.ts"
+import { eventually } from "../../support/eventually.ts"
 import { type MetricsBroker, startMetricsBroker, valueOf } from "./metricsBroker.ts"
 
 /** What the board that EMQX ships with reads, and the one of its exporter as far as it reads the broker itself. */
@@ -78,4 +80,16 @@ describe("/api/v5/prometheus", () => {
       assert.strictEqual(valueOf(text, `emqx_authn_total{id="anonymous"}`), 1)
       assert.strictEqual(valueOf((await broker.get("/api/v5/prometheus/data_integration")).text, "emqx_rules_count"), 0)
     }))
+})
+
+it("/data_integration counts the message rules and their results", async (context) => {
+  const { api, stop, url } = await startBroker(`
+message_rules.all = { sql = 'SELECT * FROM "r"', sink = "log" }
+sinks.log = { type = "file", path = "all.jsonl" }`)
+  context.onTestFinished(stop)
+  await api("POST", "publish", { topic: "r", payload: "1" })
+  const read = async (name: string) =>
+    valueOf(await (await fetch(`${url}/api/v5/prometheus/data_integration`)).text(), name)
+  await eventually("the result is written", async () => await read(`emqx_rule_actions_success{id="all"}`) === 1)
+  assert.deepStrictEqual([await read("emqx_rules_count"), await read(`emqx_rule_passed{id="all"}`)], [1, 1])
 })
