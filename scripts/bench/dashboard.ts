@@ -15,29 +15,24 @@ import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
 import { dashboardFiles } from "../../src/web/dashboard/dashboardFiles.ts"
-import { waitedBy } from "./loopDelay.ts"
+import { ownTime } from "./longestPause.ts"
 
 const [clients = 15_000, topics = 100_000, seconds = 15] = process.argv.slice(2).map(Number)
 const views = ["clients", "clients?open=meter-1", "topics?open=site/meter-1/value-0"]
 
 const median = (values: ReadonlyArray<number>): number => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0
-const waited = waitedBy()
 
-/** Time in which the thread has waited for a processor is no pause of the broker. */
 const measureCost = async (): Promise<string> => {
   const before = process.cpuUsage()
   await sleep(seconds * 1000)
   const { system, user } = process.cpuUsage(before)
   const pauses: Array<number> = []
-  for (let last = performance.now() - waited(); pauses.length < seconds;) {
+  for (let last = ownTime(); pauses.length < seconds;) {
     let longest = 0
     for (const end = performance.now() + 1000; performance.now() < end;) {
       // A loop without a pause would make garbage, and measure its collection.
       await sleep(1)
-      const waitedBefore = waited()
-      const now = performance.now() - waitedBefore
-      // The thread may have lost its processor between the two clocks.
-      if (waited() !== waitedBefore) continue
+      const now = ownTime()
       longest = Math.max(longest, now - last - 1)
       last = now
     }
@@ -70,11 +65,11 @@ const publishTo = async (count: number): Promise<number> => {
     return Message.make({ topic, payload, publisher, qos: 0, retain: false, properties: null, now: scheduler.now })
   })
   const times: Array<number> = []
-  for (let sent = 0; sent < 2_000_000; await nextRound()) {
+  for (let sent = 0; sent < 1_000_000; await nextRound()) {
     scheduler.refresh()
-    const begun = performance.now() - waited()
+    const begun = ownTime()
     for (const end = sent + 1_000; sent < end; sent++) publish(messages[sent % count]!, brokerSource)
-    times.push((performance.now() - waited() - begun) * 1_000)
+    times.push((ownTime() - begun) * 1_000)
   }
   const warm = times.slice(times.length / 4)
   return Math.round(warm.reduce((sum, time) => sum + time) / warm.length)
@@ -97,8 +92,9 @@ try {
   const bytes = Object.values(await dashboardFiles()).reduce((sum, file) => sum + Buffer.byteLength(file, "base64"), 0)
   await nextLine()
   console.log(`${(bytes / 1000).toFixed(1)} KB compressed; ${broker.connections} clients, ${topics} topics`)
-  console.log(`no page: ${await measureCost()}`)
   console.log(`publish step while nobody looks: ${await messageCost()}`)
+  await sleep(3_000)
+  console.log(`no page: ${await measureCost()}`)
   await visit("clients")
   console.log(`publish step with an open page: ${await messageCost()}`)
   for (const view of views) {

@@ -16,13 +16,14 @@ import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
-import { waitedBy } from "./loopDelay.ts"
+import { longestPause } from "./longestPause.ts"
 
 const mostMillis = 5
 const subscriptionsEach = 7
 const retained = 100_000
 
 const lists = [
+  "clients/?limit=50",
   "clients/",
   "clients/?limit=10000",
   "clients/?sort=connected_at&order=desc&limit=10000",
@@ -80,25 +81,6 @@ const runClients = async (port: number, socketPath: string, clients: number): Pr
   console.log("connected")
   for await (const path of createInterface({ input: process.stdin })) console.log(await request(socketPath, path))
   process.exit(0)
-}
-
-const waited = waitedBy()
-
-/**
- * Returns the longest time between two rounds of the event loop until `done` resolves, in ms. Time in which this thread
- * waited for a processor does not count.
- */
-const longestPause = async (done: Promise<unknown>): Promise<number> => {
-  let isOver = false
-  void done.finally(() => (isOver = true))
-  let longest = 0
-  for (let before = performance.now() - waited(); !isOver;) {
-    await new Promise((resolve) => setImmediate(resolve))
-    const now = performance.now() - waited()
-    longest = Math.max(longest, now - before)
-    before = now
-  }
-  return longest
 }
 
 const measure = async (clients: number, requests: number): Promise<void> => {

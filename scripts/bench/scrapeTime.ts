@@ -13,7 +13,7 @@ import { join } from "node:path"
 import { createInterface } from "node:readline"
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
-import { waitedBy } from "./loopDelay.ts"
+import { longestPause } from "./longestPause.ts"
 
 const mostMillis = 5
 
@@ -55,25 +55,6 @@ const runClients = async (mqttPort: number, httpPort: number, clients: number): 
 const quantile = (values: ReadonlyArray<number>, q: number): number =>
   values.toSorted((a, b) => a - b)[Math.min(values.length - 1, Math.floor(values.length * q))] ?? 0
 
-const waited = waitedBy()
-
-/**
- * Returns the longest time between two rounds of the event loop until `done` resolves, in ms. Time in which this thread
- * waited for a processor does not count.
- */
-const longestPause = async (done: Promise<unknown>): Promise<number> => {
-  let isOver = false
-  void done.finally(() => (isOver = true))
-  let longest = 0
-  for (let before = performance.now() - waited(); !isOver;) {
-    await new Promise((resolve) => setImmediate(resolve))
-    const now = performance.now() - waited()
-    longest = Math.max(longest, now - before)
-    before = now
-  }
-  return longest
-}
-
 const measure = async (clients: number, requests: number): Promise<void> => {
   const dataDir = mkdtempSync(join(tmpdir(), "emqttd-scrape-"))
   const scope = Scope.makeUnsafe()
@@ -107,9 +88,10 @@ const measure = async (clients: number, requests: number): Promise<void> => {
     const pauses: Array<number> = []
     const begun = performance.now()
     const { system, user } = process.cpuUsage()
-    for (let request = 0; request < requests; request++) pauses.push(await longestPause(ask()))
+    for (let request = 0; request < requests; request++) await ask()
     const used = process.cpuUsage()
     const duration = (performance.now() - begun) / requests
+    for (let request = 0; request < requests; request++) pauses.push(await longestPause(ask()))
     const text = (value: number) => value.toFixed(2)
     console.log(
       `${broker.connections} clients, ${requests} requests of ${await ask()} bytes, ${text(duration)} ms each`
@@ -119,9 +101,7 @@ const measure = async (clients: number, requests: number): Promise<void> => {
         `99 % ${text(quantile(pauses, 0.99))}, longest ${text(quantile(pauses, 1))}`
     )
     console.log(
-      `CPU time at most, with the loop of this measurement: ${
-        text((used.user + used.system - user - system) / 1000 / requests)
-      } ms for each request`
+      `CPU time: ${text((used.user + used.system - user - system) / 1000 / requests)} ms for each request`
     )
     if (quantile(pauses, 0.5) > mostMillis) {
       console.error(`above the limit of ${mostMillis} ms`)

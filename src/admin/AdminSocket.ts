@@ -16,6 +16,7 @@ import {
 import { nobodyKnown } from "../access/rules/Rule.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import type { CallerFacts } from "./Caller.ts"
+import { loadApi } from "./loadApi.ts"
 import type { ApiHandler } from "./webHandler.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
@@ -58,7 +59,7 @@ export const serveAdmin = (
 const loadedAtFirst = (node: AdminNode): WebHandler => {
   let handler: Promise<ApiHandler> | undefined
   return async (request) => {
-    handler ??= import("./webHandler.ts").then(({ webHandler }) => webHandler(node))
+    handler ??= loadApi().then(({ webHandler }) => webHandler(node))
     return (await handler)(request, owner).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )

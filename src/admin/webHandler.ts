@@ -1,8 +1,9 @@
-// Implements the requests of Api.ts for the admin socket. Each calls one function of AdminNode. AdminSocket.ts loads
+// Implements the requests of Api.ts. Each calls one function of AdminNode. loadApi.ts loads
 // this file at the first request, so a broker without requests spends no start time and no memory on HTTP.
 import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
+import { setImmediate as nextRound } from "node:timers/promises"
 import type { ListenerFailed } from "../listener/transport.ts"
 import { rulesHandlers, usersHandlers } from "./accessHandlers.ts"
 import { bridgesHandlers } from "./bridgesHandlers.ts"
@@ -35,6 +36,13 @@ const defaultTreeLimit = 10
 
 const within = (asked: number | undefined, otherwise: number): number =>
   Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
+
+/** Building all groups at once would block the event loop. The returned function gives each layer a round of its own. */
+const oneInEachRound = () => {
+  let turn = Promise.resolve()
+  const wait = Effect.promise(() => turn = turn.then(() => nextRound()))
+  return <A, E, R>(layer: Layer.Layer<A, E, R>) => Layer.unwrap(Effect.as(wait, layer))
+}
 
 export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "ignore"): ApiHandler => {
   const nodeGroup = HttpApiBuilder.group(Api, "node", (handlers) =>
@@ -75,31 +83,32 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "igno
     })))
   const callers = new WeakMap<object, CallerFacts>()
   const defects = new WeakMap<object, unknown>()
-  const routes = HttpApiBuilder.layer(Api).pipe(
+  const later = oneInEachRound()
+  const routes = later(HttpApiBuilder.layer(Api)).pipe(
     Layer.provide([
-      nodeGroup,
-      listeners,
-      clientsHandlers(node),
-      sessionsHandlers(node),
-      subscriptionsHandlers(node),
-      topicsHandlers(node),
-      topicTreeHandlers(node),
-      overviewHandlers(node),
-      retainedHandlers(node),
-      bans,
-      usersHandlers(node, (asked) => within(asked, defaultLimit)),
-      rulesHandlers(node),
-      keysHandlers(node),
-      metricsHandlers(node),
-      messagesHandlers(node),
-      dashboardHandlers(node),
-      clusterHandlers(node),
-      bridgesHandlers(node),
-      messageRulesHandlers(node),
-      pluginsHandlers(node),
-      eventsHandlers(node),
-      traceHandlers(node),
-      supportHandlers(node)
+      later(nodeGroup),
+      later(listeners),
+      later(clientsHandlers(node)),
+      later(sessionsHandlers(node)),
+      later(subscriptionsHandlers(node)),
+      later(topicsHandlers(node)),
+      later(topicTreeHandlers(node)),
+      later(overviewHandlers(node)),
+      later(retainedHandlers(node)),
+      later(bans),
+      later(usersHandlers(node, (asked) => within(asked, defaultLimit))),
+      later(rulesHandlers(node)),
+      later(keysHandlers(node)),
+      later(metricsHandlers(node)),
+      later(messagesHandlers(node)),
+      later(dashboardHandlers(node)),
+      later(clusterHandlers(node)),
+      later(bridgesHandlers(node)),
+      later(messageRulesHandlers(node)),
+      later(pluginsHandlers(node)),
+      later(eventsHandlers(node)),
+      later(traceHandlers(node)),
+      later(supportHandlers(node))
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),

@@ -4,6 +4,7 @@
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type CallerFacts, roles } from "../../admin/Caller.ts"
 import type { OtherNodes } from "../../admin/OtherNodes.ts"
+import { loadApi } from "../../admin/loadApi.ts"
 import type { ApiHandler } from "../../admin/webHandler.ts"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import { type ApiRequests, mostAnswerBytes } from "../../cluster/requests/ApiRequests.ts"
@@ -44,7 +45,7 @@ export const answerOtherNodes = (apiRequests: ApiRequests, node: AdminNode): voi
   const streams = new SentStreams()
   let loaded: Promise<ApiHandler> | undefined
   apiRequests.answer = async (request, limitMillis) => {
-    loaded ??= import("../../admin/webHandler.ts").then(({ webHandler }) => webHandler(node, "refuse"))
+    loaded ??= loadApi().then(({ webHandler }) => webHandler(node, "refuse"))
     const ofStream = streams.answer(request, limitMillis)
     if (ofStream !== undefined) return ofStream
     const response = await (await loaded)(webRequest(request), callerOf(request))

@@ -2,6 +2,7 @@
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
+import { inOwnRound, loadApi } from "../../admin/loadApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
@@ -19,7 +20,9 @@ export interface LazySiteParts {
 export const lazySite = ({ services, ...parts }: LazySiteParts): HttpHandler => {
   let loaded: Promise<HttpHandler> | undefined
   return async (request, peer) => {
-    loaded ??= import("../../web/site.ts").then(({ site }) => site({ ...services, ...parts }))
+    loaded ??= loadApi().then(() => inOwnRound(() => import("../../web/site.ts"))).then(({ site }) =>
+      site({ ...services, ...parts })
+    )
     return (await loaded)(request, peer)
   }
 }

@@ -38,30 +38,34 @@ export const checkCursor = ({ after }: PageRequest): Effect.Effect<void, Invalid
 
 /** The costs of one step (otp/inSlices.ts). */
 const cost = { look: 1, keep: 8 }
+/** Each `yield` makes garbage, so one step looks at this many entries. */
+const looksPerStep = 20
 
 export function* makePage<Entry, Row>(request: PageRequest, listing: Listing<Entry, Row>): Work<Page<Row>> {
   const { counts, entries, keyOf, matches, nameOf, rowOf, searchedOf = nameOf } = listing
   const { order, prefix = "", search = "" } = request
+  const isSearch = prefix !== "" || search !== ""
+  const isFound = (text: string) => text.startsWith(prefix) && text.includes(search)
   const after = request.after === undefined ? undefined : readCursor(request.after)
   const first = new FirstRows<Row>(withinLimit(request.limit), order)
   const names = new NameSet()
   let total = 0
   let hasMore = false
+  let looks = 0
   for (const entry of entries) {
-    yield cost.look
+    if (++looks % looksPerStep === 0) yield looksPerStep * cost.look
     if (entry === undefined) continue
-    const searched = searchedOf(entry)
-    if (!searched.startsWith(prefix) || !searched.includes(search) || !matches(entry)) continue
+    if ((isSearch && !isFound(searchedOf(entry))) || !matches(entry)) continue
     if (counts === undefined || counts(entry)) total++
     const name = nameOf(entry)
     const position: Position = { key: keyOf?.(entry) ?? name, name }
     if (after !== undefined && !first.isBehind(position, after)) continue
-    // A client that has connected again in between is read twice.
-    if (names.has(name)) continue
     if (!first.accepts(position)) {
-      hasMore = true
+      hasMore ||= !names.has(name)
       continue
     }
+    // A client that has connected again in between is read twice.
+    if (names.has(name)) continue
     const gone = first.add(position, rowOf(entry))
     names.add(name)
     if (gone !== undefined) {
