@@ -342,6 +342,7 @@ export class Broker {
       this.overload.limit(next.limits)
       this.services.bans.change(next.bans)
       this.current = withLiveTables(this.settings, next)
+      this.clusteredNode?.shareSettings(this.current)
       if (this.http !== undefined) {
         const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))
         yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))

@@ -10,8 +10,7 @@ export const startNode = Effect.fnUntraced(function* (settings: Settings) {
   yield* startWatchdog(broker.services)
   const { clusteredNode, engine } = broker
   if (clusteredNode === undefined) return broker
-  const { shareSettings } = yield* Effect.promise(() => import("./cluster/shareSettings.ts"))
-  yield* Effect.forkScoped(shareSettings(clusteredNode, () => broker.currentSettings))
+  clusteredNode.shareSettings(broker.currentSettings)
   if (engine === undefined || settings.store.engine !== "postgres") return broker
   const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
   yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))

@@ -237,7 +237,7 @@ export class Counters {
    * Internal messages about sessions, dropped because a node did not accept them and more than 100,000 were waiting.
    */
   cluster_words_dropped_total = 0
-  /** Facts about clients, and blocks of the records of received messages, dropped because of cluster.outbox_messages. */
+  /** Dropped because of cluster.max_facts and cluster.max_receipt_blocks. */
   cluster_facts_dropped_total = 0
   cluster_receipts_dropped_total = 0
   /** Wills that were dropped because their client had connected again, or another node had published them. */

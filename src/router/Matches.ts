@@ -11,6 +11,8 @@ export class Matches {
   readonly topic: string
   /** One for each session with a normal subscription. The array never changes: read the field once, then iterate. */
   routes: ReadonlyArray<Route>
+  /** The same without "$local/" subscriptions, for messages from other nodes. */
+  forwardedRoutes: ReadonlyArray<Route>
   /** One member of each group gets the message. */
   groups: ReadonlyArray<SharedGroup>
   /** The table that made this answer. Undefined: the answer is not valid any more. */
@@ -18,7 +20,7 @@ export class Matches {
 
   constructor(topic: string, routes: ReadonlyArray<Route>, groups: ReadonlyArray<SharedGroup>, table: object) {
     this.topic = topic
-    this.routes = routes
+    this.routes = this.forwardedRoutes = routes
     this.groups = groups
     this.table = table
   }
@@ -34,7 +36,7 @@ export class Matches {
   /** Only the table calls this. */
   invalidate(): void {
     this.table = undefined
-    this.routes = noRoutes
+    this.routes = this.forwardedRoutes = noRoutes
     this.groups = noGroups
   }
 }

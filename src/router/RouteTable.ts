@@ -314,6 +314,7 @@ export class RouteTable {
     const before = trie.visits + localTrie.visits
     found.length = 0
     trie.match(topic, found)
+    const notLocal = found.length
     if (localTrie.size > 0) localTrie.match(topic, found)
     this.spend?.(trie.visits + localTrie.visits - before + found.length)
     if (found.length === 0) return new Matches(topic, noRoutes, noGroups, this)
@@ -323,6 +324,7 @@ export class RouteTable {
       : only instanceof Route
       ? new Matches(topic, [only], noGroups, this)
       : new Matches(topic, only.handOut(), only.groups, this)
+    if (found.length > notLocal) matches.forwardedRoutes = mergedRoutes(found.slice(0, notLocal))
     found.length = 0
     return matches
   }

@@ -220,13 +220,14 @@ export class Router extends MailboxActor<Request> {
   }
 
   /**
-   * Delivers a message to the sessions of this node, but not to shared groups: for messages that come from another
-   * node.
+   * Delivers a message to the sessions of this node, but not to shared groups. A message that another node has
+   * forwarded skips "$local/" subscriptions.
    */
-  publishHere(message: Message): number {
+  publishHere(message: Message, isForwarded = false): number {
     if (message.mark !== undefined && !this.marks.enterFromNode(message)) return 0
     let receivers = 0
-    for (let route of this.match(message.topicName).routes) {
+    const matches = this.match(message.topicName)
+    for (let route of isForwarded ? matches.forwardedRoutes : matches.routes) {
       if (route.forOwn !== route) {
         const way = this.withNoLocal(route, message)
         if (way === undefined) continue
@@ -248,9 +249,9 @@ export class Router extends MailboxActor<Request> {
     return route
   }
 
-  /** Delivers a message to these sessions only. */
+  /** Delivers a message that these sessions have missed on their former nodes. */
   publishTo(message: Message, clientIds: ReadonlySet<string>): void {
-    for (const route of this.match(message.topicName).routes) {
+    for (const route of this.match(message.topicName).forwardedRoutes) {
       const { clientId } = route.subscriber
       if (!clientIds.has(clientId)) continue
       const way = this.withNoLocal(route, message)

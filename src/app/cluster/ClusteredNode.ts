@@ -16,6 +16,7 @@ import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 export interface ClusteredNode {
@@ -52,6 +53,8 @@ export interface ClusteredNode {
   readonly goAway: Effect.Effect<void>
   /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */
   readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
+  /** Tells the other nodes the settings that should be the same on all nodes. `emqttd ctl cluster status` compares them. */
+  readonly shareSettings: (settings: Settings) => void
   readonly admin: AdminCluster
   /** Set once the store has been read. */
   readonly later: { takeover?: Takeover; reconciler?: ClusterReconciler; retained?: RetainedReplica }

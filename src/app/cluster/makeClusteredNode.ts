@@ -13,6 +13,7 @@ import { Membership } from "../../cluster/membership/Membership.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
+import { uniformSettings } from "../../config/uniformSettings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { adminCluster } from "../admin/adminCluster.ts"
@@ -147,6 +148,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       }),
     prepareStop: () => Effect.void,
     goAway: inClusterTurn(() => membership.goAway()),
+    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
     reload: (next) =>
       Effect.gen(function* () {
         // A reload cannot turn TLS or the secret on or off.

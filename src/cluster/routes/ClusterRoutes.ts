@@ -34,7 +34,7 @@ import { setPlace } from "../../store/messagePlace.ts"
 /** The router of this node. */
 export interface LocalRouter {
   /** Delivers to the sessions of this node, but not to shared groups. Returns how many got the message. */
-  publishHere(message: Message): number
+  publishHere(message: Message, isForwarded: boolean): number
   /** Delivers to these sessions only, if they have a matching subscription. */
   publishTo(message: Message, clientIds: ReadonlySet<string>): void
   levelOf(filter: string): number
@@ -520,7 +520,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (routes) {
       this.spreading = true
       try {
-        this.router.publishHere(message)
+        this.router.publishHere(message, true)
         if (message.recorded !== undefined) setPlace(message, this.placeOf(message))
       } finally {
         this.spreading = false

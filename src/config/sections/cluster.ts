@@ -80,6 +80,9 @@ export interface ClusterSettings {
   readonly outboxMessages: number
   readonly outboxBytes: number
   readonly outboxWhenFull: "drop_oldest" | "drop_newest"
+  /** Limits of the records that a node keeps while a member is absent, each 1 to 10,000,000. */
+  readonly maxFacts: number
+  readonly maxReceiptBlocks: number
 }
 
 const SECOND = 1_000
@@ -117,6 +120,8 @@ export const clusterDefaults: ClusterSettings = {
   maxFrameBytes: 8 * MEBIBYTE,
   maxSendQueueBytes: 64 * MEBIBYTE,
   forwardTimeoutMillis: 5 * SECOND,
+  maxFacts: 100_000,
+  maxReceiptBlocks: 100_000,
   outboxMessages: 100_000,
   outboxBytes: 128 * MEBIBYTE,
   outboxWhenFull: "drop_oldest"
@@ -176,6 +181,8 @@ export const cluster: Fields<ClusterSettings> = {
   maxFrameBytes: ["max_frame", size(256 * 1024, 512 * MEBIBYTE)],
   maxSendQueueBytes: ["max_send_queue", size(MEBIBYTE, 4096 * MEBIBYTE)],
   forwardTimeoutMillis: ["forward_timeout", duration({ minimum: "100ms", maximum: "10m" })],
+  maxFacts: ["max_facts", integer(1, 10_000_000)],
+  maxReceiptBlocks: ["max_receipt_blocks", integer(1, 10_000_000)],
   outboxMessages: ["outbox_messages", integer(1, 10_000_000)],
   outboxBytes: ["outbox_size", size(MEBIBYTE, 65_536 * MEBIBYTE)],
   outboxWhenFull: ["outbox_when_full", choice(["drop_oldest", "drop_newest"])]

@@ -55,11 +55,11 @@ export class ClusterReconciler implements Reconciler, BusPart {
       journal,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
-      mostFacts: cluster.outboxMessages,
+      mostFacts: cluster.maxFacts,
       onNews: (clientId) => sessions.reconcile(clientId)
     })
     this.consultation = new Consultation({ ...options, absences, facts })
-    this.receipts = new ReceiptKeepers(options.now, cluster.outboxMessages, counters)
+    this.receipts = new ReceiptKeepers(options.now, cluster.maxReceiptBlocks, counters)
     this.copies = new WillCopies({
       ...options,
       clientIds: () => sessions.clientIds(),
