@@ -1,4 +1,4 @@
-// Which node runs a bridge, over the network in memory: one at a time, the same in the eyes of all, whoever comes and goes.
+// One node at a time runs a bridge, and all nodes agree on it while members join and leave. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { BridgePlaces } from "../../src/cluster/bridges/BridgePlaces.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
@@ -36,7 +36,7 @@ class Bridging {
     places.offer(offered, () => {})
   }
 
-  /** Where each bridge runs in the eyes of these nodes. */
+  /** The node of each bridge, as these nodes see it. */
   runners(seenBy: ReadonlyArray<string> = [...this.places.keys()]): ReadonlyArray<string> {
     return bridges.map((bridge) => {
       const [first, ...others] = new Set(seenBy.map((name) => this.places.get(name)?.nodeOf(bridge)))

@@ -1,5 +1,5 @@
-// Several whole brokers in this process that are one cluster, over sockets in the file system. `kill` leaves what a kill -9 leaves: the files as
-// they are at that moment; `start` with the same name goes on from them. Waits on what nodes see, never on time.
+// A cluster of whole brokers in this process, over socket files. `kill` keeps the files as kill -9 would leave them,
+// and `start` with the same name uses them. The methods wait for states, not for time.
 import { Effect, Exit, Logger, Scope } from "effect"
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -60,7 +60,7 @@ export class BrokerCluster {
     this.change = change
   }
 
-  /** `names`: all that there will be. Linked with those that are there, and knowing their routes, when it returns. */
+  /** Returns when the nodes have links to all running nodes and know their routes. */
   async start(...names: ReadonlyArray<string>): Promise<ReadonlyArray<ClusteredBroker>> {
     const started = await Promise.all(names.map((name) => this.startOne(name)))
     await this.settled()
@@ -97,7 +97,7 @@ export class BrokerCluster {
     return node
   }
 
-  /** The files of its store as they are now are what it begins with when it is started again. */
+  /** The next start of the node uses the files of its store as they are now. */
   async kill(name: string): Promise<void> {
     const node = this.nodes.get(name)
     if (node === undefined) throw new Error(`no node ${name}`)
@@ -124,7 +124,7 @@ export class BrokerCluster {
       }))
   }
 
-  /** The two do not see each other, whoever else sees them. Returns what ends that. */
+  /** Cuts the link between these two nodes. Returns the function that heals it. */
   async part(one: string, other: string): Promise<() => Promise<void>> {
     const ends = [[one, other], [other, one]].map(([name = "", peer = ""]) => {
       const links = this.nodes.get(name)?.broker.clusteredNode?.links

@@ -1,5 +1,5 @@
-// A cluster under load whose nodes are killed, stopped and started again, while clients go elsewhere and come back; and what must be true once it has
-// healed. Invariant: a client has at most one connection under way; the seed decides everything that this side decides.
+// A cluster under load whose nodes are killed, stopped and restarted while clients move. It also checks the healed
+// cluster. Invariants: a client opens one connection at a time. The seed decides all choices of the test.
 import { type Publisher, RetainedUpdater, type Subscriber } from "../crash/clients.ts"
 import { MiniClient } from "../crash/MiniClient.ts"
 import type { ClusterNode } from "./ClusterNode.ts"
@@ -9,7 +9,7 @@ type Roamer = Publisher | Subscriber
 
 const attempts = 20
 
-/** As far as it is looked at here. */
+/** The fields of the cluster status that the checks use. */
 interface Status {
   readonly members: ReadonlyArray<
     { readonly name: string; readonly routes: number; readonly routes_digest: string; readonly owed_messages: number }
@@ -29,9 +29,9 @@ export class ChaosRun extends ClusterRun {
   readonly updater = new RetainedUpdater(true)
   /** Where each client is. */
   protected readonly places = new Map<string, string>()
-  /** Clients whose node went away under them, or out of whose reach they went. */
+  /** The number of clients that lost their node, or moved out of its reach. */
   protected orphaned = 0
-  /** What was done, and how far each publisher was by then. */
+  /** The actions of the run, each with the progress of the publishers. */
   private readonly told: Array<string> = []
 
   override async begin(count: number): Promise<void> {
@@ -52,13 +52,13 @@ export class ChaosRun extends ClusterRun {
     return this.publishers.reduce((sum, one) => sum + one.acknowledged.size, 0)
   }
 
-  /** So many more messages have been acknowledged; retained ones are changed meanwhile, if they are to. */
+  /** Waits for this number of further acknowledgements. It can change retained messages meanwhile. */
   async progress(messages: number, changesRetained = true): Promise<void> {
     const before = this.acknowledged
     this.updater.running = changesRetained
     this.updater.client?.drop()
     await this.updater.connect(this.pick().door)
-    while (this.acknowledged < before + messages) await new Promise((resolve) => setTimeout(resolve, 5)) // until they are
+    while (this.acknowledged < before + messages) await new Promise((resolve) => setTimeout(resolve, 5))
     this.updater.running = false
   }
 
@@ -117,7 +117,7 @@ export class ChaosRun extends ClusterRun {
   }
 
   protected async move(client: Roamer): Promise<void> {
-    // One that is busy refuses, one that dies meanwhile closes: a client tries the next.
+    // A node may refuse the client or die. Then the client tries another one.
     for (let attempt = 1;; attempt++) {
       const node = this.pick()
       this.places.set(client.name, node.name)
@@ -135,7 +135,7 @@ export class ChaosRun extends ClusterRun {
     if ("subscribeAnew" in client && client.client?.sessionPresent === false) await client.subscribeAnew()
   }
 
-  /** In order; `leaves`: it hands its sessions over first. */
+  /** Stops the node and starts it again. With `leaves`, it hands its sessions over first. */
   async restart(node: ClusterNode, leaves: boolean): Promise<void> {
     this.away.add(node.name)
     this.tell(`${leaves ? "leave" : "stop"} ${node.name}`)
@@ -151,7 +151,7 @@ export class ChaosRun extends ClusterRun {
     await this.start(node)
   }
 
-  /** What the nodes do not agree on, or have not finished; asked until there is nothing or nothing has changed for long. */
+  /** Returns the differences and the unfinished work of the nodes. It asks up to 40 times, until there are none. */
   async disagreements(wanted: { readonly sessions: number; readonly connections: number }): Promise<object> {
     let found: object = {}
     for (let round = 0; round < 40; round++) {
@@ -208,7 +208,7 @@ export class ChaosRun extends ClusterRun {
     return `${client.name} at ${this.places.get(client.name)}${open}${client.client?.closed === true ? ", closed" : ""}`
   }
 
-  /** For whoever has to find out what went wrong. */
+  /** Describes the run for the report of a failure. */
   async portrait(): Promise<string> {
     const lines = [...this.told, ...this.clients.map((one) => this.shown(one))]
     for (const node of this.nodes) {

@@ -7,7 +7,7 @@ import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
 
 /** Where a node runs, if it is not to share this machine's network. */
 export interface Place {
-  /** That runs it there. */
+  /** The command that runs a program there. */
   readonly within: ReadonlyArray<string>
   readonly environment: { readonly [name: string]: string }
   /** Where the other nodes reach it. */
@@ -23,7 +23,7 @@ export class NodeFarm {
   executable: string | undefined
   args: ReadonlyArray<string> = []
 
-  /** Ready when it returns: it listens for nodes and clients. */
+  /** Returns when the node listens for nodes and clients. */
   async start(name: string, ...args: ReadonlyArray<string>): Promise<ClusterNode> {
     const node = new ClusterNode(this.directory, name, [...this.args, ...args], await this.place(name), this.executable)
     this.nodes.push(node)
@@ -31,7 +31,7 @@ export class NodeFarm {
     return node
   }
 
-  /** Undefined: as any process of this machine. */
+  /** Undefined: the node uses the network of this machine. */
   protected place(_name: string): Promise<Place | undefined> {
     return Promise.resolve(undefined)
   }
@@ -63,7 +63,7 @@ export class ClusterNode {
       "0"
     ]
     const listen = args.includes("--cluster-listen") ? [] : ["--cluster-listen", place?.listen ?? "127.0.0.1:0"]
-    // Deadlines are as they are for users, but for those that a test has to wait for.
+    // Time-outs have their defaults, except those that a test has to wait for.
     const soon = ["--set", "cluster.suspicion_timeout=1s", "--set", "cluster.max_backoff=500ms"]
     const all = [...own, ...listen, ...soon, "--log-format", "logfmt", ...place?.args ?? [], ...args]
     this.process = new EmqttdProcess(all, { ...place, cwd: directory, executable })
@@ -74,23 +74,23 @@ export class ClusterNode {
     return /"cluster: listening".* address=(\S+)/.exec(this.process.stderr)?.[1] ?? ""
   }
 
-  /** For clients. */
+  /** The address for clients. */
   get door(): Door {
     return this.socket ?? this.port
   }
 
-  /** Of its tcp listener. */
+  /** The port of its TCP listener. */
   get port(): number {
     return Number(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/.exec(this.process.stderr)?.[1])
   }
 
-  /** So many lines of this kind are there. */
+  /** Waits for this number of such log lines. */
   async logged(line: string, fields: string, times = 1): Promise<void> {
     const one = `msg="${line}"[^\\n]*${fields}[^\\n]*\\n`
     await this.process.told(new RegExp(`(?:${one}[^]*?){${times}}`))
   }
 
-  /** One more line of this kind than there are now; to be called before what brings it about. */
+  /** Waits for one more such log line. Call it before the action that causes the line. */
   next(line: string, fields: string): Promise<void> {
     return this.logged(line, fields, this.count(line, fields) + 1)
   }

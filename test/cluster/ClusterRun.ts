@@ -1,12 +1,12 @@
-// Publishers and durable subscribers that hop between the nodes of a cluster of real processes, under load, and the books that are kept of it.
-// Invariant: the seed decides everything that this side decides.
+// Publishers and durable subscribers move between real nodes under load, and record their messages. Invariant: the seed
+// decides all choices of the test.
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { seeded } from "../otp/turns.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { check, type Findings } from "./History.ts"
 
 const patienceMillis = 60_000
-/** What clients are owed is never too much here: it is lost messages that are looked for, not dropped ones. */
+/** The limits are so high that the broker drops nothing. So each missing message is a lost one. */
 export const enough = ["--set", "queue.capacity=1000000"]
 
 export class ClusterRun {
@@ -60,7 +60,7 @@ export class ClusterRun {
     const client = clients[this.random(clients.length)]
     const node = this.node(this.random(this.nodes.length))
     if (client === undefined) return
-    // Half of them leave before they come elsewhere, the others are taken over.
+    // Half of them disconnect first, and the others are taken over.
     if (this.random(2) === 0) client.client?.drop()
     await client.connect(node.door)
   }
@@ -71,7 +71,7 @@ export class ClusterRun {
     for (const publisher of this.publishers) await publisher.idle()
   }
 
-  /** Everybody is connected; all that was acknowledged has come, or nothing more comes. */
+  /** Waits until all acknowledged messages have arrived, or no more arrive. All clients must be connected. */
   async findings(): Promise<Findings> {
     await this.settle()
     const owed = this.publishers.flatMap(({ acknowledged }) => [...acknowledged])
@@ -90,7 +90,7 @@ export class ClusterRun {
     )
   }
 
-  /** From how many places a subscriber may have been sent what it is owed. */
+  /** The number of ordered sources of a subscriber's messages. */
   protected streams(_losses: number): number {
     return 1
   }

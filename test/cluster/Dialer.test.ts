@@ -1,4 +1,4 @@
-// Whom a node calls, and when, without a socket.
+// The addresses and times of a node's attempts to connect. The tests use no socket.
 import { assert, describe, it } from "@effect/vitest"
 import { Dialer, type Target } from "../../src/cluster/links/Dialer.ts"
 

@@ -1,4 +1,4 @@
-// Which node has which client: directories of several nodes over a network in memory, that loses links and has full queues.
+// The directories of several nodes, on a network in memory with broken links and full queues.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind, type Members, type MemberStatus } from "../../src/cluster/Bus.ts"
 import type { Granted } from "../../src/cluster/sessions/Claims.ts"
@@ -54,7 +54,7 @@ describe("Directory", () => {
   const total = (all: ReturnType<typeof nodes>["nodes"]) =>
     all.reduce((sum, { directory }) => sum + directory.table.size, 0)
 
-  it("a claim for one user alone: who has the session says whose it is, and nothing changes for a stranger", () => {
+  it("the holder checks the user of a claim, and the claim of another user changes nothing", () => {
     const { network, nodes: [a, b, c] } = nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) throw new Error()
     for (let index = 0; index < 30; index++) {
@@ -227,7 +227,7 @@ describe("Directory", () => {
     network.advance(1_900)
     assert.isAbove(frames, 8)
     assert.deepStrictEqual(granted.map(({ from }) => from), ["a"])
-    // Whoever says nothing more is not waited for.
+    // A claim does not wait for a peer that has gone silent.
     network.disconnect("a", "c")
     bus.send = (peer, kind, body) => peer === "c" && kind === FrameKind.Announce ? false : send(peer, kind, body)
     network.connect("a", "c")
@@ -238,7 +238,7 @@ describe("Directory", () => {
     assert.deepStrictEqual(unknown.map(({ from }) => from), [""])
   })
 
-  it("what a node has from its store it asks for before it is sure of it: another one may have been given it meanwhile", () => {
+  it("a node claims a restored session, because another node may have got it meanwhile", () => {
     const { network, nodes: [a, b, c] } = nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) throw new Error()
     network.disconnect("a", "b")
@@ -255,7 +255,7 @@ describe("Directory", () => {
     assert.isTrue(taken.every((key) => a.directory.holds(key) && !a.directory.isSureOf(key)))
     const granted = new Map([...taken, ...own].map((key) => [key, a.claim(key)]))
     network.advance(20)
-    // First what a had goes to b, then b's session comes here.
+    // First the session of a moves to b. Then the session of b moves here.
     assert.deepStrictEqual(a.yields.map(({ clientId }) => clientId).sort(), [...taken].sort())
     for (const { clientId, token } of a.yields) {
       a.directory.gaveUp(clientId)
@@ -267,13 +267,13 @@ describe("Directory", () => {
       ...own.map(() => [""])
     ])
     assert.isTrue([...taken, ...own].every((key) => a.directory.isSureOf(key)))
-    // It could not be given away: who was to have it may have it all the same.
+    // The move has failed, but the other node may have the session anyway.
     a.directory.gaveUp(own[0] ?? "")
     a.directory.keeps(own[0] ?? "", a.directory.tokenOf(own[1] ?? ""))
     assert.deepStrictEqual([a.directory.holds(own[0] ?? ""), a.directory.isSureOf(own[0] ?? "")], [true, false])
   })
 
-  it("words that a full queue refuses are said when it has room, in their order", () => {
+  it("frames that a full queue refuses are sent later, in order", () => {
     const { network, nodes: all, nodes: [a, b, c] } = nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) throw new Error()
     const [key = "", ...keys] = keysOf("c", 20)
@@ -294,7 +294,7 @@ describe("Directory", () => {
     for (const peer of ["a", "b"]) network.congest("c", peer, false)
     network.advance(10)
     assert.deepStrictEqual([granted.map(({ from }) => from), a.yields.map(({ to }) => to)], [["a"], ["b"]])
-    // That it is settled, so that the next claim is served.
+    // The report of the end of the move, after which the next claim is served.
     a.directory.gaveUp(key)
     network.congest("b", "c", true)
     b.directory.settled(key, granted[0]?.token ?? 0)
@@ -304,7 +304,7 @@ describe("Directory", () => {
     network.congest("b", "c", false)
     network.advance(200)
     assert.deepStrictEqual(back.map(({ from }) => from), ["b"])
-    // What was said to a link that has broken meanwhile is not said to the next one.
+    // Frames for a broken link are not sent on the next link.
     network.congest("c", "b", true)
     const orders = b.yields.length
     const again = a.claim(keysOf("c", 30)[25] ?? "")

@@ -1,4 +1,4 @@
-// Which node has which client: claims, moves, announcements. The table alone; directories of several nodes are in Directory.test.ts.
+// The table of the directory: claims, moves and announcements. Directory.test.ts has the tests with several nodes.
 import { assert, describe, it } from "@effect/vitest"
 import { DirectoryTable, Wanted } from "../../src/cluster/sessions/DirectoryTable.ts"
 import { HybridClock, millisOfStamp } from "../../src/cluster/HybridClock.ts"
@@ -103,7 +103,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), ["d#1 from c", "c gives c to d, state"], "a move to a node without a link has ended")
   })
 
-  it("of two that have it the greater token keeps it and is owed what the other has", () => {
+  it("the session with the greater token stays and gets the messages of the other one", () => {
     const { directory, take } = table()
     directory.announce("c", "a", 500, 0)
     directory.announce("c", "b", 700, 0)
@@ -136,7 +136,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), ["d gives c to e, merge"])
   })
 
-  it("what a node does not name any more after its link is new has ended, but for what it has claimed since", () => {
+  it("on a new link, entries end unless the node announces or claims them again", () => {
     const { claim, directory, take } = table()
     for (const clientId of ["c", "d", "e"]) directory.announce(clientId, "a", 500, 0)
     directory.announce("f", "b", 500, 0)
@@ -148,12 +148,12 @@ describe("DirectoryTable", () => {
     while (directory.sweep(2));
     assert.deepStrictEqual([...directory.clientIds()].sort(), ["c", "d", "f"])
     take()
-    // After its restart it calls what it has by another token.
+    // After its restart, the node announces the session with another token.
     directory.release("d", "a", 0)
     assert.strictEqual(directory.holder("d"), undefined)
   })
 
-  it("what a node had that is gone is nobody's at once, and is taken out bit by bit", () => {
+  it("the entries of a lost node are void at once, and are removed in slices", () => {
     const { claim, directory, take } = table()
     for (let index = 0; index < 100; index++) directory.announce(`k${index}`, "a", 500, 0)
     directory.announce("c", "a", 500, 0)
@@ -166,7 +166,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), ["b#1 alone"])
     assert.isTrue(directory.sweep(50))
     assert.isAbove(directory.size, 50, "no more than it was asked for")
-    // It is back, with some of what it had, before all of that was seen.
+    // The node returns with some of its sessions before the sweep has ended.
     directory.announce("k99", "a", 500, 0)
     directory.nodeGone("e", 0)
     while (directory.sweep(50));
@@ -186,7 +186,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), ["c#1 from b", "b gives c to c, state"])
   })
 
-  it("who keeps a session that could not be given to a node has it while that node is away, and the other is merged when it is back", () => {
+  it("a node keeps its session while the claimant is away, and a merge follows", () => {
     const { directory, gone, take } = table()
     directory.announce("c", "b", 700, 0)
     gone.add("b")

@@ -1,4 +1,4 @@
-// What a full queue refuses of a node's answers and orders is kept for it.
+// A node keeps the answers and orders that a full link refuses.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { FrameQueue } from "../../src/cluster/sessions/FrameQueue.ts"

@@ -1,5 +1,5 @@
-// What must be true of everything that clients were told and have received, whatever happened to the nodes meanwhile. Pure. One checker for all runs of
-// test/cluster. Payloads are "publisher:serial", each is published once, serials grow.
+// Checks the messages of the clients in all runs with real processes. It is a pure function. A payload is
+// "publisher:serial". Each is published once, and serials grow.
 
 export interface Published {
   readonly name: string
@@ -10,14 +10,14 @@ export interface Published {
 
 export interface Received {
   readonly name: string
-  /** In the order in which they came, repetitions too. */
+  /** In the order of arrival, with repetitions. */
   readonly payloads: ReadonlyArray<string>
   readonly grantedQoS: 1 | 2
-  /** Payloads whose QoS 2 exchange was open when the client was told that its session is gone: each may come once more for each time. */
+  /** Payloads with an open QoS 2 exchange when the client got session present 0. Each entry allows one repetition. */
   readonly unsure?: ReadonlyArray<string>
-  /** How often the client was told that its session is gone. What two sessions were owed may come twice. */
+  /** How often the client got session present 0. Messages for both sessions may arrive twice. */
   readonly losses?: number
-  /** From so many places it may have been sent what it is owed: its session, and each that was merged into it later. Within each order is kept. */
+  /** The number of ordered sources: the session, and each one that was merged into it. */
   readonly streams?: number
 }
 
@@ -30,7 +30,7 @@ export interface Findings {
   readonly disordered: ReadonlyArray<string>
 }
 
-/** To the run whose end is nearest below it. 0: there is one; else the end that it should have come before. */
+/** Appends the serial to the run with the nearest lower end, and returns 0. Without such a run it returns the lowest end. */
 const appended = (runs: Map<string, Array<number>>, publisher: string, serial: number, most: number): number => {
   const ends = runs.get(publisher) ?? []
   runs.set(publisher, ends)

@@ -1,5 +1,4 @@
-// A node of a cluster in this process: real sockets on a port that the system chooses, its own clock that the test moves, and a part
-// that writes down what it hears. Waits by letting turns of the event loop go by.
+// A node in this process, with real sockets and a clock that the test advances. It records the frames that it receives.
 import { Effect, Scope } from "effect"
 import type { BusPart, FrameKind, Peer } from "../../src/cluster/Bus.ts"
 import { FrameKind as kinds } from "../../src/cluster/Bus.ts"
@@ -20,7 +19,7 @@ export class LinkedNode implements BusPart {
   readonly kinds = [kinds.Messages, kinds.RoutesDelta]
   readonly seen: Array<string> = []
   readonly logged: Array<string> = []
-  /** Of them, at level warning. */
+  /** The lines with level warning. */
   readonly warnings: Array<string> = []
   readonly counters = new Counters()
   readonly links: Links
@@ -28,7 +27,7 @@ export class LinkedNode implements BusPart {
   readonly scheduler: Scheduler
   now = 1_700_000_000_000
   port = 0
-  /** Set, it is called for each frame in place of writing it down. */
+  /** If this is set, it gets each frame, and the frame is not recorded. */
   onFrame: ((peer: Peer, kind: FrameKind, body: Buffer) => void) | undefined
   private readonly scope = Scope.makeUnsafe()
   private timer: ReturnType<typeof setInterval> | undefined
@@ -68,7 +67,7 @@ export class LinkedNode implements BusPart {
     return this
   }
 
-  /** Its own time passes, 100 ms at each turn of a real 5 ms: only so that deadlines come. */
+  /** Advances the node's clock by 100 ms every 5 ms, so that time-outs expire. */
   live(): this {
     this.timer ??= setInterval(() => this.pass(100), 5)
     return this

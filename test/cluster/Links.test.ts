@@ -1,5 +1,5 @@
-// Links between nodes over real sockets, in one process: who is let in, what arrives, and what happens when one side is slow, silent,
-// broken, or speaks something else.
+// Links between nodes over real sockets, in one process: admission, delivery, and peers that are slow, silent, broken
+// or use another protocol.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber } from "effect"
 import { connect, createServer, type Server, type Socket } from "node:net"
@@ -233,7 +233,7 @@ describe("Links", () => {
     intruder.on("close", () => {
       closed = true
     })
-    // The Hello that was overheard, then frames as if it had been let in.
+    // Sends a recorded Hello, and then frames without a proof.
     intruder.write(Buffer.concat([...hello, message]))
     await until(() => closed)
     assert.deepStrictEqual(a.seen, [])
@@ -243,7 +243,7 @@ describe("Links", () => {
     ]
     assert.deepStrictEqual(kinds, [FrameKind.Challenge, true])
 
-    // Or with a proof that is none.
+    // The same with a wrong proof.
     const guesser = connect(a.port, "127.0.0.1")
     sockets.push(guesser)
     const told: Array<Buffer> = []
@@ -318,7 +318,7 @@ describe("Links", () => {
     again.call(a)
     await until(() => again.logged.length > 0)
     assert.isTrue(again.logged.some((line) => line.includes("the cluster already has a node with this node.name")))
-    // The old one has not been heard of for a while: it is the one that is gone.
+    // The old link has been silent for a while, so the new one replaces it.
     a.now += 4_000
     again.now += 10_000
     again.call(a)

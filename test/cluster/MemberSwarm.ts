@@ -1,5 +1,5 @@
-// Many members over the network in memory: each knows only whom it was told of, and connects to whom it hears of, as Dialer.ts does.
-// Deterministic for a seed.
+// Many members on a network in memory. Each connects to the members that it learns of, as Dialer.ts does. A seed
+// repeats a run exactly.
 import type { MemberStatus } from "../../src/cluster/Bus.ts"
 import { Membership } from "../../src/cluster/membership/Membership.ts"
 import { MemoryNetwork, type MemoryNode } from "./MemoryBus.ts"
@@ -18,11 +18,11 @@ export class Swarmer {
   readonly node: MemoryNode
   readonly membership: Membership
   readonly wanted = new Set<string>()
-  /** Of those that are wanted, whom it has no link to. */
+  /** The wanted peers without a link. */
   readonly missing = new Set<string>()
-  /** What its listener was told: "b dead". */
+  /** The calls of its listener, such as "b dead". */
   readonly events: Array<string> = []
-  /** Whose links it has found of no use. */
+  /** The peers whose links it has dropped. */
   readonly buried: Array<string> = []
 
   constructor(network: MemoryNetwork, name: string, epoch: number, options: SwarmOptions) {
@@ -65,7 +65,7 @@ export class Swarmer {
 export class MemberSwarm {
   readonly network: MemoryNetwork
   readonly members = new Map<string, Swarmer>()
-  /** Which pairs have no way to each other. */
+  /** The pairs that cannot reach each other. */
   cut: (one: string, other: string) => boolean = () => false
   private readonly options: SwarmOptions
   private epoch = 1
@@ -76,7 +76,7 @@ export class MemberSwarm {
     for (let index = 0; index < options.members; index++) this.start(nameOf(index))
   }
 
-  /** A node comes up, or comes again. */
+  /** Starts or restarts a node. */
   start(name: string, epoch = this.epoch++): Swarmer {
     const member = new Swarmer(this.network, name, epoch, this.options)
     this.members.set(name, member)
@@ -88,7 +88,7 @@ export class MemberSwarm {
     this.network.kill(name)
   }
 
-  /** Everyone has been given the address of the first. */
+  /** Each node gets the address of the first one. */
   seedAll(): void {
     for (const [name, member] of this.members) if (name !== nameOf(0)) member.want(nameOf(0))
   }
@@ -133,7 +133,7 @@ export class MemberSwarm {
     return true
   }
 
-  /** Everyone counts with the same members, who are all there are. */
+  /** True if each node knows all members. */
   get converged(): boolean {
     const first = this.members.values().next().value?.membership
     if (first === undefined) return true
@@ -145,7 +145,7 @@ export class MemberSwarm {
     return true
   }
 
-  /** Everyone has a link to everyone. */
+  /** True if all links are up. */
   get isMesh(): boolean {
     for (const { node } of this.members.values()) if (node.links.size !== this.members.size - 1) return false
     return true

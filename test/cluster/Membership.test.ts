@@ -1,4 +1,4 @@
-// Who is in the cluster: joining, death, return, leaving, splits, over the network in memory.
+// Membership on a network in memory: joining, death, return, leaving and splits.
 import { assert, describe, it } from "@effect/vitest"
 import { BodyReader } from "../../src/cluster/BodyReader.ts"
 import { BodyWriter } from "../../src/cluster/BodyWriter.ts"
@@ -95,7 +95,7 @@ describe("Membership", () => {
     const swarm = joined(3)
     for (const other of [a, c]) swarm.network.stall(b, other)
     assert.isDefined(swarm.until(() => swarm.agree(b, "dead", [a, c]), 20_000))
-    // Each closes its own link: what it hears of the death from the other one is a suspicion to it.
+    // Each node closes its own link, because it treats the other's report of the death as a suspicion.
     for (const other of [a, c]) assert.deepStrictEqual(swarm.members.get(other)?.buried, [b])
     for (const other of [a, c]) swarm.network.resume(b, other)
     assert.isDefined(swarm.until(() => swarm.converged, 10_000), "it objects when it is heard again")
@@ -105,7 +105,7 @@ describe("Membership", () => {
     const swarm = joined(2)
     const sleeper = swarm.members.get(a)
     assert.isDefined(sleeper)
-    // It has asked the other one, and falls asleep before the answer has come.
+    // It has sent a probe, and is paused before the answer arrives.
     swarm.network.stall(a, b)
     swarm.advance(1_000)
     sleeper.membership.tick(swarm.network.now + 60_000)

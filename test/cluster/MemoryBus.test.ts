@@ -1,4 +1,4 @@
-// The network that the parts of the cluster are tested on keeps what Bus.ts promises.
+// The network in memory keeps the promises of Bus.ts.
 import { assert, describe, it } from "@effect/vitest"
 import { type BusPart, FrameKind, type Peer } from "../../src/cluster/Bus.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"

@@ -1,15 +1,15 @@
-// A network of nodes in memory, for the parts of the cluster: links that go up and down at the test's word, deliver after a delay, lose
-// what was in flight when they break, and can be congested. Deterministic: time passes in `advance`, chance comes from a seed. Invariant:
-// what Bus.ts promises; nothing is delivered but in `advance`.
+// A network in memory for the parts of the cluster. The test opens, breaks and congests links. Frames arrive after a
+// delay, and a broken link loses them. A seed repeats a run exactly. Invariants: the promises of Bus.ts hold. Time
+// passes and frames arrive only in `advance`.
 import type { Bus, BusPart, FrameKind, Peer } from "../../src/cluster/Bus.ts"
 import { Parts } from "../../src/cluster/Parts.ts"
 
 export interface MemoryNetworkOptions {
-  /** Of the first instant; ms since 1970. */
+  /** The time of the start, in ms since 1970. */
   readonly now?: number
   /** How long a frame is under way. */
   readonly delayMillis?: number
-  /** Up to so much more, by chance. Frames of one link stay in order. */
+  /** The largest random addition to the delay. Frames of one link stay in order. */
   readonly jitterMillis?: number
   readonly seed?: number
   /** How much a link holds before `send` refuses: bytes under way to one peer. */
@@ -116,7 +116,7 @@ export class MemoryNetwork {
     names.forEach((one, index) => names.slice(index + 1).forEach((other) => this.connect(one, other)))
   }
 
-  /** What is under way on it, either way, is lost. */
+  /** The frames in flight are lost in both directions. */
   disconnect(one: string, other: string): void {
     const link = this.of(one).links.get(other)
     if (link === undefined) return
@@ -151,7 +151,7 @@ export class MemoryNetwork {
     for (const delivery of waiting) this.push({ ...delivery, at: this.now + this.delayMillis })
   }
 
-  /** `send` of this node to that peer answers false until it is allowed again, which `writable` tells. */
+  /** `send` from this node to that peer returns false. When the test allows it again, the parts get `writable`. */
   congest(node: string, peer: string, congested: boolean): void {
     const sender = this.of(node)
     if (congested) return void sender.refusing.add(peer)
@@ -159,7 +159,7 @@ export class MemoryNetwork {
     if (sender.refusing.delete(peer) && to !== undefined) sender.parts.writable(to)
   }
 
-  /** It is gone with all its links, as after kill -9; what it sent and has not arrived is lost. The node's object is of no more use. */
+  /** Ends the node and its links, as kill -9 does. Its frames in flight are lost. Do not use its object afterwards. */
   kill(name: string): void {
     for (const peer of [...this.of(name).links.keys()]) this.disconnect(name, peer)
     this.nodes.delete(name)
@@ -185,7 +185,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** Of 0 to 1. */
+  /** Returns a number from 0 to 1. */
   random(): number {
     this.chance = (this.chance + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.chance ^ (this.chance >>> 15), 1 | this.chance)

@@ -1,4 +1,4 @@
-// Strangers who open connections to the cluster port: they displace each other, and a node comes in.
+// Unproven connections to the cluster port displace each other, and a node can still connect.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connect, type Socket } from "node:net"
 import { Newcomers } from "../../src/cluster/links/Newcomers.ts"

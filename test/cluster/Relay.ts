@@ -1,4 +1,4 @@
-// Somebody on the path between two nodes: passes on what they send, frame by frame, and can change, add or leave out frames.
+// A relay between two nodes. It passes their frames on, and can change, add or drop frames.
 import { connect, createServer, type Server, type Socket } from "node:net"
 import { FrameCutter } from "../../src/cluster/links/FrameCutter.ts"
 
@@ -9,7 +9,7 @@ export interface RelayedFrame {
   readonly body: Buffer
 }
 
-/** `number`: of the frame in its direction, from 0 on. */
+/** `number` counts the frames of one direction, from 0. */
 export type Meddling = (frame: RelayedFrame, direction: Direction, number: number) => ReadonlyArray<RelayedFrame>
 
 export const frameOf = ({ body, kind }: RelayedFrame): Buffer => {

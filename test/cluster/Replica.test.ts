@@ -1,4 +1,4 @@
-// Retained messages on every node: the last one published wins, wherever that was, whatever the network and the clocks did.
+// Retained messages on every node: the latest one wins, despite faults of the network and the clocks.
 import { assert, describe, it } from "@effect/vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { type LocalRetainer, RetainedReplica, retainedStampKind } from "../../src/cluster/replicas/RetainedReplica.ts"

@@ -1,4 +1,4 @@
-// What waits for one peer: order, lanes, credit and bound, against a socket that the test holds.
+// The queue for one peer: order, lanes, credit and limit. The test controls the socket.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { FrameCutter } from "../../src/cluster/links/FrameCutter.ts"

@@ -1,5 +1,5 @@
-// Which node serves a message of a shared group: in proportion to its members, the same for all nodes where a hash decides, and never nobody
-// while somebody is there.
+// The choice of a node for a message of a shared group. It follows the number of members, a hash gives the same node
+// everywhere, and a group with a member always gets the message.
 import { assert, describe, it } from "@effect/vitest"
 import { RemoteGroup } from "../../src/cluster/routes/RemoteGroup.ts"
 import { groupState } from "../../src/cluster/routes/routeKey.ts"
@@ -88,7 +88,7 @@ describe("SharedPick", () => {
     assert.deepStrictEqual(setup("local", { ...three, b: groupState(0, 2) }).counts("b", 20), { a: 5, c: 15 })
   })
 
-  it("nodes with nobody there come last, nodes that are down after them, and nobody is nobody", () => {
+  it("prefers connected members, then absent ones, then nodes that are down", () => {
     const away = { a: groupState(0, 1), b: groupState(0, 9), c: groupState(1, 1) }
     assert.deepStrictEqual(setup("round_robin", away).counts("a", 9), { c: 9 })
     assert.deepStrictEqual(setup("round_robin", { ...away, c: 0 }).counts("a", 9), { a: 9 })

@@ -1,4 +1,4 @@
-// Sessions that are here and that the directory knows nothing of.
+// Sessions of this node that the directory does not know.
 import { assert, describe, it } from "@effect/vitest"
 import { UnlistedSessions } from "../../src/cluster/sessions/UnlistedSessions.ts"
 

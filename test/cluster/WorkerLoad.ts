@@ -1,5 +1,5 @@
-// Publishers and durable subscribers at the one port of a node with workers, which come back whenever they lose their connection, and the books that are kept of
-// what they were told. Invariant: a client has one connection at a time.
+// Publishers and durable subscribers on the port of a node with workers. They reconnect when they lose their
+// connection, and record their messages. Invariant: a client has one connection at a time.
 import type { WorkerNode } from "../cli/WorkerNode.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { check, type Findings } from "./History.ts"
@@ -14,7 +14,7 @@ export class WorkerLoad {
   readonly subscribers = ["sub-1", "sub-2", "sub-3", "sub-4"].map((name) => new Subscriber(name))
   /** How often a client lost its connection and came back. */
   moved = 0
-  /** Where they come in. */
+  /** The address for the clients. */
   port = 0
   private over = false
   private readonly owedFrom = new Map<string, number>()
@@ -27,7 +27,7 @@ export class WorkerLoad {
     return [...this.subscribers, ...this.publishers]
   }
 
-  /** They publish when it returns, and every subscriber is known to every worker. */
+  /** Returns when the publishers run and each worker knows all subscribers. */
   async begin({ port }: WorkerNode): Promise<void> {
     this.port = port
     for (const client of this.clients) await client.connect(port)
@@ -46,13 +46,13 @@ export class WorkerLoad {
     for (const client of this.clients) void this.follow(client)
   }
 
-  /** So many more messages have been acknowledged. */
+  /** Waits for this number of further acknowledgements. */
   async progress(messages: number): Promise<void> {
     const before = this.acknowledged
-    while (this.acknowledged < before + messages) await new Promise((resolve) => setTimeout(resolve, 5)) // until they are
+    while (this.acknowledged < before + messages) await new Promise((resolve) => setTimeout(resolve, 5))
   }
 
-  /** All that was acknowledged has come, or nothing more comes. */
+  /** Waits until all acknowledged messages have arrived, or no more arrive. */
   async findings(): Promise<Findings> {
     for (const publisher of this.publishers) publisher.running = false
     for (const publisher of this.publishers) await publisher.idle()
@@ -76,7 +76,7 @@ export class WorkerLoad {
     for (const { client } of this.clients) client?.drop()
   }
 
-  /** As a device does: again and again, until it is let in. */
+  /** Tries to connect until it succeeds, as a device does. */
   private async follow(client: Client): Promise<void> {
     for (;;) {
       await client.client?.ended
@@ -84,7 +84,7 @@ export class WorkerLoad {
       this.moved++
       for (let isThere = false; !isThere && !this.over;) {
         isThere = await client.connect(this.port).then(() => true, () => false)
-        if (!isThere) await new Promise((resolve) => setTimeout(resolve, pauseMillis)) // it is tried again
+        if (!isThere) await new Promise((resolve) => setTimeout(resolve, pauseMillis))
       }
       if (!("subscribeAnew" in client) || client.client?.sessionPresent !== false) continue
       await Promise.race([client.subscribeAnew(), client.client.ended])

@@ -1,4 +1,4 @@
-// What one worker asks the others of its node, between whole brokers in this process.
+// One worker sends requests to the other workers of its node. The brokers run in this process.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { askWorkers } from "../../src/admin/OtherNodes.ts"
 import type { Counts } from "../../src/admin/Api.ts"

@@ -18,7 +18,7 @@ const lookedAfterBy = (node: string): string =>
 const nodes = async (...names: ReadonlyArray<string>): Promise<ReadonlyArray<ClusteredBroker>> =>
   cluster.start(...names)
 
-/** Takes all that comes, until a message with this payload. */
+/** Receives messages up to the one with this payload. */
 const takeUntil = async (client: TestClient, last: string): Promise<Array<string>> => {
   const payloads: Array<string> = []
   const waiting = new Set<number>()
@@ -41,7 +41,7 @@ const takeUntil = async (client: TestClient, last: string): Promise<Array<string
   }
 }
 
-/** What has come so far. */
+/** Returns the messages that have arrived so far. */
 const drain = async (client: TestClient): Promise<Array<string>> => {
   const payloads: Array<string> = []
   client.send({ cmd: "pingreq" })
@@ -54,7 +54,7 @@ const drain = async (client: TestClient): Promise<Array<string>> => {
   }
 }
 
-/** A publisher with many messages under way: what was acknowledged, and what was not. */
+/** A publisher with many messages in flight. It records which ones were acknowledged. */
 class Stream {
   readonly acknowledged: Array<string> = []
   readonly unacknowledged = new Map<number, { readonly payload: string; readonly qos: 1 | 2; released: boolean }>()
@@ -67,7 +67,7 @@ class Stream {
     this.topic = topic
   }
 
-  /** When fewer are under way. */
+  /** Sends the message when fewer are in flight. */
   later(payload: string, qos: 1 | 2): void {
     this.waiting.push([payload, qos])
   }
@@ -77,12 +77,12 @@ class Stream {
     this.client.send({ cmd: "publish", topic: this.topic, payload, qos, dup, retain: false, messageId })
   }
 
-  /** What another one has not sent yet. */
+  /** Takes the unsent messages of another publisher. */
   takeOver(other: Stream): void {
     this.waiting.push(...other.waiting.splice(0))
   }
 
-  /** Until nothing is under way, or the connection ends. */
+  /** Runs until nothing is in flight, or the connection ends. */
   async listen(): Promise<void> {
     for (;;) {
       while (this.unacknowledged.size < 40) {
@@ -179,7 +179,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     await back.expectNothing()
   })
 
-  it("a durable session of a node that is down gets what it is owed when the node is back", async () => {
+  it("a durable session gets its messages when its node is back", async () => {
     const [a, b] = await nodes("a", "b")
     if (a === undefined || b === undefined) return
     const subscriber = await b.durable("s")
@@ -191,7 +191,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     await publisher.publish("t", "2", { qos: 2 })
     await cluster.sees("a", "b", false)
     await publisher.publish("t", "3", { qos: 1 })
-    // The node that keeps it is killed as well. When it is back it does not know what the other one's sessions want.
+    // The node that keeps the message is killed too. After its restart it does not know the routes of the other one.
     await cluster.kill("a")
     const keeperAgain = await cluster.startOne("a")
     const other = await keeperAgain.connect(4, { clientId: "p" })
@@ -210,7 +210,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     )
   })
 
-  it("what a node is owed comes in one go when it is back: its sessions take it in meanwhile, whatever their mailboxes hold", async () => {
+  it("the sessions of a returning node get all stored messages, even with small mailboxes", async () => {
     cluster = new BrokerCluster((settings) => ({ ...settings, queue: { ...settings.queue, capacity: 1_000_000 } }))
     const [a, b] = await nodes("a", "b")
     if (a === undefined || b === undefined) return
@@ -254,7 +254,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     const near = await b.durable("near")
     const again = await b.durable(clientId)
     assert.isTrue(again.connack.sessionPresent)
-    // Beyond the time that the old place waits for the word of all.
+    // This is longer than the former node waits for the fences.
     await until(
       "the old place only passes on",
       () => a.broker.clusteredNode?.later.takeover?.departures.has(clientId) === false
@@ -276,7 +276,7 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     assert.deepStrictEqual(await drain(again), [])
   })
 
-  it("what a node keeps for another one is nothing new to a session that has come there and has had it where it was before", async () => {
+  it("a session that has moved does not get a message again from the outbox for its new node", async () => {
     const [b, c] = await nodes("b", "c")
     if (b === undefined || c === undefined) return
     const first = await c.durable("s")
@@ -394,7 +394,7 @@ describe("shared groups across nodes", { timeout: 300_000 }, () => {
       for (const member of members) got.push(await drain(member))
       assert.strictEqual(new Set(got.flat()).size, 30)
       assert.strictEqual(got.flat().length, 30)
-      // A third each, but for those that were chosen before the counts were known.
+      // Each gets a third, except for the messages from before the counts were known.
       for (const one of got) assert.isAtLeast(one.length, 6)
       for (let n = 0; n < 30; n++) await normal.receive("publish")
     }
@@ -408,7 +408,7 @@ describe("shared groups across nodes", { timeout: 300_000 }, () => {
     const [first] = a.clients
     if (first === undefined || second === undefined || third === undefined) return
     const publisher = await a.connect(4, { clientId: "p" })
-    // Sooner than the counts can tell.
+    // The other nodes do not have the new counts yet.
     second.drop()
     for (let n = 10; n < 22; n++) await publisher.publish("t/1", `a${n}`, { qos: 1 })
     const got = [...await drain(first), ...await drain(third)]

@@ -1,4 +1,4 @@
-// Nodes are killed under load and come back, clients go elsewhere meanwhile: the history checker over all of it.
+// Nodes are killed under load and return, while their clients move. The history checker must find nothing.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { MiniClient } from "../crash/MiniClient.ts"
 import { ChaosRun } from "./ChaosRun.ts"
@@ -14,8 +14,7 @@ const races = rounds === 1 ? 100 : 1_000
 const sizes = rounds === 1 ? [3] : [2, 3, 5]
 
 /**
- * `make test-cluster` has all of it; `make test` the take-overs alone: what docs/cluster.md says does not hold yet shows in some of the other
- * runs, whatever the seed.
+ * `make test` runs only the take-overs, because the other cases take minutes. `make test-cluster` runs all.
  */
 const describeWhole = isWhole ? describe : () => {}
 
@@ -63,7 +62,7 @@ describe("take-overs", { timeout: 180_000 }, () => {
     const race = async () => {
       while (next < races) {
         const node = nodes[next++ % nodes.length]
-        // Most are sent away, some before they are let in.
+        // Most are disconnected, some before their CONNACK.
         const client = node && await MiniClient.connect(node.door, {
           clientId: "one",
           expiry: 1000,

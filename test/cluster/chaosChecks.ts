@@ -1,15 +1,15 @@
-// What every run of a cluster under load is asked at its end, and what is told of one that has failed.
+// The checks at the end of each run of a cluster under load, and the report of a run that has failed.
 import process from "node:process"
 import { assert } from "@effect/vitest"
 import type { ChaosRun } from "./ChaosRun.ts"
 import { type Findings, nothing } from "./History.ts"
 
-/** `make test-cluster` sets it: everything, and not the short selection of `make test`. */
+/** `make test-cluster` runs all cases, and `make test` only a selection. */
 export const isWhole = process.env["CLUSTER_ROUNDS"] !== undefined
 export const rounds = Number(process.env["CLUSTER_ROUNDS"] ?? 1)
 export const seed = Number(process.env["CLUSTER_SEED"] ?? 1)
 
-/** Publishers pause: all that was acknowledged has come, and nodes agree. */
+/** Pauses the publishers. Checks that all acknowledged messages have arrived and that the nodes agree. */
 export const agreed = async (chaos: ChaosRun): Promise<void> => {
   assert.deepStrictEqual(shown(await chaos.findings()), nothing)
   const clients = chaos.publishers.length + chaos.subscribers.length
@@ -17,7 +17,7 @@ export const agreed = async (chaos: ChaosRun): Promise<void> => {
   assert.deepStrictEqual(await chaos.disagreements({ sessions: clients, connections: clients }), {})
 }
 
-/** All that was acknowledged has come, nodes agree, and nothing is left of clients that are gone; `also`: before those go. */
+/** Runs `agreed` and `also`. Then all clients end their sessions, and the nodes must keep nothing of them. */
 export const healed = async (
   chaos: ChaosRun,
   what: string,
@@ -30,7 +30,7 @@ export const healed = async (
   process.stdout.write(`${what}, seed ${seed}: ${chaos.acknowledged} messages acknowledged\n`)
 }
 
-/** The first few of each tell enough. */
+/** Keeps only the first few findings of each kind. */
 const shown = (findings: Findings): object =>
   Object.fromEntries(
     Object.entries(findings).map((
@@ -38,7 +38,7 @@ const shown = (findings: Findings): object =>
     ) => [kind, all.length > 3 ? [...all.slice(0, 3), all.length, all[all.length - 1]] : all])
   )
 
-/** Everything that helps to find out what went wrong. */
+/** Prints the state and the logs of a run that has failed. */
 export const told = async (chaos: ChaosRun | undefined): Promise<void> => {
   console.error(await chaos?.portrait())
   for (const node of chaos?.farm.nodes ?? []) console.error(`${node.name}\n${node.process.stderr.slice(-4000)}`)

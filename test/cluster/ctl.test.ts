@@ -1,4 +1,4 @@
-// `emqttd ctl cluster` against real nodes: status, join, leave, remove; and what a node does that stops, or sees too few of the others.
+// `emqttd ctl cluster` with real nodes: status, join, leave and remove. Also a node that stops, and one in a minority.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import packageJson from "../../package.json" with { type: "json" }
 import { TestClient } from "../support/TestClient.ts"

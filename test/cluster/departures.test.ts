@@ -1,4 +1,4 @@
-// A session on its way out, and all sessions of a node that leaves: what is waited for before they end here. Pure, over a network in memory.
+// The steps before a leaving session ends on its node, also when the whole node leaves. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
@@ -86,13 +86,13 @@ describe("Departures", () => {
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
   })
 
-  it("who does not give its word holds nobody up: what it sends follows, until it has", () => {
+  it("a missing fence does not delay the move, and the copy relays messages until it arrives", () => {
     const { departure, departures, network, take } = departing("c")
     take()
     departures.taken("c", 9, routes)
     network.advance(10)
     departures.tick(network.now + 900)
-    // A member without a link that comes meanwhile, d, is taken in too.
+    // The member d gets its link during the move, and counts too.
     assert.deepStrictEqual([take(), departures.has("c")], [["accepts a,c,d"], true])
     departures.tick(network.now + 1_100)
     network.advance(10)
@@ -179,7 +179,7 @@ describe("HandOver", () => {
     assert.isAbove(offers.filter(([, to]) => to === "b").length, 100)
   })
 
-  it("who does not take it is passed over, and after three offers it stays", () => {
+  it("a refused session is offered to another node, and stays after three offers", () => {
     const { go, handOver, offers, result } = leaving(2, ["b"])
     assert.deepStrictEqual(offers.map(([, to]) => to), ["c", "c"])
     handOver.tick(999)

@@ -1,4 +1,4 @@
-// Members by DNS: what is asked, what is told of the answers, against a name server of the test.
+// Discovery of members by DNS, with a name server of the test.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"

@@ -1,5 +1,5 @@
-// The forwarder of two nodes over a network in memory, with a disk each that loses what was not committed: nothing acknowledged is lost, QoS 2
-// is never taken twice, and the order of a publisher stays, whatever breaks in between.
+// The forwarders of two nodes, on a network in memory and with disks that lose uncommitted changes. No fault may lose
+// an acknowledged message, repeat one with QoS 2, or change the order of a publisher.
 import { assert, describe, it } from "@effect/vitest"
 import { noGroupKeys, type Target, toRoutes } from "../../src/cluster/forward/Entry.ts"
 import { packetAt } from "../../src/cluster/forward/forwardFrames.ts"
@@ -43,7 +43,7 @@ const limits: StreamLimits = {
   mostMessageBytes: 1_000_000
 }
 
-/** What survives a crash: kind → key → value. */
+/** The data that survives a crash: kind → key → value. */
 type Disk = Map<string, Map<string, Uint8Array>>
 
 const made = (qos: 0 | 1 | 2, payload: string, now: number): Message =>
@@ -63,7 +63,7 @@ class Node {
   readonly forwarder: Forwarder
   readonly counts = noCounts()
   readonly disk: Disk
-  /** In the order of delivery: what sessions without a disk got. */
+  /** The messages for sessions in memory, in the order of delivery. */
   readonly got: Array<string> = []
   private readonly scheduler: Scheduler
   private readonly network: MemoryNetwork
@@ -128,7 +128,7 @@ class Node {
     )
   }
 
-  /** All that was changed so far is on the disk. */
+  /** Commits all changes. */
   commit(): void {
     this.journal.park((changes) => {
       this.apply(changes)
@@ -148,7 +148,7 @@ class Node {
     return this.hand(peer, made(qos, payload, this.network.now), level)
   }
 
-  /** As they come in one chunk of a client. */
+  /** The messages arrive in one chunk, as from a client. */
   publishTogether(peer: string, each: ReadonlyArray<readonly [qos: 0 | 1 | 2, payload: string]>): Array<Forward> {
     const { now } = this.network
     const chunk = Buffer.concat(each.map(([qos, payload]) => {
@@ -192,7 +192,7 @@ class Node {
   }
 }
 
-/** Until nothing moves any more. */
+/** Runs until nothing changes any more. */
 const settle = (network: MemoryNetwork, ...nodes: ReadonlyArray<Node>): void => {
   for (let round = 0; round < 40; round++) {
     for (const node of nodes) {
@@ -321,7 +321,7 @@ describe("Forwarder", () => {
     assert.strictEqual(a.forwarder.stream("b").size, 0)
   })
 
-  it("what a peer that does not answer is owed goes to disk, its publisher is answered, and it is sent when the peer is back", () => {
+  it("messages for a silent peer are stored, acknowledged, and sent when it is back", () => {
     const { a, b, network } = pair({ disk: true })
     network.stall("a", "b")
     const owed = a.publish("b", 1, "owed")
@@ -379,7 +379,7 @@ describe("Forwarder", () => {
     assert.isTrue(forwards[499]?.settled)
   })
 
-  it("of a member that is dead only what sessions are owed is kept; of one that is forgotten nothing", () => {
+  it("keeps only messages for durable sessions of a dead member, and none for a forgotten one", () => {
     const { a, network } = pair({ disk: true })
     network.disconnect("a", "b")
     const forwards = [a.publish("b", 1, "1"), a.publish("b", 1, "2", RouteLevel.Assured)]
@@ -528,7 +528,7 @@ describe("Forwarder", () => {
       network.connect("a", "b")
       let epoch = 1
       let number = 0
-      /** What the publisher has not had acknowledged, in order. */
+      /** The unacknowledged messages of the publisher, in order. */
       let pending: Array<{ readonly qos: 1 | 2; readonly payload: string; forward: Forward; batch: number }> = []
       const acknowledged: Array<string> = []
       const publish = (qos: 1 | 2, payload: string) => {
@@ -627,7 +627,7 @@ describe("Forwarder", () => {
       const exactly = lines.filter((line) => line.startsWith("p 2"))
       assert.strictEqual(new Set(exactly).size, exactly.length, `seed ${seed}: QoS 2 twice`)
       assert.deepStrictEqual(exactly, [...exactly].sort(), `seed ${seed}: order of QoS 2`)
-      // Sent again after a crash of its node a QoS 1 message may come twice; the first of each are in order.
+      // After a crash, a QoS 1 message may arrive twice. The first arrivals are in order.
       const first = [...new Set(lines.filter((line) => line.startsWith("p 1")))]
       assert.deepStrictEqual(first, [...first].sort(), `seed ${seed}: order of QoS 1`)
       a.journal.tick()

@@ -9,7 +9,7 @@ beforeEach(() => {
 })
 afterEach(() => cluster.stop())
 
-/** All that comes up to this payload, acknowledged. */
+/** Receives and acknowledges messages up to this payload. */
 const takeUntil = async (client: TestClient, last: string): Promise<ReadonlyArray<string>> => {
   const payloads: Array<string> = []
   while (payloads[payloads.length - 1] !== last) {
@@ -25,7 +25,7 @@ const takeUntil = async (client: TestClient, last: string): Promise<ReadonlyArra
   return payloads
 }
 
-/** What else is here, but for exchanges that end. */
+/** Returns the other messages that have arrived, and ignores the ends of exchanges. */
 const rest = async (client: TestClient): Promise<ReadonlyArray<string>> => {
   client.send({ cmd: "pingreq" })
   const payloads: Array<string> = []

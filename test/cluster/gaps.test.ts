@@ -1,5 +1,5 @@
-// What a node keeps for another one from which the session has moved meanwhile, out of its sight: it reaches the session where it is, once and in order.
-// Three nodes over a network in memory, with a disk each; sessions are lists of what they were given.
+// A node keeps messages for a session that has moved without its knowledge. They must arrive once and in order. Three
+// nodes have a network in memory and a disk each. A session is a list of its messages.
 import { assert, describe, it } from "@effect/vitest"
 import { filledKind, gapKind } from "../../src/cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
@@ -92,7 +92,7 @@ class Node implements LocalRouter {
     for (const [clientId, { filters, got }] of this.sessions) {
       if (!clientIds.has(clientId) || ![...filters].some((filter) => matches(filter, topic))) continue
       got.push(payload.toString())
-      // As a durable session records what it is owed.
+      // A durable session records its deliveries in the same way.
       this.journal.putRecord("delivery", `${clientId} ${got.length}`, new Uint8Array(0))
     }
   }
@@ -174,7 +174,7 @@ class Three {
     this.p = new Node(this.network, "p", 2, this.p.disk)
   }
 
-  /** As the take-over does it, all at once: nodes that the former one is linked to have given their word. */
+  /** Moves the session in one step. All nodes with a link to the former node have confirmed the move. */
   move(clientId: string, from: Node, to: Node): void {
     const session = from.sessions.get(clientId)
     if (session === undefined) throw new Error(`${clientId} is not at ${from.name}`)
@@ -195,7 +195,7 @@ class Three {
     this.run(40)
   }
 
-  /** Nothing is owed to anybody, nothing is left on any disk. */
+  /** Checks that all outboxes and disks are empty. */
   atRest(): void {
     this.run()
     for (const node of this.nodes) {
@@ -250,7 +250,7 @@ describe("a session that moves out of a node's sight", () => {
     assert.deepStrictEqual(b.sessions.get("s")?.got, [...numbers(0, 8), ...order.map((name) => `to ${name}`), "9"])
   })
 
-  it("and nobody else gets anything twice, who has the same subscription on the same nodes", () => {
+  it("other sessions with the same subscription get nothing twice", () => {
     const three = new Three()
     const { a, b, network, p } = three
     for (const [clientId, node] of [["s", a], ["u", a], ["v", b], ["w", p]] as const) node.subscribe(clientId, "t/#")
@@ -269,7 +269,7 @@ describe("a session that moves out of a node's sight", () => {
     }
   })
 
-  it("what the node that it goes to had taken before it came it gets too", () => {
+  it("the session gets messages that reached its new node before it did", () => {
     const three = new Three()
     const { a, b, network, p } = three
     a.subscribe("s", "t/#")
@@ -289,7 +289,7 @@ describe("a session that moves out of a node's sight", () => {
     assert.deepStrictEqual([...b.sessions.get("s")?.got ?? []].sort(), numbers(1, 9))
   })
 
-  it("what it has had of the node that it left it does not get again, though that node could not say so", () => {
+  it("the session does not get messages again that its former node could not acknowledge", () => {
     const three = new Three()
     const { a, b, network, p } = three
     a.subscribe("s", "t/#")
@@ -355,7 +355,7 @@ describe("a session that moves out of a node's sight", () => {
     assert.deepStrictEqual(b.sessions.get("v")?.got, numbers(1, 9))
   })
 
-  it("what an earlier version has left in the outbox goes where it was to go, and nowhere else", () => {
+  it("outbox records of an earlier version go only to their original node", () => {
     const three = new Three()
     const { a, b, network } = three
     a.subscribe("s", "t/#")

@@ -1,4 +1,4 @@
-// What real nodes find out about each other: a process that has ended, and settings that differ.
+// Real nodes notice a process that has ended, and settings that differ.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"

@@ -1,5 +1,5 @@
-// Somebody on the path between two nodes, who does not know their secret: can read and change nothing, and cannot make them speak the
-// older protocol, whose frames nothing protects.
+// A relay between two nodes does not know their secret. It can neither read nor change frames, nor force the older,
+// unprotected protocol.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { LinkedNode, type LinkedOptions, until } from "./LinkedNode.ts"

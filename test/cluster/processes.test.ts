@@ -1,4 +1,4 @@
-// Real processes find each other, refuse strangers, and come back.
+// Real processes find each other, refuse nodes of other clusters, and return after a restart.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { writeFileSync } from "node:fs"
 import { join } from "node:path"

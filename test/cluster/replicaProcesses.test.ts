@@ -12,7 +12,7 @@ afterEach(() => farm.close())
 const connect = async (node: ClusterNode, clientId: string): Promise<TestClient> =>
   (await TestClient.open(node.port, 5)).connect({ clientId })
 
-/** What a new subscriber finds, once it is what is expected: the nodes tell each other in their own time. */
+/** Waits until a new subscriber gets the expected messages, because replication takes time. */
 const retained = async (node: ClusterNode, expected: string): Promise<void> => {
   const client = await connect(node, `reader-${Math.random()}`)
   let found = ""

@@ -1,4 +1,5 @@
-// What operators change on a cluster that runs: its secret, its certificates, its version. Real nodes over real links; nothing is restarted but for the version.
+// An operator changes the secret, the certificates and the version of a running cluster. Only the version needs a
+// restart.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
@@ -23,7 +24,7 @@ afterEach(async () => {
 const before = "the secret of the first year"
 const after = "the secret of the second year"
 
-/** A LinkedNode takes no part in membership: it must not be taken for dead meanwhile. */
+/** A LinkedNode answers no probes, and must not count as dead meanwhile. */
 const patient = ["--set", "cluster.suspicion_timeout=10m"]
 
 const secretFile = (name: string): string => join(farm.directory, `${name}.secret`)
@@ -59,7 +60,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
       for (let left = 20; left > 0; left--) await publisher.publish("t", `${++sent}`, { qos: 1 })
       while (received < sent) {
         const packet = await subscriber.receive("publish")
-        // One that was under way when a link was made anew may come twice.
+        // A message may arrive twice if it was in flight when its link was replaced.
         if (Number(packet.payload) > received) assert.strictEqual(Number(packet.payload), ++received)
         subscriber.send({ cmd: "puback", messageId: packet.messageId ?? 0 })
       }
@@ -120,7 +121,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
       })
     })
     assert.strictEqual(shown.trim(), files.pair("other").certificate.trim())
-    // A key that is not of the certificate: as it was.
+    // The key does not match the certificate, so nothing changes.
     copyFileSync(files.file("server.key"), join(farm.directory, "tls-b", "node.key"))
     b.process.signal("SIGHUP")
     await b.logged("cluster secret and certificates not changed", "cluster.tls")
@@ -161,7 +162,7 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     await a.logged("cluster: link up", "node=young@test")
     const { links } = young
     await until(() => links.peers.has("a@test"))
-    // More than a link takes before the other side has said that it has handled it.
+    // This is more than a link sends without new credit.
     for (const kind of [0x0f, 0x1f, 0x7f, 0x80, 0x90, 0xa0, 0xff]) {
       const size = kind < FrameKind.RoutesDelta ? 1_000 : 1024 * 1024
       assert.isTrue(links.send("a@test", kind as FrameKind, Buffer.alloc(size)))

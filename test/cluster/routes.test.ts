@@ -62,7 +62,7 @@ const stateOf = (key: string, random: (below: number) => number): number =>
     ? groupState(random(4), 1 + random(40))
     : 1 + random(3)
 
-/** Which nodes get a message on this topic, by the sets themselves. */
+/** Computes the nodes for this topic from their own sets. */
 const expected = (nodes: ReadonlyArray<Node>, self: Node, topic: string): string =>
   nodes.filter((node) => node !== self).flatMap((node) => {
     const found = [...node.filters.states].filter(([key]) => !key.startsWith("$") && matches(key, topic))
@@ -201,7 +201,7 @@ describe("RouteExchange", () => {
     b.routes.table.set(b.routes.numberOf("a"), "stray", 1)
     const digest = b.routes.digestOf("a") as { rows: number }
     assert.deepStrictEqual(digest, a.routes.digestOf("a") as { rows: number })
-    // What a fault in the copy's own books would look like.
+    // Imitates a fault in the copy.
     const peers: ReadonlyMap<string, { rows: number }> = Reflect.get(b.routes, "peers")
     const books = peers.get("a")
     if (books !== undefined) books.rows++
@@ -227,7 +227,7 @@ describe("RouteExchange", () => {
     assert.deepStrictEqual([...b.routes.table.groups()], [])
   })
 
-  it("of a member from before the start everything counts as wanted until its set is here, and who owes is told", () => {
+  it("a member from before the start gets all messages until its routes arrive", () => {
     const network = new MemoryNetwork({ seed: 3 })
     const a = started(network, "a", 1)
     for (const key of ["x/+", "y"]) set(a, key, 2)

@@ -1,4 +1,4 @@
-// A session as frames: all of it comes out as it went in, with the times that are left by the clock of the other node.
+// A session survives its encoding as frames. The remaining times count by the clock of the receiving node.
 import { assert, describe, it } from "@effect/vitest"
 import { readSessionPart, sessionFrame, type SessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
 import type { StoredDelivery } from "../../src/store/Engine.ts"

@@ -1,5 +1,5 @@
-// Membership of many nodes over the network in memory: how long news takes, what it costs, and that no blip and no loss buries a living
-// member. The figures of docs/cluster.md come from here: `SIMULATION=1000 make test ARGS=test/cluster/simulation.test.ts`.
+// Membership of many nodes on a network in memory: the speed and cost of gossip. Short outages and lost frames must not
+// make a living member dead. For figures, run `SIMULATION=1000 make test ARGS=test/cluster/simulation.test.ts`.
 import { assert, describe, it } from "@effect/vitest"
 import { MemberSwarm, nameOf } from "./MemberSwarm.ts"
 
@@ -45,13 +45,13 @@ describe.each(sizes)("%i members", { timeout: 900_000 }, (members) => {
     swarm.advance(60_000)
   })
 
-  it("in peace nobody is suspected", () => {
+  it("no member is suspected without a fault", () => {
     forgetEvents(swarm)
     tell(members, `in peace ${costOf(swarm, 30)}`)
     assert.strictEqual(eventsOf(swarm, "suspect"), 0)
   })
 
-  it("a blip of 500 ms buries nobody; two halves that have buried each other heal", () => {
+  it("an outage of 500 ms makes no member dead, and a split heals", () => {
     const names = [...swarm.members.keys()]
     const [one, other] = [names.slice(0, members / 2), names.slice(members / 2)]
     swarm.split(one, other)
@@ -94,7 +94,7 @@ describe.each(sizes)("%i members", { timeout: 900_000 }, (members) => {
     assert.strictEqual(eventsOf(swarm, "dead"), members - 1)
   })
 
-  it("30 % of all frames are lost: nobody alive is buried, and a death is found", () => {
+  it("with 30 % of all frames lost, only a dead member counts as dead", () => {
     forgetEvents(swarm)
     swarm.network.loss = 0.3
     const cost = costOf(swarm, 60)

@@ -1,4 +1,4 @@
-// Who does not belong to a cluster knocks on under load: nobody of it is disturbed.
+// Nodes that do not belong to a cluster try to join it under load. Its clients must not notice.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { randomBytes } from "node:crypto"
 import { connect } from "node:net"
@@ -15,7 +15,7 @@ afterEach(async (context) => {
   run?.close()
 })
 
-/** What a node answers to a Hello of other versions of the protocol: a text of its Refused frame. */
+/** Returns the text of the Refused frame that answers a Hello with other versions of the protocol. */
 const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     const [host = "", port] = node.address.split(":")

@@ -1,4 +1,4 @@
-// `$SYS` of several whole brokers: a client of any node sees what all of them say, each word once.
+// A client of any node gets each `$SYS` message of all nodes once.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { TestClient } from "../support/TestClient.ts"
@@ -15,7 +15,7 @@ const published = async (client: TestClient): Promise<readonly [topic: string, p
   return [topic, payload.toString()]
 }
 
-/** What is retained on a node under `$SYS`. */
+/** The retained messages of a node under `$SYS`. */
 const retained = ({ broker }: ClusteredBroker, filter: string): ReadonlyArray<string> => {
   const topics: Array<string> = []
   const cursor = broker.services.retainer.cursor(filter)
@@ -33,7 +33,7 @@ describe("$SYS in a cluster", () => {
       await until("the names", () => retained(node, "$SYS/brokers")[0] === "$SYS/brokers a,b,c")
       await until("the versions", () => retained(node, "$SYS/brokers/+/version").length === 3)
       assert.lengthOf(retained(node, "$SYS/brokers/+/sysdescr"), 3)
-      // It is nothing that nodes tell each other as retained messages, or keep.
+      // Nodes neither replicate nor store these retained messages.
       assert.strictEqual(node.broker.services.retainer.count, 0)
     }
     await cluster.kill("c")

@@ -1,5 +1,5 @@
-// A session that follows its client from node to node, with all it has. Brokers in this process with stores of their own; what they say to each other goes over
-// a network in memory, which can lose a step.
+// A session follows its client from node to node. The brokers run in this process with stores of their own. Their
+// frames cross a network in memory, which can lose them.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import type { Members, MemberStatus } from "../../src/cluster/Bus.ts"
 import { Directory } from "../../src/cluster/sessions/Directory.ts"
@@ -18,7 +18,7 @@ class Nodes {
   readonly network = new MemoryNetwork({ delayMillis: 1, now: performance.timeOrigin + performance.now() })
   readonly brokers = new Map<Name, DurableBroker>()
   readonly takeovers = new Map<Name, Takeover>()
-  /** Whose cluster has no room for tasks. */
+  /** The nodes whose cluster actor has no room for tasks. */
   readonly full = new Set<Name>()
   readonly #tasks: Array<() => void> = []
   #running = true
@@ -89,7 +89,7 @@ class Nodes {
     return this
   }
 
-  /** The clusters' turns, with the time that has passed. */
+  /** Runs the turns of the cluster actors, and advances their time. */
   #turn(): void {
     if (!this.#running) return
     for (const task of this.#tasks.splice(0)) task()
@@ -108,7 +108,7 @@ class Nodes {
   }
 }
 
-/** So many messages, each acknowledged as it comes. */
+/** Receives and acknowledges this number of messages. */
 const receiveAll = async (client: TestClient, count: number): Promise<Array<PacketOf<"publish">>> => {
   const packets: Array<PacketOf<"publish">> = []
   let open = 0
@@ -135,7 +135,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
   })
   afterEach(() => nodes.stop())
 
-  it("with its subscriptions and what it is owed, in order; nothing of it stays behind", async () => {
+  it("with its subscriptions and its messages in order, and leaves nothing behind", async () => {
     const first = await nodes.of("a").durable(5, "s")
     await first.subscribe("q/#", 2, { rap: true, identifier: 9 })
     await first.subscribe("other", 1)
@@ -197,7 +197,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await again.disconnect()
   })
 
-  it("a lost step leaves it where it was, and its client gets what it is owed later", async () => {
+  it("after a lost frame the session stays, and its client gets the messages later", async () => {
     const first = await nodes.of("a").durable(5, "s")
     await first.subscribe("q", 2)
     await first.disconnect()
@@ -216,7 +216,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await nodes.until(() => nodes.of("a").broker.sessions.get("s") === undefined)
   })
 
-  it("what two other nodes have of it, of a time when nobody saw anybody, comes from both, once", async () => {
+  it("after a split into three, the messages of both older sessions arrive once", async () => {
     const parted = [["a", "b"], ["a", "c"], ["b", "c"]] as const
     for (const [one, other] of parted) nodes.network.disconnect(one, other)
     for (const name of ["a", "b"] as const) {
@@ -240,7 +240,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     )
   })
 
-  it("of two sessions that know nothing of each other the one whose client has come last stays", async () => {
+  it("the session with the later connection stays when two sessions meet", async () => {
     for (const one of names) for (const other of names) if (one < other) nodes.network.disconnect(one, other)
     for (const name of ["c", "b"] as const) {
       const { sessions } = nodes.of(name).broker
@@ -262,7 +262,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     expect(nodes.of("b").broker.sessions.get("s")?.token).toBeGreaterThan(0)
   })
 
-  it("a session on a node without a link to the claimant holds nobody up, and comes when there is one", async () => {
+  it("a claim does not wait for a session without a link, and the session follows later", async () => {
     const id = Array.from({ length: 100 }, (_, index) => `s${index}`).find((one) => rendezvous(names, one) === "c") ??
       ""
     nodes.network.disconnect("a", "b")
@@ -307,7 +307,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     expect(names.map((name) => nodes.takeover(name).directory.holds(id))).toEqual([true, false, false])
   })
 
-  it("what the cluster's mailbox has no room for is not lost: ends of sessions, and claims", async () => {
+  it("a full mailbox of the cluster loses neither claims nor ends of sessions", async () => {
     const { broker } = nodes.of("a")
     const client = await nodes.of("a").connect(5, { clientId: "ends" })
     nodes.full.add("a")
@@ -341,7 +341,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     }
   })
 
-  it("a node that leaves gives all its sessions away: each is on one other node, with what it is owed", async () => {
+  it("a node that leaves gives each session with its messages to one other node", async () => {
     const publisher = await nodes.of("a").connect(5, { clientId: "p" })
     for (let i = 0; i < 150; i++) {
       const client = await nodes.of("a").durable(5, `s${i}`)
@@ -371,7 +371,7 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     clients.forEach((client) =>
       client.sendConnect({ clientId: "s", clean: false, properties: { sessionExpiryInterval: 100 } })
     )
-    // Whoever is sent away goes.
+    // A client closes its socket after DISCONNECT.
     const gone = async (client: TestClient) => {
       while (await client.nextOrClosed() !== undefined);
       client.drop()
@@ -421,14 +421,14 @@ describe.each(["sqlite", "none"] as const)('authentication.takeover = "same_user
       const near = await nodes.of("a").connect(5, { clientId: "near" })
       await near.publish("q", "for ann", { qos: 1 })
       await ann.acknowledge(await ann.receive("publish", { payload: "for ann" }))
-      // The user itself may come anywhere.
+      // The same user may connect to any node.
       const again = await nodes.of("b").connect(5, options)
       expect(again.connack.sessionPresent).toBe(sessionExpiryInterval > 0)
       await ann.expectRefused(0x8e)
     }
   )
 
-  it("of two users who had a session while their nodes did not see each other none gets what the other is owed", async () => {
+  it("two users who had one client id during a split do not get each other's messages", async () => {
     const ann = await nodes.of("a").durable(5, "s", { username: "ann" })
     await ann.subscribe("q", 1)
     await ann.disconnect()

@@ -27,7 +27,7 @@ const three = async () => {
 }
 
 describe("take-over between nodes", { timeout: 300_000 }, () => {
-  it("the client finds its session wherever it connects, with what it is owed, and the former connection is told", async () => {
+  it("the client finds its session and messages on any node, and its former connection is closed", async () => {
     const [a, b, c] = await three()
     const first = await connect(a, "s")
     await first.subscribe("q", 2)

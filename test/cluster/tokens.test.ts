@@ -1,4 +1,4 @@
-// Which of two sessions of one client id is the later one is known across restarts of their nodes. Whole brokers, with their stores.
+// Whole brokers with stores: after a restart, they still know the later one of two sessions of a client.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 

@@ -1,4 +1,4 @@
-// Workers of one node that are killed under load: their clients go on at the others or come back, and the history checker has to find nothing.
+// Workers of one node are killed under load, and their clients reconnect. The history checker must find nothing.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import process from "node:process"
 import { WorkerNode } from "../cli/WorkerNode.ts"

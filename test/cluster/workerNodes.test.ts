@@ -1,4 +1,4 @@
-// A node of several workers in a cluster with a node of another machine: what `emqttd ctl cluster` tells it goes for all of its workers.
+// A node with several workers is in a cluster with another node. `emqttd ctl cluster` acts on all its workers.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { freePort } from "../support/freePort.ts"

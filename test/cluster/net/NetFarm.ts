@@ -1,11 +1,11 @@
-// Nodes of a cluster that are each in a network namespace of their own: clients and ctl reach them by socket files, which no cut wire harms.
-// Invariant: a node that comes back under its name is where it was.
+// Each node has a network namespace of its own. Clients and ctl use socket files, so cuts do not affect them.
+// Invariant: a node that restarts gets its former namespace.
 import { existsSync, readdirSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { type ClusterNode, NodeFarm, type Place } from "../ClusterNode.ts"
 import { Network, type WireQuality } from "./Network.ts"
 
-/** Deadlines that a split would make a test wait for, each time. */
+/** Short time-outs, because each split waits for them. */
 const soon = [
   "--set",
   "cluster.heartbeat_interval=500ms",

@@ -1,5 +1,5 @@
-// A cluster under load whose network is split, slow, lossy and healed, whose nodes stand still, while clients go from one to the other. They reach every
-// node all the time: it is the nodes that do not reach each other. What must be true then is what ChaosRun and History say.
+// A cluster under load with faults of the network and frozen nodes. Only the links between nodes fail: clients always
+// reach every node. ChaosRun and History have the checks.
 import { MiniClient } from "../../crash/MiniClient.ts"
 import { Publisher } from "../../crash/clients.ts"
 import { ChaosRun } from "../ChaosRun.ts"
@@ -10,11 +10,11 @@ import type { WireQuality } from "./Network.ts"
 
 export class NetRun extends ChaosRun {
   declare readonly farm: NetFarm
-  /** By name; nodes of one side reach each other. */
+  /** The side of each node. Nodes of one side reach each other. */
   private readonly sides = new Map<string, string>()
   /** Clients that move go to another side. */
   private crosses = false
-  /** The side of the one that moves. */
+  /** The side of the client that moves. */
   private comesFrom: string | undefined
   private readonly movedAt = new Map<string, number>()
   private readonly stopped = new Set<ClusterNode>()
@@ -32,7 +32,7 @@ export class NetRun extends ChaosRun {
     return this.nodes.filter((node) => !nodes.includes(node))
   }
 
-  /** Parts that do not hear of each other; it is so once all of them have buried all others. */
+  /** Splits the network. Returns when each side counts the other sides as dead. */
   async split(...sides: ReadonlyArray<ReadonlyArray<ClusterNode>>): Promise<void> {
     this.tell(`split ${sides.map((side) => side.map(({ name }) => name).join()).join(" | ")}`)
     await this.apart(
@@ -41,13 +41,13 @@ export class NetRun extends ChaosRun {
     )
   }
 
-  /** Nothing gets from those to these, but from these to those; it is so once each of both has buried the other. */
+  /** Cuts one direction. Returns when both groups count each other as dead. */
   async deafen(from: ReadonlyArray<ClusterNode>, to: ReadonlyArray<ClusterNode>): Promise<void> {
     this.tell(`${from.map(({ name }) => name).join()} cannot be heard by ${to.map(({ name }) => name).join()}`)
     await this.apart([from, to], () => this.farm.wires(from, to, { cut: 1 }))
   }
 
-  /** As `deafen`, between two who live for each other by way of others: only their link is down. */
+  /** Like `deafen`, for two nodes that stay alive through other members. Only their link goes down. */
   async deafenOne(from: ClusterNode, to: ClusterNode): Promise<void> {
     this.tell(`${from.name} cannot be heard by ${to.name}`)
     const down = [
@@ -60,7 +60,7 @@ export class NetRun extends ChaosRun {
     this.sides.set(to.name, to.name)
   }
 
-  /** It stands still, as a machine does that swaps or is suspended, until the others say so: "suspect" or "dead". */
+  /** Freezes the node until the others report it as "suspect" or "dead". */
   async stop(node: ClusterNode, until: "suspect" | "dead"): Promise<void> {
     this.tell(`stop ${node.name} until it is ${until}`)
     const noticed = this.others(node).map((other) => other.next(`cluster: member is ${until}`, `node=${node.name}`))
@@ -76,7 +76,7 @@ export class NetRun extends ChaosRun {
     await this.farm.network.wire("*", "*", quality)
   }
 
-  /** All wires are good again, all nodes go on; it is so once all have links to all others. */
+  /** Repairs all wires and resumes all nodes. Returns when all links are up. */
   async heal(): Promise<void> {
     this.tell("heal")
     for (const node of this.stopped) node.process.signal("SIGCONT")
@@ -95,7 +95,7 @@ export class NetRun extends ChaosRun {
     this.crosses = false
   }
 
-  /** What is retained now, as a client of this node gets it, that cannot be so. */
+  /** Returns the wrong retained messages that a client of this node gets. */
   async retainedFaults(node: ClusterNode): Promise<ReadonlyArray<string>> {
     const found = new Map<string, string>()
     const reader = await new Promise<MiniClient>((resolve, reject) => {
@@ -117,7 +117,7 @@ export class NetRun extends ChaosRun {
 
   override pick(): ClusterNode {
     const isElsewhere = (node: ClusterNode) => this.sides.get(node.name) !== this.comesFrom
-    // Nobody goes to a node that stands still.
+    // Clients do not move to a frozen node.
     if (!this.crosses || !this.living.some(isElsewhere)) return super.pick()
     for (;;) {
       const node = super.pick()
@@ -125,7 +125,7 @@ export class NetRun extends ChaosRun {
     }
   }
 
-  /** Once what two sides had of a client has become one, who was sent away for it comes again. */
+  /** Reconnects the clients that were disconnected when their two sessions were merged. */
   override async findings(): Promise<Findings> {
     this.updater.client?.drop()
     const all = this.clients.length
@@ -152,22 +152,22 @@ export class NetRun extends ChaosRun {
     this.comesFrom = before
     await super.move(client)
     this.movedAt.set(client.name, performance.now())
-    // What a publisher has sent on the side that it left comes later than what it sends on this one.
+    // Messages of a publisher on its former side arrive after those on its present side.
     if (client instanceof Publisher && this.sides.get(this.places.get(client.name) ?? "") !== before) this.orphaned++
   }
 
-  /** Exchanges that are open with one of two sessions mean nothing to the other; when it comes back to the first it could not know that. */
+  /** Open exchanges belong to one session. A client cannot tell which of its two sessions it has resumed. */
   protected override async beforeHop(client: Parameters<ChaosRun["move"]>[0]): Promise<void> {
-    // Which of two connections is the later one nodes on two sides can tell only by their clocks.
+    // Nodes on two sides can order two connections only by their clocks.
     const before = this.movedAt.get(client.name) ?? 0
-    while (performance.now() < before + 20) await new Promise((resolve) => setTimeout(resolve, 5)) // until they are apart
+    while (performance.now() < before + 20) await new Promise((resolve) => setTimeout(resolve, 5))
     if (!this.crosses || !(client instanceof Publisher) || client.qos === 1) return
     client.running = false
     await client.idle()
     client.running = true
   }
 
-  /** Each side has buried all others once this is done. */
+  /** Returns when each side counts the other sides as dead. */
   private async apart(
     sides: ReadonlyArray<ReadonlyArray<ClusterNode>>,
     cut: () => Promise<unknown>

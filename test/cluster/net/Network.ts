@@ -1,12 +1,12 @@
-// Networks of namespaces with wires that can be cut: hub.py as a child process, and where it can be had. Invariant: a command is in force when its
-// promise resolves; nothing that was made has a name, and all of it goes with the hub and the processes in it, however they end.
+// Network namespaces with wires that can be cut. hub.py carries the packets in a child process. Invariants: a command
+// is in force when its promise resolves. The namespaces have no names, so they end with their processes.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import { join } from "node:path"
 import { createInterface } from "node:readline"
 
 const hub = join(import.meta.dirname, "hub.py")
 
-/** Why there are no such networks here; undefined: there are. */
+/** The reason why this machine cannot make such networks, or undefined. */
 export const networkMissing: string | undefined = (() => {
   const wants = "networks of namespaces (root, /dev/net/tun, nsenter and python3)"
   const made = spawnSync("python3", [hub], { input: "node 10.99.0.1\n", encoding: "utf8", timeout: 20_000 })
@@ -16,7 +16,7 @@ export const networkMissing: string | undefined = (() => {
   return entered.error === undefined ? undefined : `${wants}: ${entered.error.message}`
 })()
 
-/** What is not named is as on a good wire. */
+/** A missing field has the value of a good wire. */
 export interface WireQuality {
   readonly cut?: 1
   /** ms. */
@@ -54,7 +54,7 @@ export class Network {
     await this.command(["wire", from, to, ...pairs].join(" "))
   }
 
-  /** Of the chances that wires take. */
+  /** Sets the seed for the random faults of the wires. */
   async seed(number: number): Promise<void> {
     await this.command(`seed ${number}`)
   }

@@ -1,5 +1,5 @@
-// Nodes whose clocks are ten minutes apart: the later change wins all the same, sessions and messages live as long as they should. libfaketime moves
-// what a node takes for the time of day, not how fast it passes.
+// The clocks of the nodes are ten minutes apart. The later change still wins, and sessions and messages expire on time.
+// libfaketime shifts the time of day of a node, but not its speed.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { connect } from "node:net"
 import { TestClient } from "../../support/TestClient.ts"
@@ -59,7 +59,7 @@ describeNet(`clocks ten minutes apart, seed ${seed}`, { timeout: 240_000 + round
         await run.start(node)
         await run.progress(50)
         const alone = run.pick()
-        // What two sides of a split make of one topic has no order but that of their clocks.
+        // During a split, only the clocks order the changes of one topic.
         await run.progress(50, false)
         await run.split([alone], run.others(alone))
         await run.progress(50, false)

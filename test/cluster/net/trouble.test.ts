@@ -1,4 +1,4 @@
-// Networks that fall apart and come together again, that are slow and lossy, nodes that stand still: real processes in network namespaces, under load.
+// Real processes in network namespaces, under load: splits, slow and lossy networks, and frozen nodes.
 import { afterEach, describe, it } from "@effect/vitest"
 import { agreed, healed, isWhole, rounds, seed, told } from "../chaosChecks.ts"
 import { networkMissing, type WireQuality } from "./Network.ts"
@@ -16,7 +16,7 @@ interface Trouble {
   readonly what: string
   readonly nodes: number
   readonly begin: (run: NetRun) => Promise<void>
-  /** Clients move anywhere meanwhile, not to another side alone. */
+  /** Clients move to any node meanwhile, also within their side. */
   readonly hasNoSides?: true
 }
 
@@ -101,7 +101,7 @@ const troubles: ReadonlyArray<Trouble> = [
   wires("wires of 50,000 bytes a second", { delay: 5, rate: 50_000 })
 ]
 
-/** Under load; clients go from side to side meanwhile if they are to. */
+/** Runs under load. Clients may change sides meanwhile. */
 const tried = async ({ begin, hasNoSides, nodes, what }: Trouble, times: number, hops: number): Promise<void> => {
   run = new NetRun(seed)
   await run.begin(nodes)
