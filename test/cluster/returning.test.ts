@@ -1,5 +1,7 @@
 // Whole brokers with SQLite: a node returns after its clients have gone on without it.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
+import { FrameKind } from "../../src/cluster/Bus.ts"
+import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster
@@ -53,6 +55,26 @@ describe("a node that returns", () => {
     const again = await back.durable("s")
     expect(again.connack.sessionPresent).toBe(false)
     await again.expectNothing()
+  })
+
+  it("does not pass off its copy as the session, if it was killed during the move", async () => {
+    const [a, b, c] = await cluster.start("a", "b", "c")
+    const id = [..."stuvwxyz0123456789"].find((one) => rendezvous(["a", "b", "c"], one) === "a")
+    await a.durable(id)
+    // Node a never hears that b has the session.
+    const { links } = b.broker.clusteredNode
+    const send = links.send.bind(links)
+    links.send = (peer, kind, body) => kind === FrameKind.SessionTaken || send(peer, kind, body)
+    const moved = await b.durable(id)
+    await moved.subscribe("t", 1)
+    await moved.disconnect()
+    await kill("a")
+    // After its return, a is responsible for the client id, and knows only its own copy.
+    links.send = (peer, kind, body) => kind === FrameKind.Announce || send(peer, kind, body)
+    await cluster.start("a")
+    const again = await c.durable(id)
+    expect(again.connack.sessionPresent).toBe(true)
+    expect(c.broker.sessions.get(id).subscriptions?.topicFilters()).toEqual(["t"])
   })
 
   it("gives the new session only the messages that it has not had", async () => {

@@ -20,8 +20,6 @@ import { warnOfProtocol1 } from "./makeClusteredNode.ts"
 import { startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
 
-const tickMillis = 100
-
 /** When the scope ends, the node stops listening and connecting. */
 export const joinCluster = Effect.fn("joinCluster")(function* (
   clusteredNode: ClusteredNode,
@@ -47,7 +45,8 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {
     onTimer: () => {
-      wheel.schedule(scheduler.now + tickMillis, timer)
+      // The wheel rounds up to its next tick, every 100 ms. A deadline in 100 ms would miss that tick.
+      wheel.schedule(scheduler.now + 1, timer)
       cluster.onTimer()
     }
   }

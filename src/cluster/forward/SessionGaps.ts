@@ -214,14 +214,19 @@ export class SessionGaps implements BusPart, MembersListener {
   }
 
   private forget({ clientId, id, origin, stays }: Gap): void {
-    const key = gapKey(stays)
-    const clients = this.clients.get(key)
-    clients?.delete(clientId)
-    if (clients?.size === 0) this.clients.delete(key)
     const gaps = this.gaps.get(origin)
     gaps?.delete(clientId)
     if (gaps?.size === 0) this.gaps.delete(origin)
     this.options.journal.deleteRecordLazily(gapKind, id)
+    const key = gapKey(stays)
+    // The session may have a gap with the same key for another origin.
+    for (const ofOrigin of this.gaps.values()) {
+      const other = ofOrigin.get(clientId)
+      if (other !== undefined && gapKey(other.stays) === key) return
+    }
+    const clients = this.clients.get(key)
+    clients?.delete(clientId)
+    if (clients?.size === 0) this.clients.delete(key)
   }
 
   // --- their origins -----------------------------------------------------------------------------------------------

@@ -504,9 +504,16 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       return null
     }
     const sequence = forwarder.nextSequence()
-    // This message comes from a session or an outbox of this node, which deletes its record. No peer waits for it.
-    const storeFirst = message.qos === 2 || forwarder.origin === null
-    return forwarder.keep(stream, { message, target, level, sequence, given: undefined, forward: null, storeFirst })
+    // After a crash nothing repeats the message: this batch deletes its former record, or has its sender's position.
+    return forwarder.keep(stream, {
+      message,
+      target,
+      level,
+      sequence,
+      given: undefined,
+      forward: null,
+      storeFirst: true
+    })
   }
 
   private stream(node: number): PeerStream {

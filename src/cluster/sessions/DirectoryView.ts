@@ -69,6 +69,13 @@ export class DirectoryView {
     return this.told.get(peer)?.covered === true
   }
 
+  /** True if all peers see the same members as this node. Otherwise they may announce a session to another member. */
+  get isShared(): boolean {
+    return [...this.options.bus.peers.keys()].every((peer) =>
+      this.hasTold(peer) && this.told.get(peer)?.names.length === this.names.length
+    )
+  }
+
   forget(peer: string): void {
     this.told.delete(peer)
   }

@@ -142,10 +142,19 @@ export class Takeover implements BusPart, RemoteSessions {
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
     this.onTransition?.(clientId, from, event)
     if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.trouble()
+    if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
     if (event === "detached") this.moved(clientId)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
+  }
+
+  /** The former node may have failed before it marked its copy as outdated. The fact does that when it returns. */
+  private outdateCopies(clientId: string): void {
+    const { bus, reconciler, sessions } = this.options
+    const session = sessions.get(clientId)
+    if (session?.isOfClient !== true || session.isOutdated) return
+    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
   }
 
   /** True if this node has a session of the client, and has not heard yet what became of the client. */
@@ -199,11 +208,16 @@ export class Takeover implements BusPart, RemoteSessions {
       if (token === 0) return done({ _tag: "Superseded" })
       if (maySearch && directory.unanswered > unanswered) reconciler?.absences.trouble()
       this.arrivals.granted(clientId, token, from, (claimed) => {
-        if (claimed._tag !== "Granted" || claimed.state !== null) return done(claimed)
-        const searches = maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
-        if (searches && directory.search(clientId, answered(false))) return
+        if (claimed._tag !== "Granted") return done(claimed)
+        const { state } = claimed
+        const isMissing = state === null || state.row.outdated === true
+        const searches = isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
+        if (searches && directory.search(clientId, answered(false))) {
+          if (state !== null) this.arrivals.adopt(state, claimed.token)
+          return
+        }
         done(claimed)
-        this.post(() => this.departures.recall(clientId))
+        if (state === null) this.post(() => this.departures.recall(clientId))
       })
     }
     const ask = () => {
@@ -217,12 +231,12 @@ export class Takeover implements BusPart, RemoteSessions {
     })
   }
 
-  /** A claim has brought no session from the node `from`. In an unsettled cluster the directory may be out of date. */
+  /** A claim has brought no current session from the node `from`. In an unsettled cluster the directory may be out of date. */
   private mayBeElsewhere(clientId: string, from: string): boolean {
     const { bus, reconciler } = this.options
     if (reconciler?.absences.isUnsettled !== true) return false
     const { endedBefore, node, token } = reconciler.facts.get(clientId)
-    return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from))
+    return token >= endedBefore && (bus.peers.has(node) || bus.peers.has(from) || !this.directory.view.isShared)
   }
 
   installed({ from, row: { clientId } }: SessionState, token: number, batch: number): void {

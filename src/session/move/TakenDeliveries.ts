@@ -6,6 +6,7 @@ import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { isShared } from "../subscriptions/isShared.ts"
 
 export const takenKind = "session_taken"
 
@@ -45,7 +46,10 @@ export class TakenDeliveries {
     const note = this.of(from)
     if (note === undefined) return rows
     const last = this.ghosts.get(note) ?? Infinity
-    return rows.filter(({ sequence }) => sequence > note.sequence && sequence <= last)
+    // A message of a shared group went only to the old copy.
+    return rows.filter(({ sequence, topicFilter }) =>
+      sequence > note.sequence && (sequence <= last || isShared(topicFilter))
+    )
   }
 
   /**

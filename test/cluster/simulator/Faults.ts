@@ -1,12 +1,13 @@
 // The faults of a run. Each one begins at once and ends by itself.
 import type { Machine } from "./Machine.ts"
 import type { Network } from "./Network.ts"
-import type { RunHistory } from "./RunHistory.ts"
+import type { Cause, RunHistory } from "./RunHistory.ts"
 
 export const passingFaults = [
   "crash",
   "crash after return",
   "power failure",
+  "crash during moves",
   "stop",
   "freeze",
   "split",
@@ -15,8 +16,8 @@ export const passingFaults = [
   "clock error"
 ] as const
 
-/** The cluster has one node less after these. So a run has at most one of them, at its end. */
-export const finalFaults = ["lost machine", "leave", "return and leave"] as const
+/** The cluster has fewer nodes after these. So a run has at most one of them, at its end. */
+export const finalFaults = ["lost machine", "leave", "two leave", "return and leave"] as const
 
 export type Fault = (typeof passingFaults)[number] | (typeof finalFaults)[number]
 
@@ -42,6 +43,7 @@ export class Faults {
       if (this.halted.has(machine)) return void world.after(world.spread(50, 1_000), attempt)
       world.trace?.(`FAULT ${fault} of ${machine.name}`)
       this.history.count("fault", fault)
+      this.history.faults.push(world.now)
       this.cause(fault, machine, () => {
         world.trace?.(`FAULT ${fault} of ${machine.name} is over`)
         this.active--
@@ -59,11 +61,6 @@ export class Faults {
       machine.kill()
       later(() => machine.start(then))
     }
-    const leave = () =>
-      machine.run(machine.broker.clusteredNode.leave([]), () => {
-        machine.kill()
-        done()
-      })
     switch (fault) {
       case "crash":
         return restart(this.halt(machine, done))
@@ -76,11 +73,17 @@ export class Faults {
         machine.losePower()
         return later(() => machine.start(back))
       }
+      case "crash during moves": {
+        const back = this.halt(machine, done)
+        if (world.chance(0.5)) machine.kill()
+        else machine.losePower()
+        return void world.after(world.spread(200, 3_000), () => machine.start(back))
+      }
       case "stop":
         this.halted.add(machine)
         return machine.run(machine.broker.shutdown, () => restart(this.halt(machine, done)))
       case "freeze": {
-        const back = this.halt(machine, done)
+        const back = this.halt(machine, done, "freeze")
         machine.process.frozen = []
         return later(() => {
           world.thaw(machine.process)
@@ -110,15 +113,31 @@ export class Faults {
         // The other nodes need this time to notice it and to publish the wills.
         return void world.after(30_000, done)
       case "leave":
-        return leave()
+        return this.leave([machine], done)
+      case "two leave":
+        return this.leave([machine, this.machines.find((other) => other !== machine)], done)
       case "return and leave":
-        return restart(this.halt(machine, leave))
+        return restart(this.halt(machine, () => this.leave([machine], done)))
+    }
+  }
+
+  /** The machines leave at about the same time, as the workers of one node do. */
+  private leave(machines: ReadonlyArray<Machine>, done: () => void): void {
+    const { world } = this.network
+    const names = machines.map(({ name }) => name)
+    let left = 0
+    for (const machine of machines) {
+      world.after(world.spread(0.1, 50), () =>
+        machine.run(machine.broker.clusteredNode.leave(names), () => {
+          machine.kill()
+          if (++left === machines.length) done()
+        }))
     }
   }
 
   /** Returns the function to call when the machine runs again. */
-  private halt(machine: Machine, done: () => void): () => void {
-    const end = this.history.outage(machine.name)
+  private halt(machine: Machine, done: () => void, cause?: Cause): () => void {
+    const end = this.history.outage(machine.name, "*", cause)
     this.halted.add(machine)
     return () => {
       this.halted.delete(machine)
@@ -129,7 +148,7 @@ export class Faults {
 
   /** Returns the function that heals the cuts. */
   private cut(cuts: ReadonlyArray<[string, string]>, done: () => void): () => void {
-    const ends = [this.network.cut(cuts), ...cuts.map(([from, to]) => this.history.outage(from, to)), done]
+    const ends = [this.network.cut(cuts), ...cuts.map(([from, to]) => this.history.outage(from, to, "cut")), done]
     return () => ends.forEach((end) => end())
   }
 }

@@ -98,6 +98,10 @@ export class Machine {
 
   private end(): void {
     for (const peer of this.broker?.clusteredNode.links.peers.keys() ?? []) this.history.linkDown(this.name, peer)
+    const { arrivals, departures } = this.broker?.clusteredNode.later.takeover ?? {}
+    for (const { clientId } of [...arrivals?.moves.all ?? [], ...departures?.moves.all ?? []]) {
+      this.history.failedMoves.push({ clientId, at: this.network.world.now })
+    }
     this.process.isDead = true
     this.broker = undefined
   }
@@ -114,6 +118,7 @@ export class Machine {
       const transition = `${from}, ${event}`
       world.trace?.(`${name}: move of ${clientId}: ${transition}`)
       history.count("transition", transition)
+      if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
     }
     if (world.trace === null) return
     const send = links.send.bind(links)

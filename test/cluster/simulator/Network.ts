@@ -13,7 +13,7 @@ export class Socket implements TcpSocket {
   private readonly network: Network
   private readonly handlers: TcpHandlers<unknown>
   private state: unknown
-  /** What is on its way to this socket. Null stands for the end of the stream. */
+  /** The bytes on their way to this socket. Null stands for the end of the stream. */
   private readonly incoming: Array<Buffer | null> = []
   /** How many of them have had their delay. */
   private due = 0

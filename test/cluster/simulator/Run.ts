@@ -2,6 +2,7 @@
 // the result. Messages and moves crowd around the faults, because that is where a cluster goes wrong.
 import { Client } from "./Client.ts"
 import { type Fault, Faults, finalFaults, passingFaults } from "./Faults.ts"
+import { checkCluster, checkNode } from "./invariants.ts"
 import { Machine } from "./Machine.ts"
 import { Network } from "./Network.ts"
 import { simulated } from "./platform.ts"
@@ -116,6 +117,10 @@ export class Run {
     const span = world.spread(4, 200)
     this.stir(span, 5, 50)
     await world.advance(world.between(0, span))
+    if (fault === "crash during moves") {
+      this.stir(5, 12, 30)
+      await world.advance(world.spread(2, 20))
+    }
     this.faults.begin(fault, world.pick(this.machines))
   }
 
@@ -147,6 +152,7 @@ export class Run {
 
   private stir(millis: number, moves: number, messages: number): void {
     const { world } = this
+    world.after(millis, () => this.running.forEach(({ broker }) => checkNode(broker)))
     this.publishWithin(millis, messages)
     for (let count = 0; count < moves; count++) {
       const client = world.pick(world.chance(0.3) ? this.subscribers : this.clients)
@@ -199,6 +205,7 @@ export class Run {
       quitter.connect(world.pick(running).name)
     }
     await this.rest()
+    if (this.unrest === undefined) checkCluster(running.map(({ broker }) => broker))
     for (const { name } of running) {
       const watcher = new Client(`watcher-${name}`, network, [name])
       watcher.topicFilter = "status/+"

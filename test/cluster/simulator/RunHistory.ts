@@ -1,6 +1,9 @@
-// What has happened in one run apart from the clients: faults, links and errors. The checker needs it to tell whether a
+// Records the faults, broken links and errors of one run. The checker needs it to tell whether a
 // promise was in force.
 import type { World } from "./World.ts"
+
+/** With "down", a process or a link has ended. */
+export type Cause = "cut" | "freeze" | "down"
 
 /** A time in which a node could not talk to another one, or to any ("*"). */
 interface Outage {
@@ -8,6 +11,7 @@ interface Outage {
   readonly other: string
   readonly from: number
   until: number
+  readonly cause: Cause
 }
 
 export class RunHistory {
@@ -15,12 +19,16 @@ export class RunHistory {
   readonly errors: Array<string> = []
   /** By "group: name". */
   readonly counts = new Map<string, number>()
+  /** The times at which faults began. */
+  readonly faults: Array<number> = []
   /** The times at which a system clock was set. */
   readonly clockChanges: Array<number> = []
   /** The times at which all faults were over and the cluster had come to rest. */
   readonly rests: Array<number> = []
   /** Machines that never return, with the time of their end. */
   readonly lost = new Map<string, number>()
+  /** Moves that have failed, or whose node has crashed. */
+  readonly failedMoves: Array<{ readonly clientId: string; readonly at: number }> = []
   private readonly world: World
   private readonly outages: Array<Outage> = []
   private readonly brokenLinks = new Map<string, () => void>()
@@ -35,8 +43,8 @@ export class RunHistory {
   }
 
   /** Returns the function that ends the outage. */
-  outage(one: string, other = "*"): () => void {
-    const outage = { one, other, from: this.world.now, until: Infinity }
+  outage(one: string, other = "*", cause: Cause = "down"): () => void {
+    const outage = { one, other, from: this.world.now, until: Infinity, cause }
     this.outages.push(outage)
     return () => (outage.until = Math.min(outage.until, this.world.now))
   }
@@ -52,8 +60,17 @@ export class RunHistory {
 
   /** True if these nodes could not talk at some moment of this time. "*" stands for any node. */
   wereApart(a: string, b: string, from: number, until: number): boolean {
+    return this.between(a, b, from, until).length > 0
+  }
+
+  wereApartBy(cause: Cause, [a, b]: [string, string], from: number, until: number): boolean {
+    return this.between(a, b, from, until).some((outage) => outage.cause === cause)
+  }
+
+  private between(a: string, b: string, from: number, until: number): ReadonlyArray<Outage> {
+    if (a === b && a !== "*") return []
     const fits = (name: string, wanted: string) => name === wanted || name === "*" || wanted === "*"
-    return (a !== b || a === "*") && this.outages.some((outage) =>
+    return this.outages.filter((outage) =>
       outage.from <= until && outage.until >= from &&
       ((fits(outage.one, a) && fits(outage.other, b)) || (fits(outage.one, b) && fits(outage.other, a)))
     )

@@ -8,6 +8,7 @@ export const limits = [
   "new session",
   "older session",
   "interrupted move",
+  "silent node",
   "moving publisher",
   "lost disk",
   "clock set"
@@ -46,9 +47,17 @@ const isCutOff = ({ history }: Run, { visits }: Client, visit: Visit): boolean =
     before.slice(last).some(({ node }) => history.wereApart(node, visit.node, visit.askedAt - catchUpMillis, until))
 }
 
+/** True if the nodes may have seen different members, because of a cut or of several faults. */
+const isDirectorySplit = ({ history }: Run, { acceptedAt, askedAt, endedAt }: Visit): boolean => {
+  const [from, until] = [askedAt - catchUpMillis, Math.min(acceptedAt, endedAt + 10_000)]
+  const since = history.rests.findLast((rest) => rest < askedAt) ?? 0
+  const isSeveral = history.faults.filter((at) => at >= since && at <= until).length > 1
+  return isSeveral ? history.wereApart("*", "*", from, until) : history.wereApartBy("cut", ["*", "*"], from, until)
+}
+
 /** The connections on which the client may have got another session than it had before. */
 const breaksOf = (run: Run, client: Client) => {
-  const breaks: Array<{ visit: Visit; from: number; limit: Limit; isFork?: boolean }> = []
+  const breaks: Array<{ visit: Visit; from: number; limit: Limit }> = []
   let from = Infinity
   // A node may serve a CONNECT long after the client has given it up. Its session then replaces the client's own.
   let doubtedUntil = 0
@@ -58,7 +67,7 @@ const breaksOf = (run: Run, client: Client) => {
     if (isApart && visit.acceptedAt === Infinity) doubtedUntil = run.history.rests.find((at) => at > visit.askedAt) ?? 0
     if (visit.acceptedAt === Infinity) continue
     if (!visit.sessionPresent) breaks.push({ visit, from: Math.min(from, visit.askedAt), limit: "new session" })
-    else if (from < Infinity) breaks.push({ visit, from, limit: "older session", isFork: isApart })
+    else if (from < Infinity) breaks.push({ visit, from, limit: "older session" })
     from = Infinity
   }
   return breaks
@@ -74,7 +83,11 @@ const wasMistaken = (run: Run, client: Client, payload: string): boolean =>
 const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
   accepted(client).flatMap((visit, index, all) => {
     if (index === 0 || visit.sessionPresent) return []
-    const isExcused = run.history.wereApart("*", "*", all[index - 1].endedAt - catchUpMillis, visit.acceptedAt)
+    // The session is on the node of the last connection, or on that of a CONNECT without an answer.
+    const { visits } = client
+    const isExcused = visits.slice(visits.indexOf(all[index - 1]), visits.indexOf(visit) + 1).some((one) =>
+      isCutOff(run, client, one) || isDirectorySplit(run, one)
+    )
     const text = `${client.id} has lost its session at ${visit.acceptedAt.toFixed()}`
     return [{ kind: "session", text, excuse: isExcused ? "new session" : undefined }]
   })
@@ -120,13 +133,22 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
     const nodes = new Set([...earlier.visits, ...later.visits].map(({ node }) => node))
     if (nodes.size > 1) return "moving publisher"
     const since = history.rests.findLast((rest) => rest < earlier.at) ?? 0
-    const isInterrupted = client.visits.some(({ askedAt, node }, index, all) => {
-      const former = all[index - 1]?.node ?? node
-      if (former === node || askedAt < since || askedAt > at) return false
-      return history.wereApart(former, node, askedAt, at) ||
-        history.wereApart(former, earlier.visits[0].node, askedAt - catchUpMillis, at)
-    })
-    return isInterrupted ? "interrupted move" : undefined
+    const moves = client.visits
+      .map(({ askedAt, node }, index, all) => ({ askedAt, node, former: all[index - 1]?.node ?? node }))
+      .filter(({ askedAt, former, node }) => former !== node && askedAt >= since && askedAt <= at)
+    const hasFailed = history.failedMoves.some((move) =>
+      move.clientId === client.id && move.at >= since && move.at <= at
+    )
+    if (hasFailed && moves.some(({ askedAt, former, node }) => history.wereApart(former, node, askedAt, at))) {
+      return "interrupted move"
+    }
+    const origin = earlier.visits[0].node
+    const isSilent = moves.some(({ askedAt, former }) =>
+      (["cut", "freeze"] as const).some((cause) =>
+        history.wereApartBy(cause, [former, origin], askedAt - catchUpMillis, at)
+      )
+    )
+    return isSilent ? "silent node" : undefined
   }
 
   for (const publisher of run.publishers) {
@@ -143,13 +165,7 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
       }
       for (let index = 1; sent.qos === 2 && index < all.length; index++) {
         const excuse = breakWithin(breaks, all[index - 1].at + 0.001, all[index].at) ??
-          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt) ??
-          // A node that has not noticed a cut yet resumes its session without receipts.
-          breakWithin(
-            breaks.filter((one) => one.isFork),
-            history.rests.findLast((rest) => rest < sent.at) ?? 0,
-            all[index].at
-          )
+          breakWithin(publisherBreaks, sent.at + 0.001, sent.visits.at(-1).acceptedAt)
         findings.push({ kind: "duplicate", text: `${client.id} got ${sent.payload} twice`, excuse })
       }
       const before = latest.get(sent.qos)

@@ -10,7 +10,7 @@ export const realMillis = performance.now.bind(performance)
 
 const firstDate = Date.UTC(2030, 0, 1)
 
-/** What the replaced modules use. */
+/** The replaced modules use this. */
 export const simulated = { network: new Network(new World(0)), epochs: new Map<string, number>() }
 
 const imports = `import { Effect } from "effect"; import { simulated } from ${JSON.stringify(import.meta.path)};`

@@ -13,7 +13,7 @@ export const sabotages: Record<string, Sabotage> = {
     text: "this.facts.record(clientId, { node",
     replacement: "this.facts.record = () => {}; void (clientId, { node"
   },
-  // Nobody publishes the wills of a lost node.
+  // No node publishes the wills of a lost node.
   "no-executor": {
     file: "cluster/sessions/reconcile/WillExecutor.ts",
     text: "this.options.publish(estate.peer.name, clientId, will)",

@@ -67,8 +67,10 @@ export class Absences implements BusPart, MembersListener {
     this.trouble()
   }
 
-  memberChanged(): void {
+  memberChanged(_: string, status: string): void {
     this.known = undefined
+    // The other end of a cut link may notice the cut first, and give a client of this node a second session.
+    if (status === "suspect") this.trouble()
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {

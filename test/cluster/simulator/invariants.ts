@@ -1,0 +1,78 @@
+// Checks the invariants that the files of src/cluster state. It reads private fields and changes nothing.
+import { isAfter } from "../../../src/cluster/forward/Entry.ts"
+import { gapKey } from "../../../src/cluster/forward/gapFrames.ts"
+import { checkOutgoing } from "../../support/invariants/outgoing.ts"
+import { checkRetainer } from "../../support/invariants/retained.ts"
+import { checkRouteTable } from "../../support/invariants/routes.ts"
+import { rule, same, sum } from "../../support/invariants/rule.ts"
+
+/** These rules hold between any two turns, also during faults. */
+export const checkNode = (
+  { clusteredNode: { later: { reconciler, takeover }, routes: { forwarder, gaps } } }
+): void => {
+  for (const stream of forwarder.streams.values()) checkStream(stream)
+  for (const { done, position } of forwarder.receptions.values()) {
+    rule(!isAfter(done, position), "a node acknowledges only messages that it has taken")
+  }
+  checkMoves(takeover.arrivals.moves)
+  checkMoves(takeover.departures.moves)
+  for (const ofOrigin of gaps.gaps.values()) {
+    for (const { clientId, stays } of ofOrigin.values()) {
+      rule(gaps.clientsOf([gapKey(stays)]).has(clientId), "the key of a gap finds its session")
+    }
+  }
+  const { claims, counts } = takeover.directory.claims
+  same(sum([...counts.values()], Number), claims.size, "the number of open claims")
+  const { blocks, keepers } = reconciler.receipts
+  same(blocks, sum([...keepers.keys()], ({ receipts }) => receipts.blocks.size), "the number of blocks of receipts")
+  checkFacts(reconciler.facts)
+}
+
+const checkStream = ({ bytes, entries, first, messages, next, secured }): void => {
+  const kept = entries.slice(first)
+  same(messages, sum(kept, ({ count }) => count), "the number of messages in a stream")
+  same(bytes, sum(kept, (entry) => entry.bytes), "the size of a stream")
+  rule(first <= next && next <= entries.length, "a stream sends only entries that it keeps")
+  rule(kept.every((entry, at) => at === 0 || isAfter(entry, kept[at - 1])), "the positions in a stream grow")
+  for (const { isOwed, isStored } of entries.slice(first, secured)) {
+    rule(isStored || !isOwed, "a message for a durable session is stored before its publisher stops waiting")
+  }
+}
+
+const checkMoves = (moves): void => {
+  same(sum([...moves.byClientId.values()], ({ length }) => length), moves.all.size, "the size of the index of moves")
+  for (const { phase } of moves.all) rule(phase !== "done", "a move is removed when it is done")
+}
+
+const formerFacts = new WeakMap()
+
+const checkFacts = (facts): void => {
+  for (const [clientId, former] of formerFacts.get(facts) ?? []) {
+    const fact = facts.get(clientId)
+    rule(["token", "endedBefore", "willsBefore"].every((key) => fact[key] >= former[key]), "tokens of a fact only grow")
+  }
+  formerFacts.set(facts, new Map(facts.facts))
+}
+
+/** These rules hold when all faults are over and the cluster is at rest. */
+export const checkCluster = (brokers): void => {
+  const nodes = new Map(brokers.map(({ clusteredNode }) => [clusteredNode.membership.self, clusteredNode]))
+  for (const { clusteredNode: { later, membership: { self }, routes }, services, sessions } of brokers) {
+    const { directory } = later.takeover
+    checkRouteTable(services.router.table)
+    checkRetainer(services.retainer)
+    same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
+    for (const { clientId, connected, isOutdated, lazyMove, lazyOutgoing } of sessions.all()) {
+      if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
+      rule(!(connected && isOutdated), `${clientId} has no outdated session`)
+      rule(lazyMove?.isHolding !== true, `${clientId} holds no messages back after its move`)
+      const { table } = nodes.get(directory.view.memberFor(clientId)).later.takeover.directory
+      same(table.holder(clientId), self, `the node of ${clientId} in the directory`)
+    }
+    for (const [name, other] of nodes) {
+      same(other.membership.status(self), "alive", `the status of ${self} on ${name}`)
+      const [copy, own] = [other.routes, routes].map((one) => one.routes.digestOf(self))
+      rule(copy.a === own.a && copy.b === own.b, `${name} knows the routes of ${self}`)
+    }
+  }
+}
