@@ -2,7 +2,7 @@
 // the node of --url, which answers for its workers and its cluster. Three functions send: `ask` to the first worker that
 // answers, `askThere` to all that answer, `askEach` to all, and all have to answer.
 // Invariant: if the node cannot be reached, the command prints one line and exits with 69.
-import { Data, Effect } from "effect"
+import { Context, Data, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { HttpApiClient } from "effect/http-api"
 import { Api, NotFound, Refused } from "../../admin/Api.ts"
@@ -55,25 +55,32 @@ export const otherSockets = (settings: Settings): ReadonlyArray<string> => {
   )
 }
 
-const overSocket = (path: string): HttpClient.HttpClient =>
-  HttpClient.make((request, url) => {
-    const { body, headers, method } = request
-    const bytes = body._tag === "Uint8Array" ? { body: body.body } : {}
-    return requestHttpSocket(path, url, { method, headers: { ...headers }, ...bytes }).pipe(
-      Effect.map((response) => HttpClientResponse.fromWeb(request, response)),
-      Effect.mapError((cause) =>
-        new HttpClientError.HttpClientError({
-          reason: new HttpClientError.TransportError({ request, cause, description: cause.message })
-        })
-      )
-    )
-  })
+/** The socket file to which a request goes. */
+const SocketPath = Context.Reference<string>("emqttd/ctl/SocketPath", { defaultValue: () => "" })
 
-const connect = ({ remote, socket }: Pick<Target, "remote" | "socket">) =>
-  Effect.flatMap(
-    remote === undefined ? Effect.succeed(overSocket(socket)) : overHttp(remote),
-    (httpClient) => HttpApiClient.makeWith(Api, { httpClient, baseUrl: remote?.url ?? "http://localhost" })
+const overSocket = HttpClient.make((request, url, _signal, fiber) => {
+  const path = fiber.getRef(SocketPath)
+  const { body, headers, method } = request
+  const bytes = body._tag === "Uint8Array" ? { body: body.body } : {}
+  return requestHttpSocket(path, url, { method, headers: { ...headers }, ...bytes }).pipe(
+    Effect.map((response) => HttpClientResponse.fromWeb(request, response)),
+    Effect.mapError((cause) =>
+      new HttpClientError.HttpClientError({
+        reason: new HttpClientError.TransportError({ request, cause, description: cause.message })
+      })
+    )
   )
+})
+
+/** All workers share one client, because it takes long to make one from the definition of the API. */
+const localClient = Effect.runSync(
+  Effect.cached(HttpApiClient.makeWith(Api, { httpClient: overSocket, baseUrl: "http://localhost" }))
+)
+
+const connect = ({ remote }: Target) =>
+  remote === undefined
+    ? localClient
+    : Effect.flatMap(overHttp(remote), (httpClient) => HttpApiClient.makeWith(Api, { httpClient, baseUrl: remote.url }))
 
 export type NodeClient = Effect.Success<ReturnType<typeof connect>>
 
@@ -112,6 +119,7 @@ const askOne = <A, E>(
 ): Effect.Effect<A, ExitWith | Unreached> =>
   connect(target).pipe(
     Effect.flatMap(question),
+    Effect.provideService(SocketPath, target.socket),
     Effect.catch((error): Effect.Effect<never, ExitWith | Unreached> => {
       if (error instanceof Invalid || error instanceof NotFound || error instanceof Refused) {
         return exitWith(ExitCode.Refused, [`emqttd: ${error.message}`], error._tag)
