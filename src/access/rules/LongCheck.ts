@@ -4,10 +4,7 @@
 import type { Authorization } from "./Authorization.ts"
 import type { Steps } from "./steps.ts"
 
-/**
- * Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. The run
- * queue checks the time only after every 16 tasks.
- */
+/** Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. */
 const filtersATurn = 128
 const millisATurn = 1
 

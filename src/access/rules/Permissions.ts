@@ -115,14 +115,9 @@ export class Permissions {
   }
 
   private remember(topic: string, decision: Decision): void {
-    if (this.cacheSize === 0) return
+    // The first answers stay, because to replace one costs more than most decisions do.
+    if (this.remembered >= this.cacheSize) return
     this.cache ??= new Map()
-    if (this.cache.size >= this.cacheSize) {
-      for (const oldest of this.cache.keys()) {
-        this.cache.delete(oldest)
-        break
-      }
-    }
     this.cache.set(topic, decision)
   }
 

@@ -154,9 +154,9 @@ const places = {
   listener: (name: string): string => `l${name}`,
   certificate: (commonName: string): string => `n${commonName}`,
   range: (bytes: ReadonlyArray<number>, bits: number): string => {
-    const whole = bits >> 3
-    const last = (bytes[whole] ?? 0) & (0xff00 >> (bits & 7))
-    return `a${bytes.length}/${bits}:${bytes.slice(0, whole).join(".")}.${last}`
+    const codes = [bytes.length, bits]
+    for (let bit = 0; bit < bits; bit += 8) codes.push((bytes[bit >> 3] ?? 0) & (0xff00 >> Math.min(8, bits - bit)))
+    return `a${String.fromCharCode(...codes)}`
   }
 }
 
