@@ -20,7 +20,7 @@ export interface OverloadSettings {
 
 export const overloadDefaults: OverloadSettings = {
   maxConnections: 0,
-  maxHandshakes: 10_000,
+  maxHandshakes: 20_000,
   maxHandshakesPerAddress: 5_000,
   maxEventLoopLagMillis: 1_000,
   redirect: "use_another_server"
