@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import type { Work } from "../otp/inSlices.ts"
+import { bytesAnswer } from "./bytesAnswer.ts"
 import { type Page, writeCursor } from "./pages.ts"
 
 /** Runs long work without holding the event loop. */
@@ -71,5 +72,6 @@ export const pageAnswer = (inSlices: InSlices, field: string, page: Page<unknown
     const { headers } = yield* HttpServerRequest.HttpServerRequest
     const asLines = headers["accept"] === linesType
     const bytes = yield* inSlices(() => asLines ? writeLines(field, page, more) : writePage(field, page, more))
-    return HttpServerResponse.uint8Array(bytes, { contentType: asLines ? linesType : "application/json" })
+    const type = asLines ? linesType : "application/json"
+    return HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": type } }))
   })

@@ -147,8 +147,11 @@ const stream = async (body: ReadableStream<Uint8Array>, outgoing: ServerResponse
   for (let part = await reader.read(); !part.done; part = await reader.read()) {
     if (outgoing.write(part.value) || outgoing.destroyed) continue
     await new Promise<void>((resolve) => {
-      outgoing.once("drain", resolve)
-      outgoing.once("close", resolve)
+      const done = () => {
+        outgoing.off("drain", done).off("close", done)
+        resolve()
+      }
+      outgoing.on("drain", done).on("close", done)
     })
   }
   outgoing.off("close", cancel)

@@ -7,6 +7,7 @@ import { Buffer } from "node:buffer"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import type { AdminNode } from "../AdminNode.ts"
+import { bytesAnswer } from "../bytesAnswer.ts"
 import type { CallerFacts } from "../Caller.ts"
 import type { JointNodeAnswer, OtherNodes } from "../OtherNodes.ts"
 import type { ApiHandler } from "../webHandler.ts"
@@ -131,10 +132,9 @@ const responseOf = (
 ): Response => {
   const all = new Headers(headers.filter(([name]) => name !== "content-length").map(([name, value]) => [name, value]))
   if (missing.length > 0) all.set(missingHeader, asciiJson(missing))
-  return new Response(status === 204 || status === 304 ? null : stream ?? new Uint8Array(body), {
-    status,
-    headers: all
-  })
+  const init = { status, headers: all }
+  if (status === 204 || status === 304) return new Response(null, init)
+  return stream === undefined ? bytesAnswer(body, init) : new Response(stream, init)
 }
 
 /** Escapes all characters outside ASCII, because headers cannot contain them. */
