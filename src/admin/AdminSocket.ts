@@ -16,8 +16,7 @@ import {
 import { nobodyKnown } from "../access/rules/Rule.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import type { CallerFacts } from "./Caller.ts"
-import { loadApi } from "./loadApi.ts"
-import type { ApiHandler } from "./webHandler.ts"
+import { lazyApi } from "./lazyApi.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
@@ -54,16 +53,14 @@ export const serveAdmin = (
   socketPath: string,
   node: AdminNode
 ): Effect.Effect<void, AdminSocketUnusable, Scope.Scope> =>
-  Effect.mapError(serveHttpSocket(socketPath, loadedAtFirst(node)), unusable)
+  Effect.mapError(serveHttpSocket(socketPath, asOwner(node)), unusable)
 
-const loadedAtFirst = (node: AdminNode): WebHandler => {
-  let handler: Promise<ApiHandler> | undefined
-  return async (request) => {
-    handler ??= loadApi().then(({ webHandler }) => webHandler(node))
-    return (await handler)(request, owner).catch((defect: unknown) =>
+const asOwner = (node: AdminNode): WebHandler => {
+  const api = lazyApi(node, "ignore")
+  return (request) =>
+    api(request, owner).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )
-  }
 }
 
 /** Only root and the broker's user can open the socket. */

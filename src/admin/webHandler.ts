@@ -1,4 +1,4 @@
-// Implements the requests of Api.ts. Each calls one function of AdminNode. loadApi.ts loads
+// Implements the requests of Api.ts. Each calls one function of AdminNode. lazyApi.ts loads
 // this file at the first request, so a broker without requests spends no start time and no memory on HTTP.
 import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
@@ -44,7 +44,7 @@ const oneInEachRound = () => {
   return <A, E, R>(layer: Layer.Layer<A, E, R>) => Layer.unwrap(Effect.as(wait, layer))
 }
 
-export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "ignore"): ApiHandler => {
+export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
   const nodeGroup = HttpApiBuilder.group(Api, "node", (handlers) =>
     Effect.succeed(handlers.handleAll({
       status: () => Effect.sync(node.status),
@@ -112,7 +112,9 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields = "igno
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),
-    Layer.provide(HttpServer.layerServices)
+    Layer.provide(HttpServer.layerServices),
+    // The first request runs much new code, so it gets a round of its own too.
+    Layer.tap(() => Effect.sleep(2))
   )
   const { handler } = HttpRouter.toWebHandler(routes, {
     disableLogger: true,

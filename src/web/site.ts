@@ -5,7 +5,8 @@
 import type { AdminNode } from "../admin/AdminNode.ts"
 import { allNodes } from "../admin/allNodes/allNodes.ts"
 import type { CallerRole } from "../admin/Caller.ts"
-import { type ApiHandler, webHandler } from "../admin/webHandler.ts"
+import { lazyApi } from "../admin/lazyApi.ts"
+import type { ApiHandler } from "../admin/webHandler.ts"
 import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
 import type { Counters } from "../metrics/Counters.ts"
@@ -32,7 +33,7 @@ export interface SiteParts extends Omit<IdentifyParts, "tokens"> {
 export const site = (parts: SiteParts): HttpHandler => {
   const tokens = new LoginTokens(parts.keys)
   const identify = identifyCaller({ ...parts, tokens })
-  const api = allNodes(webHandler(parts.node, "refuse"), parts.node)
+  const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
   const answering: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, () => parts.settings().http),
     docsPart(() => parts.settings().http),

@@ -12,7 +12,10 @@ it.for(["1", "2"])("a large page arrives whole with --workers %s", async (worker
   for (let at = 0; at < filters.length; at += 50) await client.subscribeAsync(filters.slice(at, at + 50))
   const { secret } = await api("POST", "keys", { name: "reader" })
   const answer = await fetch(`${url}/api/v1/subscriptions`, { headers: basic(`reader:${secret}`) })
-  assert.deepStrictEqual(["content-length", "content-type"].map((name) => answer.headers.get(name)), [null, "application/json"])
+  assert.deepStrictEqual(["content-length", "content-type"].map((name) => answer.headers.get(name)), [
+    null,
+    "application/json"
+  ])
   const overHttp = await answer.json()
   const { stdout } = await run(["ctl", "subscriptions", "list", "--json", "--data", "data"], { cwd: folder })
   for (const { subscriptions } of [overHttp, JSON.parse(stdout)]) {

@@ -4,8 +4,7 @@
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type CallerFacts, roles } from "../../admin/Caller.ts"
 import type { OtherNodes } from "../../admin/OtherNodes.ts"
-import { loadApi } from "../../admin/loadApi.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import { lazyApi } from "../../admin/lazyApi.ts"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import { type ApiRequests, mostAnswerBytes } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
@@ -43,12 +42,11 @@ export const otherNodes = (
 /** Answers the requests of other nodes from now on. The API is loaded with the first one. */
 export const answerOtherNodes = (apiRequests: ApiRequests, node: AdminNode): void => {
   const streams = new SentStreams()
-  let loaded: Promise<ApiHandler> | undefined
+  const api = lazyApi(node, "refuse")
   apiRequests.answer = async (request, limitMillis) => {
-    loaded ??= loadApi().then(({ webHandler }) => webHandler(node, "refuse"))
     const ofStream = streams.answer(request, limitMillis)
     if (ofStream !== undefined) return ofStream
-    const response = await (await loaded)(webRequest(request), callerOf(request))
+    const response = await api(webRequest(request), callerOf(request))
     return isEventStream(response) ? streams.open(response) : answered(response, limitMillis)
   }
 }

@@ -2,7 +2,7 @@
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { inOwnRound, loadApi } from "../../admin/loadApi.ts"
+import { loadStage } from "../../admin/lazyApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
@@ -18,11 +18,11 @@ export interface LazySiteParts {
 }
 
 export const lazySite = ({ services, ...parts }: LazySiteParts): HttpHandler => {
-  let loaded: Promise<HttpHandler> | undefined
-  return async (request, peer) => {
-    loaded ??= loadApi().then(() => inOwnRound(() => import("../../web/site.ts"))).then(({ site }) =>
-      site({ ...services, ...parts })
-    )
-    return (await loaded)(request, peer)
+  const load = async () => {
+    await loadStage(() => import("../../admin/Api.ts"))
+    const { site } = await loadStage(() => import("../../web/site.ts"))
+    return site({ ...services, ...parts })
   }
+  let loaded: Promise<HttpHandler> | undefined
+  return async (request, peer) => (await (loaded ??= load()))(request, peer)
 }

@@ -1,0 +1,23 @@
+// Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
+import { setTimeout as sleep } from "node:timers/promises"
+import type { AdminNode } from "./AdminNode.ts"
+import type { UnknownFields } from "./checkRequest.ts"
+import type { ApiHandler } from "./webHandler.ts"
+
+/** Pauses before and after `load`, so the broker can read its sockets and answer. */
+export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
+  await sleep(2)
+  const loaded = await load()
+  await sleep(2)
+  return loaded
+}
+
+export const lazyApi = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
+  const load = async () => {
+    await loadStage(() => import("./Api.ts"))
+    const { webHandler } = await loadStage(() => import("./webHandler.ts"))
+    return webHandler(node, unknownFields)
+  }
+  let loaded: Promise<ApiHandler> | undefined
+  return async (request, caller) => (await (loaded ??= load()))(request, caller)
+}
