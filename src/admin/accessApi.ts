@@ -83,7 +83,7 @@ export type NewRule = typeof NewRule.Type
 
 export class RulesApi extends HttpApiGroup.make("rules").add(
   HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }).annotateMerge(
-    about("List the access rules", "The first rule that matches decides. number names a rule until the rules change.")
+    about("List the access rules", "The first rule that matches decides. A rule keeps its number as long as it exists.")
   ),
   HttpApiEndpoint.get("page", "/page", {
     query: { skip: Schema.optional(Schema.FiniteFromString) },
@@ -109,5 +109,5 @@ export class RulesApi extends HttpApiGroup.make("rules").add(
     params: { number: Schema.FiniteFromString },
     success: HttpApiSchema.NoContent,
     error: [NotFound, Refused]
-  }).annotateMerge(about("Delete an access rule", "The rules after it get other numbers."))
+  }).annotateMerge(about("Delete an access rule", "The other rules keep their numbers."))
 ).prefix("/api/v1/rules").annotateMerge(about("Rules", "The access rules in the store of the node.")) {}

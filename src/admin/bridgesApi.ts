@@ -102,7 +102,7 @@ export class BridgesApi extends HttpApiGroup.make("bridges").add(
     )
   ),
   HttpApiEndpoint.delete("remove", "/:name", change).annotateMerge(
-    about("Remove a bridge that was made in this way", "Bridges of the settings cannot be removed here.")
+    about("Remove a bridge that was made for one topic", "Bridges of the settings cannot be removed here.")
   ),
   HttpApiEndpoint.post("start", "/:name/start", change).annotateMerge(
     about("Start a bridge", 'Also starts a bridge with the setting start = "manual".')

@@ -81,12 +81,15 @@ export class MessageRulesApi extends HttpApiGroup.make("messageRules").add(
     .annotateMerge(
       about(
         "List the refused results of a rule",
-        "Answers with the results that the sink refuses for good, at most 1,000 of each node. skip leaves out so many of the oldest on each node."
+        "Answers with the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node."
       )
     ),
   HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: SetAsideCount, error: NotFound })
     .annotateMerge(
-      about("Try the refused results of a rule again", "Use it when the cause is mended. Answers with their number.")
+      about(
+        "Try the refused results of a rule again",
+        "Use it after you have fixed the cause. Answers with their number."
+      )
     ),
   HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: SetAsideCount, error: NotFound })
     .annotateMerge(about("Delete the refused results of a rule", "They are lost. Answers with their number."))

@@ -134,7 +134,7 @@ const certificateReason = (
     case "ERR_TLS_CERT_ALTNAME_INVALID":
       return `the certificate is for ${listedNames(names)}, and not for ${name}`
     case "DEPTH_ZERO_SELF_SIGNED_CERT":
-      return "the certificate signs itself, so no authority vouches for it"
+      return "the certificate is self-signed, so no authority vouches for it"
     case "CERT_HAS_EXPIRED":
       return validTo.getTime() < Date.now()
         ? `the certificate expired on ${dayOf(validTo)}`

@@ -72,7 +72,7 @@ const checkPlugin = (plugin: unknown, name: string): LoadedPlugin => {
   if (!Array.isArray(topics)) throw new PluginFault("topics is not a list")
   const filters = topics.map((topic: unknown) => {
     if (typeof topic === "string" && validateTopicFilter(topic)) return topic
-    throw new PluginFault(`topics: ${shown(topic)} is no topic filter`)
+    throw new PluginFault(`topics: ${shown(topic)} is not a topic filter`)
   })
   if (found.has("onMessage") && filters.length === 0) {
     throw new PluginFault('onMessage needs topics, such as topics: ["sensors/#"]')

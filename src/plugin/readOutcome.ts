@@ -25,7 +25,7 @@ export const payloadOf = (value: unknown): Uint8Array | undefined => {
 }
 
 export const topicFault = (topic: unknown): string | undefined => {
-  if (typeof topic !== "string" || !validateTopicName(topic)) return `${shown(topic)} is no topic name`
+  if (typeof topic !== "string" || !validateTopicName(topic)) return `${shown(topic)} is not a topic name`
   return isSystemTopic(topic) ? `${shown(topic)} belongs to the broker` : undefined
 }
 

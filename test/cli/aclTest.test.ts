@@ -76,7 +76,7 @@ describe("emqttd acl test", () => {
     for (const { code, stderr, stdout } of [asked, checked]) {
       assert.deepStrictEqual(stderr.trimEnd().split("\n"), [
         "bad.config:1: expected {allow|deny, all} or {allow|deny, Who, publish|subscribe|pubsub, [Topic, ...]}, got {allow, al}",
-        `bad.config:3: "a/#/b" is no topic filter`,
+        `bad.config:3: "a/#/b" is not a topic filter`,
         "none.toml: no such file (authorization.sources)"
       ])
       assert.deepStrictEqual([code, stdout], [78, ""])

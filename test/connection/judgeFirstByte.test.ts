@@ -18,13 +18,13 @@ const said = (chunk: Buffer): string => {
 describe("the first bytes of a connection", () => {
   it("of TLS, also when only one has come", () => {
     for (const hex of ["16 03 01 00 05", "16 03 03", "16"]) {
-      assert.match(said(bytes(hex)), /a TLS handshake; this listener speaks without TLS/)
+      assert.match(said(bytes(hex)), /a TLS handshake; this listener has no TLS/)
     }
   })
 
   it("of HTTP", () => {
     for (const line of ["GET / HTTP/1.1\r\n", "POST /a HTTP/1.1\r\n", "HEAD / HTTP/1.0\r\n"]) {
-      assert.match(said(Buffer.from(line)), /an HTTP request; for WebSocket a listener of type ws or wss is meant/)
+      assert.match(said(Buffer.from(line)), /an HTTP request; WebSocket needs a listener of type ws or wss/)
     }
   })
 

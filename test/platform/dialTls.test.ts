@@ -71,7 +71,7 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     const { certificate: cert, key } = certificates().pair("stranger")
     const { address } = await servers.listen("mqtts", { cert, key })
     const { reason } = await new Dialed(address, trusting()).failed()
-    assert.strictEqual(reason, "the certificate signs itself, so no authority vouches for it")
+    assert.strictEqual(reason, "the certificate is self-signed, so no authority vouches for it")
     const trusted = new Dialed(address, { ca: cert, serverName: "stranger" })
     const socket = await trusted.opened()
     socket.destroy()

@@ -79,7 +79,7 @@ export const verifyStoredPassword = (
   if (stored === undefined) return Effect.fail(authenticatorFailure("no column password"))
   // An empty password is never right, whatever is stored.
   if (stored === null || stored === "" || given.length === 0) return Effect.succeed(false)
-  if (needsSalt(hash) && salt === null) return Effect.fail(authenticatorFailure("no column salt, or nothing in it"))
+  if (needsSalt(hash) && salt === null) return Effect.fail(authenticatorFailure("the column salt is missing or empty"))
   const saltBytes = Buffer.from(salt ?? "", "utf8")
   switch (hash._tag) {
     case "Plain": {

@@ -58,9 +58,9 @@ class SqlParser {
       dollarTag.lastIndex = this.at
       const tag = dollarTag.exec(text)?.[0]
       if (tag !== undefined) return this.verbatim(tag, `a text in ${tag}`)
-      if (/\d/.test(two)) return `${two} is no placeholder: they are %u, %c, %a, %P, %C and %d`
+      if (/\d/.test(two)) return `${two} is not a placeholder: use %u, %c, %a, %P, %C and %d`
     }
-    if (here === "?" && isMysql) return "? is no placeholder: they are %u, %c, %a, %P, %C and %d"
+    if (here === "?" && isMysql) return "? is not a placeholder: use %u, %c, %a, %P, %C and %d"
     const [piece] = here === "%" ? cutTemplate(two) : []
     if (piece !== undefined && "placeholder" in piece) {
       this.parameter([piece])
@@ -78,7 +78,7 @@ class SqlParser {
     const whole = this.text.slice(this.at, close === -1 ? this.text.length : close + end.length)
     const pieces = cutTemplate(whole)
     const [first] = placeholdersIn(pieces)
-    if (first !== undefined) return `${first} stands in ${what}, where no value can stand`
+    if (first !== undefined) return `${first} stands in ${what}, where no value is allowed`
     this.sql += whole
     this.at += whole.length
     return undefined

@@ -52,7 +52,7 @@ const ruleOf = (row: AclRow, line: number): Rule | string => {
   }
   // In hashes, the original emqttd replaces placeholders anywhere in a topic.
   const topic = topicOf(row["topic"], row[ofHash] === true ? "anywhere" : "levels")
-  if (topic === undefined) return `topic: ${show(row["topic"])} is no topic filter`
+  if (topic === undefined) return `topic: ${show(row["topic"])} is not a topic filter`
   const who = whoOf(row)
   if (typeof who === "string") return who
   return { effect, action, who, topics: [topic], qos: anyQoS, retain: undefined, line }
@@ -100,7 +100,7 @@ const whoOf = (row: AclRow): Who | string => {
   const all: Array<Who> = []
   if (isGiven(ipaddr)) {
     const range = AddressRange.parse(textOf(ipaddr))
-    if (range === undefined) return `ipaddr: ${show(ipaddr)} is no address and no range`
+    if (range === undefined) return `ipaddr: ${show(ipaddr)} is neither an address nor a range`
     all.push({ _tag: "Address", range })
   }
   if (isGiven(username)) all.push({ _tag: "User", name: textOf(username) })

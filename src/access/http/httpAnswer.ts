@@ -66,7 +66,7 @@ const ofJson = (answer: object): HttpVerdict | string => {
   if (typeof superuser !== "boolean") return `"is_superuser" is neither true nor false`
   const expireAt = field("expire_at")
   if (expireAt !== undefined && expireAt !== null && typeof expireAt !== "number") {
-    return `"expire_at" is no number of seconds`
+    return `"expire_at" is not a number of seconds`
   }
   const userName = field("user_name") ?? undefined
   if (userName !== undefined && (typeof userName !== "string" || userName === "")) return `"user_name" is no name`

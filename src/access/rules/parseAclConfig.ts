@@ -221,7 +221,7 @@ class RuleReader {
       if (validateTopicFilter(filter)) {
         return [{ filter, exact: false, placeholders: isPart ? "anywhere" : "levels" }]
       }
-      this.fault(term, `${show(term)} is no topic filter`)
+      this.fault(term, `${show(term)} is not a topic filter`)
       return []
     }
     const [eq, value] = term._tag === "Tuple" && term.items.length === 2 ? term.items : []

@@ -85,7 +85,7 @@ const grantOf = (rest: string): Grant | string => {
 }
 
 const judged = (access: Grant["access"], filter: string): Grant | string =>
-  validateTopicFilter(filter) ? { access, filter } : `${JSON.stringify(filter.slice(0, 60))} is no topic filter`
+  validateTopicFilter(filter) ? { access, filter } : `${JSON.stringify(filter.slice(0, 60))} is not a topic filter`
 
 const denialsFirst = (rules: ReadonlyArray<Rule>): ReadonlyArray<Rule> => [
   ...rules.filter(({ effect }) => effect === "deny"),

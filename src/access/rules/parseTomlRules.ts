@@ -124,7 +124,7 @@ const textConditions: ReadonlyArray<readonly [key: string, expected: string, who
   ],
   ["address", 'an address or a range as "10.0.0.0/8"', (text) => {
     const range = AddressRange.parse(text)
-    return range === undefined ? "no address and no range" : { _tag: "Address", range }
+    return range === undefined ? "neither an address nor a range" : { _tag: "Address", range }
   }],
   ["listener", "a listener's name", (name) => ({ _tag: "Listener", name })],
   ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })]

@@ -42,7 +42,7 @@ const reasonToDisconnect = (
     const { key } = settings.auth_users
     const user = builtIn.users.find((key === "client_id" ? clientId : userName) ?? "")
     if (user === undefined) return "there is no such user any more"
-    return superuser && !user.superuser ? "it is no superuser any more" : undefined
+    return superuser && !user.superuser ? "it is no longer a superuser" : undefined
   }
   const certificateSubject = socket.peerCertificate?.distinguishedName
   const who = { clientId, userName, address, certificateName, certificateSubject, listener: name, superuser }

@@ -26,7 +26,7 @@ export const adminBans = (
       if (value === undefined) return yield* refused(`${JSON.stringify(given.slice(0, 100))} is no ${kindNames[kind]}`)
       const since = now()
       const until = milliseconds === null ? Infinity : since + milliseconds
-      if (until <= since) return yield* refused("a ban has to last")
+      if (until <= since) return yield* refused("the duration of a ban must be above 0")
       const ban: Ban = { kind, value, reason: reason.slice(0, 1_000), by, since, until }
       if (!bans.add(ban)) return yield* refused("there are as many bans as bans.max_bans allows")
       yield* awaitDisk(journal, bans.changedIn)

@@ -49,9 +49,9 @@ export const readSecrets = (
       const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
       const others = more.filter((line) => line !== "")
       if (first === "") return fault("its first line is empty")
-      if (others.length >= mostSecrets) return fault("two lines at most: a secret, and while it is changed another one")
+      if (others.length >= mostSecrets) return fault("two lines at most: the secret, and a second one during a change")
       if (others.some((line) => line.length < leastSecondCharacters)) {
-        return fault(`its second line is no secret of ${leastSecondCharacters} characters at least`)
+        return fault(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
       }
       return Effect.succeed([first, ...others])
     })

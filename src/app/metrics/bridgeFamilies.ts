@@ -36,7 +36,11 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
     ),
     counter("bridge_reconnects_total", "Failed attempts and lost connections.", one(({ reconnects }) => reconnects)),
     gauge("bridge_queued_messages", "Messages that wait for the peer or its acknowledgement.", one(queuedMessages)),
-    gauge("bridge_queued_bytes", "Their size. It is estimated for messages on disk.", one(queuedBytes)),
+    gauge(
+      "bridge_queued_bytes",
+      "Size of the waiting messages. It is estimated for messages on disk.",
+      one(queuedBytes)
+    ),
     gauge(
       "bridge_queue_nearly_full",
       "1 while the messages that wait have reached 80 % of this limit.",

@@ -33,7 +33,11 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
     ),
     gauge("message_rule_set_aside", "Results that the sink refuses for good.", each(({ setAside }) => setAside)),
     gauge("message_rule_stored", "Results that wait for the sink.", each(({ stored }) => stored)),
-    gauge("message_rule_stored_bytes", "Their size. It is estimated on disk.", each(({ storedBytes }) => storedBytes)),
+    gauge(
+      "message_rule_stored_bytes",
+      "Size of the waiting results. It is estimated for results on disk.",
+      each(({ storedBytes }) => storedBytes)
+    ),
     gauge(
       "message_rule_oldest_seconds",
       "Age of the oldest result that waits. No value if none waits.",

@@ -74,7 +74,7 @@ export const pubOptions = {
   qos: { names: ["-q", "--qos"], value: "N", help: "QoS 0, 1 or 2 (0)" },
   retain: { names: ["-r", "--retain"], help: "The broker retains the message" },
   repeat: { names: ["--repeat"], value: "COUNT", help: "Send the message several times (1)" },
-  repeatDelay: { names: ["--repeat-delay"], value: "SECONDS", help: "Pause between two of them (0)" },
+  repeatDelay: { names: ["--repeat-delay"], value: "SECONDS", help: "Pause between two repetitions (0)" },
   inflight: {
     names: ["-M", "--max-inflight"],
     value: "COUNT",

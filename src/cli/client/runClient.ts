@@ -24,7 +24,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["ENOTFOUND", "no such host"],
   ["EAI_AGAIN", "the host name cannot be resolved now"],
   ["ETIMEDOUT", "no answer"],
-  ["DEPTH_ZERO_SELF_SIGNED_CERT", "its certificate signs itself. Name it with --cafile if you trust it"],
+  ["DEPTH_ZERO_SELF_SIGNED_CERT", "its certificate is self-signed. Name it with --cafile if you trust it"],
   ["SELF_SIGNED_CERT_IN_CHAIN", "its certificate is from an unknown authority. Name the authority with --cafile"],
   ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "its certificate is from an unknown authority. Name the authority with --cafile"],
   [

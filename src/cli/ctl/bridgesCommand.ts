@@ -27,8 +27,10 @@ export const bridgesCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
     Effect.gen(function* () {
       yield* (yield* questions).bridgeShow(yield* target, name)
     })).pipe(
-      Command.withDescription("Show all about a bridge: why it is not connected, what waits, and what was dropped"),
-      Command.withShortDescription("Show all about a bridge"),
+      Command.withDescription(
+        "Show the details of a bridge: why it is not connected, what waits, and what was dropped"
+      ),
+      Command.withShortDescription("Show the details of a bridge"),
       Command.withExamples([{ command: "emqttd ctl bridges show cloud" }])
     )
 

@@ -42,9 +42,9 @@ export const clientsCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
       yield* (yield* questions).clientShow(yield* target, clientId)
     })).pipe(
       Command.withDescription(
-        "Show all about a client: connection, session, subscriptions, waiting messages, will and latest events. Also works while it is away."
+        "Show the details of a client: connection, session, subscriptions, waiting messages, will and latest events. Also works while it is away."
       ),
-      Command.withShortDescription("Show all about a client"),
+      Command.withShortDescription("Show the details of a client"),
       Command.withExamples([{ command: "emqttd ctl clients show meter-17" }])
     )
 

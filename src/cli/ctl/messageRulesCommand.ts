@@ -19,7 +19,7 @@ export const messageRulesCommand = <R>(target: Effect.Effect<Target, ExitWith, R
   const show = Command.make("show", { name }, ({ name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).ruleShow(yield* target, name)
-    })).pipe(Command.withDescription("Show all about a message rule"))
+    })).pipe(Command.withDescription("Show the details of a message rule"))
 
   const refused = Command.make("refused", { name }, ({ name }) =>
     Effect.gen(function* () {
@@ -32,7 +32,7 @@ export const messageRulesCommand = <R>(target: Effect.Effect<Target, ExitWith, R
   const retry = Command.make("retry", { name }, ({ name }) =>
     Effect.gen(function* () {
       yield* (yield* questions).ruleRetry(yield* target, name)
-    })).pipe(Command.withDescription("Give the refused results to the sink again, after the cause is mended"))
+    })).pipe(Command.withDescription("Give the refused results to the sink again, after you have fixed the cause"))
 
   const discard = Command.make("discard", { name }, ({ name }) =>
     Effect.gen(function* () {

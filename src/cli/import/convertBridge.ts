@@ -166,7 +166,7 @@ export const convertBridge = (
         }
         case "password":
         case "remote_password":
-          if (value.startsWith("file://")) to.note(masked(line), "write it into a file, and file:// and its path here")
+          if (value.startsWith("file://")) to.note(masked(line), "save it in a file, and write file://PATH here")
           else set("password", value, line)
           break
         case "restart_timeout": {

@@ -87,7 +87,7 @@ export class EnhancedAuth {
       throw protocolError("MQTT5-4.12.0-3", "an AUTH that starts a new exchange before the current one has ended")
     }
     if (reasonCode !== ReasonCode.ReAuthenticate) {
-      throw protocolError("MQTT5-4.12.1-1", "an AUTH that continues what has not begun")
+      throw protocolError("MQTT5-4.12.1-1", "an AUTH that continues an exchange, but none has begun")
     }
     this.exchange = this.newExchange()
     this.dueAt = this.services.scheduler.now + this.services.settings.authentication.timeoutMillis

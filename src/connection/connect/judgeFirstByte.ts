@@ -24,10 +24,10 @@ const httpRequest = /^(?:GET|POST|HEAD|PUT|OPTIONS) /
 /** Names the two protocols whose clients most often use the wrong port, as a hint in the operator's log. */
 const otherProtocol = (chunk: Buffer): string | undefined => {
   if (chunk[0] === 0x16 && (chunk[1] === undefined || chunk[1] === 3)) {
-    return "a TLS handshake; this listener speaks without TLS, one of type tls or wss is meant"
+    return "a TLS handshake; this listener has no TLS, so use one of type tls or wss"
   }
   if (httpRequest.test(chunk.toString("latin1", 0, 8))) {
-    return "an HTTP request; for WebSocket a listener of type ws or wss is meant"
+    return "an HTTP request; WebSocket needs a listener of type ws or wss"
   }
   return undefined
 }

@@ -56,7 +56,7 @@ const ownDecision = (subject: Subject, mountpoint: string, { qos, retain, topic 
     : new RuleSet(subject.rules).for(subject).publish(unmountedTopic(mountpoint, topic), qos, retain)?.allowed
 
 const decided = (allowed: boolean): RuleFile => ({
-  file: "the rules of its own at its CONNECT",
+  file: "the client's own rules at its CONNECT",
   dialect: "first_match",
   rules: [{
     effect: allowed ? "allow" : "deny",

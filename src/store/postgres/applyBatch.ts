@@ -9,7 +9,7 @@ import type { SqlError } from "effect/sql/SqlError"
 import {
   checksumSize,
   type GroupItem,
-  type GroupRun,
+  type OperationRun,
   messageOf,
   Operation,
   readBatch,
@@ -64,7 +64,7 @@ export const applyBatch = (
 const apply = (
   connection: PgConnection,
   schema: string,
-  { items, operation }: GroupRun
+  { items, operation }: OperationRun
 ): Effect.Effect<unknown, SqlError> => {
   const run = (sql: string, ...parameters: ReadonlyArray<PgTypes.Parameter>) => connection.query(sql, parameters)
   switch (operation) {

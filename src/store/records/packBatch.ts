@@ -41,7 +41,7 @@ export interface GroupItem {
 }
 
 /** Consecutive operations of the same kind. */
-export interface GroupRun {
+export interface OperationRun {
   readonly operation: number
   readonly items: Array<GroupItem>
 }
@@ -183,14 +183,14 @@ export const readBatch = (
   readonly now: number
   readonly session: number
   readonly message: number
-  readonly runs: ReadonlyArray<GroupRun>
+  readonly runs: ReadonlyArray<OperationRun>
 } => {
   const from = new RecordReader(batch)
   const now = from.float64()
   const session = from.float64()
   const message = from.float64()
-  const runs: Array<GroupRun> = []
-  let run: GroupRun | undefined
+  const runs: Array<OperationRun> = []
+  let run: OperationRun | undefined
   while (!from.atEnd) {
     const operation = from.uint8()
     const exchange = from.uint32()

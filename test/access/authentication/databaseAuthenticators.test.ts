@@ -131,7 +131,7 @@ describe("redis", () => {
         "deny 86 wrong password"
       ])
       redis.command("HDEL", "mqtt_user:bob", "salt")
-      assert.match(yield* ask(asked), /^failed: redis: no column salt/)
+      assert.match(yield* ask(asked), /^failed: redis: the column salt is missing/)
       redis.command("HSET", "mqtt_user:bob", "password", "$2b$04$abcdefghijklmnopqrstuuaNoRgelGRsJ2Tm9Zn/HHRlHib6lnzBu")
       const whole = yield* authenticator("redis", { auth_redis: { ...settings, passwordHash: "passwd" } })
       assert.deepStrictEqual([yield* ask(whole, password("public")), yield* ask(whole)], [
@@ -206,7 +206,7 @@ describe("settings with a fault", () => {
         [
           "mysql",
           { auth_mysql: { ...auth_mysql, superQuery: "select ?" } },
-          /^auth_mysql\.super_query: \? is no placeholder/
+          /^auth_mysql\.super_query: \? is not a placeholder/
         ],
         [
           "postgres",

@@ -105,7 +105,7 @@ describe("the authenticator http", () => {
           [`{"result":"allow","user_name":""}`, `auth_http: "user_name" is no name`],
           [`{"is_superuser":true}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
           [`{"result":"allow","is_superuser":"true"}`, `auth_http: "is_superuser" is neither true nor false`],
-          [`{"result":"allow","expire_at":"never"}`, `auth_http: "expire_at" is no number of seconds`],
+          [`{"result":"allow","expire_at":"never"}`, `auth_http: "expire_at" is not a number of seconds`],
           [`{"result":"allow","acl":"a/#"}`, `auth_http: "acl": expected lists of topics by action, or a list of rules`]
         ] as const
       ) {

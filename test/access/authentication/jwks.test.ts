@@ -147,8 +147,8 @@ describe("keys of a URL", () => {
         yield* failedTimes(failed + 1)
       }
       yield* TestClock.adjust("3000 seconds")
-      assert.strictEqual(yield* ask(token), "no keys from jwks_url: the answer is no JWKS")
-      assert.deepStrictEqual([...new Set(failures)], ["the answer is no JWKS"])
+      assert.strictEqual(yield* ask(token), "no keys from jwks_url: the answer is not a JWKS")
+      assert.deepStrictEqual([...new Set(failures)], ["the answer is not a JWKS"])
     }))
 
   it.effect("slow: who has a known key does not wait, the others do until the time limit", () =>

@@ -70,9 +70,9 @@ describe("rows", () => {
       [row(null, null, "bob", null, 1, "a"), /allow: expected 1 or 0, got null/],
       [{ access: 1, topic: "a" }, /allow: expected 1 or 0, got nothing/],
       [row(1, null, "bob", null, 4, "a"), /access: expected 1 \(subscribe\), 2 \(publish\) or 3 \(both\), got 4/],
-      [row(1, null, "bob", null, 1, "a#"), /topic: "a#" is no topic filter/],
-      [row(1, null, "bob", null, 1, null), /topic: null is no topic filter/],
-      [row(1, null, "bob", null, 1, "eq "), /topic: "eq " is no topic filter/],
+      [row(1, null, "bob", null, 1, "a#"), /topic: "a#" is not a topic filter/],
+      [row(1, null, "bob", null, 1, null), /topic: null is not a topic filter/],
+      [row(1, null, "bob", null, 1, "eq "), /topic: "eq " is not a topic filter/],
       [row(1, "10.0.0.0/40", "bob", null, 1, "a"), /ipaddr: "10.0.0.0\/40" is no address/],
       [row(0, null, null, "", 1, "a"), /ipaddr, username and clientid are all empty/]
     ]

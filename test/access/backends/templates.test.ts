@@ -73,7 +73,7 @@ describe("SQL", () => {
     assert.deepStrictEqual(sql("select '%P'", "mysql", { ...names, password: "a\0b" }), ["select ?", null])
   })
 
-  it("a placeholder where no value can stand is a fault", () => {
+  it("a placeholder where no value is allowed is a fault", () => {
     const faults: ReadonlyArray<readonly [string, SqlDialect, RegExp]> = [
       [`select "%u" from x`, "postgres", /%u stands in a quoted name/],
       ["select `%u` from x", "mysql", /%u stands in a quoted name/],
@@ -85,8 +85,8 @@ describe("SQL", () => {
       ["select '\\'%u'", "mysql", /write a plain/],
       ["select _utf8'%u'", "mysql", /write a plain/],
       ["select '%u", "postgres", /the quote ' is not closed/],
-      ["select $1", "postgres", /\$1 is no placeholder/],
-      ["select ?", "mysql", /\? is no placeholder/]
+      ["select $1", "postgres", /\$1 is not a placeholder/],
+      ["select ?", "mysql", /\? is not a placeholder/]
     ]
     for (const [template, dialect, fault] of faults) assert.match(String(sql(template, dialect)), fault, template)
   })

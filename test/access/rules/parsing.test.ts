@@ -73,8 +73,8 @@ describe("acl.config", () => {
       [
         `2: expected allow or deny, got permit`,
         `3: expected all, a "name" or {re, "expression"}, got {user, 7}`,
-        `4: "a/#/b" is no topic filter`,
-        `4: "+a" is no topic filter`,
+        `4: "a/#/b" is not a topic filter`,
+        `4: "+a" is not a topic filter`,
         `4: expected a "topic filter" or {eq, "text"}, got {eq, ""}`,
         `4: expected a "topic filter" or {eq, "text"}, got {like, "x"}`,
         `5: expected an address or a range as "10.0.0.0/8", got {ipaddr, "10.0.0.0/33"}`,
@@ -117,7 +117,7 @@ describe("Mosquitto's acl_file", () => {
         `3: expected user, topic or pattern, got "topics"`,
         `4: topic: expected read, write, readwrite or deny, got "reed"`,
         "5: topic: no topic filter",
-        `6: pattern: "+a/%u" is no topic filter`,
+        `6: pattern: "+a/%u" is not a topic filter`,
         `8: expected user, topic or pattern, got "#"`
       ]
     )
@@ -171,7 +171,7 @@ anonymous = false`
         `10: retain: a SUBSCRIBE has no RETAIN: say action = "publish" as well`,
         `13: user: expected a user name, got ""`,
         `14: client_regex: expected a regular expression, got "(a": "(" without ")"`,
-        `15: address: expected an address or a range as "10.0.0.0/8", got "10.0.0.1/x": no address and no range`,
+        `15: address: expected an address or a range as "10.0.0.0/8", got "10.0.0.1/x": neither an address nor a range`,
         `16: anonymous: expected true, got false`
       ]
     )
