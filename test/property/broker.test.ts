@@ -5,6 +5,7 @@ import { Random } from "../mqtt/generators.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 import { checkBroker } from "../support/invariants/checkBroker.ts"
+import { checkStore, mirrorOf } from "../support/invariants/store.ts"
 
 const seeds = Array.from({ length: Number(process.env["BROKER_RUNS"] ?? 3) }, (_, seed) => seed)
 const steps = 200
@@ -16,6 +17,7 @@ const policies = ["drop_oldest_qos0_first", "drop_oldest", "drop_newest"]
 const smallLimits = (seed) => (settings) => ({
   ...settings,
   listeners: [{ ...settings.listeners[0], maxConnections: 4 }],
+  history: { clients: 3, events: 4, maxMemoryBytes: seed % 2 === 0 ? 1_000_000 : 4_000 },
   overload: { ...settings.overload, maxHandshakesPerAddress: 100 },
   queue: {
     ...settings.queue,
@@ -82,7 +84,11 @@ class History {
       clean: random.chance(5),
       keepalive: 3_600,
       will: random.maybe(() => ({ ...this.message(), payload: "will" })),
-      properties: { sessionExpiryInterval: random.chance(5) ? 0 : 3_600, receiveMaximum: 1 + random.below(4) }
+      properties: {
+        sessionExpiryInterval: random.chance(5) ? 0 : 3_600,
+        receiveMaximum: 1 + random.below(4),
+        topicAliasMaximum: random.below(3)
+      }
     })
     const { reasonCode, returnCode } = await client.receive("connack")
     if ((reasonCode ?? returnCode) !== 0) return client.drop()
@@ -131,13 +137,17 @@ describe("a broker with random clients", () => {
     const node = await new DurableBroker(smallLimits(seed)).start()
     onTestFinished(() => node.stop())
     const history = new History(node, new Random(seed))
+    const mirror = mirrorOf(node.broker.engine)
     await history.run("before the restart")
+    await checkStore(node.broker, mirror)
     const before = storedState(node.broker)
     await node.restart()
     assert.deepStrictEqual(storedState(node.broker), before)
     await history.run("after the restart")
+    await checkStore(node.broker)
     for (const clientId of clientIds) await (await node.connect(4, { clientId })).disconnect()
     await withoutClients(node.broker, "at the end")
+    await checkStore(node.broker)
     const { services: { memory, router }, sessions } = node.broker
     assert.deepStrictEqual([sessions.size, router.filterCount, memory.used], [0, 0, 0])
   }, 180_000)

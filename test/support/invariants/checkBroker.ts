@@ -3,6 +3,7 @@
 import { Connection } from "../../../src/connection/Connection.ts"
 import { Phase } from "../../../src/connection/Phase.ts"
 import { Session } from "../../../src/session/Session.ts"
+import { checkHistory } from "./history.ts"
 import { checkOutgoing, checkQueuedMemory } from "./outgoing.ts"
 import { checkRetainer } from "./retained.ts"
 import { checkRouteTable } from "./routes.ts"
@@ -12,7 +13,7 @@ import { checkAt, rule, same, sum } from "./rule.ts"
 export const checkBroker = async (broker, place: string): Promise<void> => {
   while (broker.services.scheduler.scheduled !== undefined) await new Promise((resolve) => setImmediate(resolve))
   checkAt(place, () => {
-    const { journal, memory, retainer, router, wheel } = broker.services
+    const { journal, log, memory, retainer, router, wheel } = broker.services
     const sessions = [...broker.sessions.byClientId.values()]
     const connections = checkListeners(broker)
     for (const session of sessions) checkSession(session, connections)
@@ -22,6 +23,7 @@ export const checkBroker = async (broker, place: string): Promise<void> => {
     checkMemory(memory, sessions, connections)
     checkWheel(wheel, [...sessions, ...connections])
     checkJournal(journal)
+    checkHistory(log.history)
     for (const actor of [router, retainer, broker.sessions]) same(actor.mailbox.size, 0, `the mailbox of ${actor.name}`)
     const { connections_crashed_total, sessions_crashed_total } = broker.counters
     const crashes = connections_crashed_total + sessions_crashed_total + router.rebuilds + retainer.rebuilds
@@ -72,6 +74,9 @@ const checkSession = (session, connections): void => {
 const checkConnection = (connection, journal): void => {
   if (connection.phase !== Phase.Connected) return
   rule(connection.session.client === connection, "a session has one connection")
+  const { aliases, chunks } = connection
+  same(chunks.paused, chunks.bytes >= chunks.capacity, "`paused` of a connection's mailbox")
+  if (aliases !== undefined) rule(aliases.aliases.size <= aliases.maximum, "Topic Alias Maximum holds")
   const oldest = connection.incoming?.gate?.held[0]
   if (oldest === undefined) return
   rule(oldest.batch > journal.committed, "an answer leaves when its batch is committed")
