@@ -1,4 +1,4 @@
-# Every push and pull request: what a clean checkout has to pass, on one machine, by the same script as anywhere else.
+# Runs all checks and tests for every push and pull request, with the same script as on any other machine.
 # Actions are pinned by commit: a tag can be moved to other code.
 name: check
 on:
@@ -27,7 +27,7 @@ jobs:
           cache: npm
       - run: .ci/run
 
-  # The executables for other systems, where these systems are: that each starts and serves.
+  # Builds the executable on other systems, and checks that it starts and serves clients there.
   elsewhere:
     strategy:
       fail-fast: false

@@ -1,4 +1,4 @@
-# A tag v1.2.3 makes a release: all executables, packages, checksums and papers of `make release`, and the container image.
+# A tag v1.2.3 makes a release: all executables, packages, checksums and documents of `make release`, and the container image.
 # The job that runs the project's code and its dependencies can only read. The job that publishes runs neither.
 name: release
 on:
@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      # Without a cache: other workflows can write to it.
+      # This job uses no cache, because other workflows can write to caches.
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 22
@@ -64,7 +64,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           BUNDLE: ${{ steps.provenance.outputs.bundle-path }}
         run: |
-          # install.sh verifies with it, also where gh is not logged in.
+          # install.sh verifies downloads with this file, even if gh is not logged in.
           cp "$BUNDLE" dist/release/attestation.jsonl
           gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/release/*
 

@@ -37,7 +37,7 @@ export const freePort = (): Promise<number> =>
     })
   })
 
-const answers = (port: number): Promise<boolean> =>
+export const answers = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = net.connect(port, "127.0.0.1")
     socket.once("connect", () => {
@@ -51,7 +51,7 @@ const pause = (millis: number): Promise<void> => new Promise((resolve) => setTim
 
 const lastLines = (text: string): string => text.trim().split("\n").slice(-12).join("\n")
 
-const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
+export const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
 
 /** Waits until a program listens on this port. Fails after `millis`. */
 export const listens = async (port: number, millis: number): Promise<void> => {

@@ -4,9 +4,9 @@
 // port and the interpreter.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
-import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
+import { answers, hasEnded } from "../bench/brokers.ts"
 
 const projectRoot = path.resolve(import.meta.dirname, "../..")
 const python = process.env["PYTHON"] ?? "python3"
@@ -28,20 +28,8 @@ const suiteFolder = (given: string): string => {
     : path.resolve(found)
 }
 
-const answers = (): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = net.connect(port, "127.0.0.1")
-    socket.once("connect", () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.once("error", () => resolve(false))
-  })
-
-const hasEnded = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null
-
 const startBroker = async (folder: string): Promise<ChildProcess> => {
-  if (await answers()) fail(`another program uses port ${port}. Choose another port with PORT=1884 make interop …`)
+  if (await answers(port)) fail(`another program uses port ${port}. Choose another port with PORT=1884 make interop …`)
   const settings = path.join(projectRoot, "etc/paho.toml")
   const args = ["src/main.ts", "--config", settings, "--port", String(port), "--data", path.join(folder, "data")]
   const child = spawn(process.execPath, args, { cwd: projectRoot, stdio: ["ignore", "pipe", "pipe"] })
@@ -49,7 +37,7 @@ const startBroker = async (folder: string): Promise<ChildProcess> => {
   child.stdout.on("data", (chunk: Buffer) => (printed += chunk.toString()))
   child.stderr.on("data", (chunk: Buffer) => (printed += chunk.toString()))
   const deadline = Date.now() + 15_000
-  while (!(await answers())) {
+  while (!(await answers(port))) {
     if (hasEnded(child) || Date.now() > deadline) {
       child.kill("SIGKILL")
       fail(`the broker did not start\n${printed}`)

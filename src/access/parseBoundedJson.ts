@@ -29,7 +29,7 @@ const openObject = 0x7b
 const closeList = 0x5d
 const closeObject = 0x7d
 
-/** Returns undefined if the text is no JSON or nested too deep. */
+/** Returns undefined if the text is not JSON or nested too deep. */
 export const parseBoundedJson = (text: string): unknown => {
   if (!isShallowJson(text)) return undefined
   try {

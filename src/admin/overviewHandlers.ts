@@ -9,7 +9,7 @@ export const overviewHandlers = ({ overview }: AdminNode) =>
   HttpApiBuilder.group(Api, "overview", (handlers) =>
     Effect.succeed(handlers.handleAll({
       load: () => Effect.sync(overview.load),
-      // The schema would check each of the 1,440 numbers.
+      // This answer bypasses the schema, which would check each of the 1,440 numbers.
       history: () => Effect.sync(() => HttpServerResponse.jsonUnsafe(overview.history())),
       attention: () => Effect.map(overview.concerns, (concerns) => ({ concerns }))
     })))

@@ -63,7 +63,7 @@ export const comparePositions = (one: Position, other: Position): number =>
 export const writeCursor = ({ key, name }: Position): string =>
   Buffer.from(JSON.stringify(key === name ? [name] : [name, key])).toString("base64url")
 
-/** Returns undefined if the text is no cursor. */
+/** Returns undefined if the text is not a cursor. */
 export const readCursor = (text: string): Position | undefined => {
   try {
     const [name, key = name]: ReadonlyArray<unknown> = JSON.parse(Buffer.from(text, "base64url").toString())

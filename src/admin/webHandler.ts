@@ -118,8 +118,8 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
   )
   const { handler } = HttpRouter.toWebHandler(routes, {
     disableLogger: true,
-    // By default a name in a path has at most 100 characters. Client ids and topics may have 65,535 bytes, and each of
-    // them may take three characters. The HTTP server limits the whole head.
+    // By default a name in a path has at most 100 characters. Client ids and topics may have 65,535 bytes, and each
+    // byte may take three characters in a URL. The HTTP server limits the whole head.
     routerConfig: { maxParamLength: 3 * 65_535 }
   })
   return async (request, caller) => {

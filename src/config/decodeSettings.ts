@@ -49,7 +49,7 @@ export const suggestionFor = (path: Path): string | undefined => {
   const key = path.at(-1) ?? ""
   const [first = "", name] = path
   const isNamed = path.length > 1 && knownKeys.has(`${first}.*`)
-  // The number in a list of tables is no part of the name.
+  // The number in a list of tables is not a part of the name.
   const table = isNamed
     ? [first, "*", ...path.slice(2, -1).filter((level) => !/^\d+$/.test(level))].join(".")
     : path.slice(first === "zones" ? 2 : 0, -1).join(".")

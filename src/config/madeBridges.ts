@@ -19,7 +19,7 @@ export interface MadeBridge {
 
 /**
  * The address of a node: `name@host`, `host:port`, an IP address, a host name with a dot, or an address as in the
- * settings. Undefined: the text is no address, but it may be the name of a node.
+ * settings. Undefined: the text is not an address, but it may be the name of a node.
  */
 export const addressOfNode = (node: string): string | undefined => {
   const place = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`

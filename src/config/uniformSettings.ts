@@ -29,7 +29,7 @@ const uniformKeys = {
   will: ["max_delay"]
 }
 
-/** Of these tables only the names are compared, because their values have secrets and paths. */
+/** Only the names of these tables are compared, because their values have secrets and paths. */
 const namedTables = ["message_rules", "zones"] as const
 
 /** Values as texts, by keys such as "queue.capacity". */

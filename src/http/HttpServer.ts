@@ -191,7 +191,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       if (request === undefined) return refusal(501, "this method or path is not supported")
       return await this.options.handler(request, this.peerOf(head, socket))
     } catch (defect) {
-      // A request that ends because its client has gone is no defect.
+      // A request that ends because its client has gone is not a defect.
       if (!signal.aborted) this.options.onDefect(defect, path ?? "")
       return refusal(500, "the broker failed to answer; its log says why")
     } finally {

@@ -130,8 +130,8 @@ export class Overload {
   /** Called ten times a second. `late` is the delay of the call in ms. */
   tick(now: number, late: number): void {
     const { maxEventLoopLagMillis } = this.options.settings.overload
-    // A single long pause or a changed clock is no overload. So each delay counts only a quarter, and adds at most the
-    // limit itself.
+    // A single long pause or a changed clock is not an overload. So each delay counts only a quarter, and adds at most
+    // the limit itself.
     const most = maxEventLoopLagMillis > 0 ? maxEventLoopLagMillis * 4 : Infinity
     this.eventLoopLagMillis += (Math.min(Math.max(0, late), most) - this.eventLoopLagMillis) / 4
     if (maxEventLoopLagMillis > 0 && this.eventLoopLagMillis > maxEventLoopLagMillis) this.reached(now, lagMark)

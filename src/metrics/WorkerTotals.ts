@@ -15,7 +15,7 @@ interface Seen {
   former: Families
 }
 
-/** The workers of a node start within this time, ms. */
+/** The workers of a node start within this time, in ms. */
 const togetherMillis = 10_000
 
 export class WorkerTotals {

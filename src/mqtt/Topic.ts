@@ -74,9 +74,8 @@ export interface SharedFilter {
 }
 
 /**
- * Removes the prefixes of a topic filter: `$local/` (may stand before the others), `$share/<group>/`, `$queue/`.
- * Returns undefined if the group or the filter is missing, or if the group has a wildcard [MQTT-4.8.2-1]
- * [MQTT-4.8.2-2].
+ * Removes the prefixes of a topic filter: `$local/` (may come before the others), `$share/<group>/`, `$queue/`. Returns
+ * undefined if the group or the filter is missing, or if the group has a wildcard [MQTT-4.8.2-1] [MQTT-4.8.2-2].
  */
 export const parseSharedFilter = (text: string): SharedFilter | undefined => {
   const local = text.startsWith("$local/")

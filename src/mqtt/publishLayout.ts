@@ -22,7 +22,7 @@ export const Shape = {
   /** The packet has a topic alias, and perhaps no topic name. */
   TopicAlias: 16,
   Expiry: 32,
-  /** The message has another topic than its bytes. */
+  /** The topic of the message differs from the topic in its bytes. */
   OtherTopic: 64,
   /** A packet for a bridge or for the store: it gets the mark of the message as a user property (bridgeMark.ts). */
   Marked: 128

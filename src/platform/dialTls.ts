@@ -82,7 +82,7 @@ export const connectTls = (host: string, port: number, options: DialTls): tls.TL
     host,
     port,
     secureContext,
-    // An IP address is no server name (RFC 6066).
+    // An IP address is not a server name (RFC 6066).
     ...(isIP(name) === 0 ? { servername: name } : {}),
     ...(options.alpn.length === 0 ? {} : { ALPNProtocols: [...options.alpn] }),
     // `untrusted` rejects a bad certificate later. If the runtime did it, we could not read the certificate to say why.

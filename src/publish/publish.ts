@@ -63,8 +63,8 @@ export const refusedWith = (reasonCode: number, denied?: Decision): PublishResul
 export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
 
 /**
- * Calls `done` when the step that has answered `later` has its answer, never within this call. Returns a function that
- * stops this.
+ * Waits for the step that returned `later`, then calls `done`, never within this call. Returns a function that cancels
+ * the wait.
  */
 export const whenAnswered = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
   hooks.messages?.whenAnswered(source, done) ?? source.permissions?.fetch(done) ?? soon(done)

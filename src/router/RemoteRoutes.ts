@@ -49,7 +49,7 @@ export interface RemoteRoutes {
   placesInTrouble(): ReadonlyArray<Place> | null
   /** Returns the positions that this node has not reached yet. */
   behind(places: ReadonlyArray<Place>): ReadonlyArray<Place>
-  /** Whether the message that is being delivered stands before one of these positions. */
+  /** Whether the message that is being delivered comes before one of these positions. */
   wasSeen(places: ReadonlyArray<Place>): boolean
   /**
    * Hands the message to each peer that has a matching filter, or a shared group without a member here. It never blocks

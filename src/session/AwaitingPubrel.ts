@@ -18,7 +18,7 @@ export class AwaitingPubrel {
   private readonly times: Array<number> = []
   private bits: Uint32Array | undefined
   private bitCount = 0
-  /** The time when the last identifier of `bits` came, ms. */
+  /** The time when the last identifier of `bits` came, in ms. */
   private bitsSince = 0
   /** The batch of the store that has the last change of this set. 0: there was none. */
   changedIn = 0

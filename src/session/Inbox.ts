@@ -68,7 +68,7 @@ export class Inbox {
     return commands
   }
 
-  /** Puts back commands that were not handled because of a crash. They stand before newer ones. */
+  /** Puts back commands that were not handled because of a crash. They come before newer ones. */
   returnCommands(commands: ReadonlyArray<SessionCommand>): void {
     if (commands.length > 0) this.commands = [...commands, ...this.commands ?? []]
   }

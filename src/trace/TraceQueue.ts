@@ -3,7 +3,7 @@
 import type { Fields } from "./describePacket.ts"
 
 export interface TraceLine {
-  /** The time of the system clock, ms. */
+  /** The time of the system clock, in ms. */
   readonly at: number
   /** "trace" is about the trace itself: it begins or ends, or lines are missing. */
   readonly kind: "received" | "sent" | "event" | "trace"

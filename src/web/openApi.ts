@@ -31,7 +31,7 @@ export interface Parameter {
   readonly in: string
   readonly required: boolean
   readonly schema: JsonSchema
-  /** Optional parameters with an example belong into a first request. */
+  /** Optional parameters with an example belong in a first request. */
   readonly example?: string
 }
 

@@ -14,7 +14,7 @@ export interface AuthenticatorParts {
   readonly counters: Counters
   /** Milliseconds since 1970, by the node's own clock. */
   readonly now: () => number
-  /** The users that the node keeps itself. */
+  /** The users in the node's own store. */
   readonly users: Pick<UserDatabase, "find">
   /** All work on passwords that takes much CPU goes through this. */
   readonly passwords: PasswordChecks

@@ -11,7 +11,7 @@ export const superuserCheck =
   ({ address = "", by, certificateName, clientId, listener = "", superuser, userName }: Subject): boolean => {
     if (!superuser) return false
     if (by === undefined) return true
-    // SCRAM is no authenticator of the chain. It uses the users of the authenticator "users".
+    // SCRAM is not an authenticator of the chain. It uses the users of the authenticator "users".
     if (by.startsWith("SCRAM-")) return scram.isSuperuser((userKey() === "client_id" ? clientId : userName) ?? "")
     const client = { address, certificateName, clientId, listener, superuser, userName }
     return chainFor(authentication, listener).stillAllows(by, client)

@@ -15,7 +15,7 @@ export interface Names {
   readonly address: string | undefined
   readonly certificateName: string | undefined
   readonly certificateSubject: string | undefined
-  /** Also undefined if the password's bytes are no text. */
+  /** Also undefined if the password's bytes are not text. */
   readonly password: string | undefined
 }
 
@@ -88,6 +88,6 @@ export const fill = (
 /** Returns an IPv4 address in its usual form, even if a socket for both families reports it mapped into IPv6. */
 const unmapped = (address: string): string => /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(address)?.[1] ?? address
 
-/** Returns undefined if the bytes are no text. Such a password cannot equal one that is stored as text. */
+/** Returns undefined if the bytes are not text. Such a password cannot equal one that is stored as text. */
 export const passwordText = (password: Uint8Array | undefined): string | undefined =>
   password !== undefined && isUtf8(password) ? Buffer.from(password).toString("utf8") : undefined

@@ -54,8 +54,8 @@ export class HttpBackend {
   }
 
   /**
-   * Fails with a line for the operator if the CA is no certificate. Its connections are closed with the scope, when no
-   * request waits.
+   * Fails with a line for the operator if the CA is not a certificate. Its connections are closed with the scope, when
+   * no request waits.
    */
   static readonly make = Effect.fnUntraced(function* (options: HttpBackendOptions) {
     const trusting = yield* Effect.try({

@@ -40,7 +40,7 @@ export class AddressRange {
   }
 }
 
-/** Returns 4 or 16 bytes, 4 for IPv4 that is mapped into IPv6. Returns undefined if the text is no IP address. */
+/** Returns 4 or 16 bytes, 4 for IPv4 that is mapped into IPv6. Returns undefined if the text is not an IP address. */
 export const addressBytes = (address: string): ReadonlyArray<number> | undefined => {
   if (address === lastAddress) return lastBytes
   const raw = rawBytes(address)
@@ -57,7 +57,7 @@ const prefixLength = (text: string): number | undefined => /^\d{1,3}$/.test(text
 const isMapped = (bytes: ReadonlyArray<number>): boolean =>
   bytes.length === 16 && bytes[10] === 0xff && bytes[11] === 0xff && bytes.slice(0, 10).every((byte) => byte === 0)
 
-/** Returns 4 or 16 bytes, or undefined if the text is no IP address. */
+/** Returns 4 or 16 bytes, or undefined if the text is not an IP address. */
 const rawBytes = (text: string): ReadonlyArray<number> | undefined => {
   if (isIPv4(text)) return text.split(".").map(Number)
   const address = text.split("%")[0] ?? "" // without the interface of a link-local address

@@ -36,7 +36,7 @@ export interface Placed extends KeptRule {
   readonly place: number
 }
 
-/** Reads a rule from a record of the store. Returns undefined if the record is no rule. */
+/** Reads a rule from a record of the store. Returns undefined if the record is not a rule. */
 export const keptRuleOf = (key: string, value: Uint8Array): Placed | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
@@ -70,7 +70,7 @@ export class RuleDatabase {
 
   /**
    * Takes a rule from the store, so nothing is written. The caller goes through the keys in order. Returns false if the
-   * record is no rule.
+   * record is not a rule.
    */
   load(key: string, value: Uint8Array): boolean {
     const rule = keptRuleOf(key, value)

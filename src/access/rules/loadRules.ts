@@ -60,7 +60,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
   }
   for (const { path, type } of authorization.sources) {
     if (type === "built_in") {
-      // `Authorization.replacing` fills in the rules that the node keeps itself.
+      // `Authorization.replacing` fills in the rules in the node's own store.
       files.push(noRules)
       continue
     }

@@ -109,7 +109,7 @@ const relayed = (answer: JointNodeAnswer | Missing): JointNodeAnswer =>
     })
     : answer
 
-/** Returns undefined for a body that is no JSON. The endpoint refuses it. */
+/** Returns undefined for a body that is not JSON. The endpoint refuses it. */
 const parsed = (body: Uint8Array): unknown => {
   try {
     return JSON.parse(Buffer.from(body).toString())

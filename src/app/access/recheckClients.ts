@@ -36,7 +36,7 @@ const reasonToDisconnect = (
 ): string | undefined => {
   const { address = "", by, certificateName, clientId, listener: name = "", superuser, userName } = subject
   if (!listener.admits(address)) return "its listener does not allow its address any more"
-  // SCRAM is no authenticator of the chain. It uses the same users as the authenticator "users".
+  // SCRAM is not an authenticator of the chain. It uses the same users as the authenticator "users".
   if (by?.startsWith("SCRAM-") === true) {
     if (!offersScram(settings, name)) return "its listener does not offer SCRAM any more"
     const { key } = settings.auth_users

@@ -61,7 +61,7 @@ const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Re
     ...(body.length === 0 ? {} : { body: new Uint8Array(body) })
   })
 
-/** The other node has checked the caller's credentials. Callers of other roles are answered by that node alone. */
+/** The other node has checked the caller's credentials. It passes on only requests of administrators and viewers. */
 const callerOf = ({ caller, role }: ApiRequest): CallerFacts => ({
   name: caller,
   role: roles.find((one) => one === role) ?? "user",

@@ -43,7 +43,7 @@ export const readSecrets = (
   secretFile === ""
     ? Effect.succeed(secret === "" ? [] : [secret])
     : Effect.flatMap(read("secret_file", secretFile), (bytes) => {
-      // A secret may also be random bytes that are no text.
+      // A secret may also be random bytes that are not text.
       const text = Result.getOrElse(decodeText(bytes), () => bytes.toString())
       const fault = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
       const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())

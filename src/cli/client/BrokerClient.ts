@@ -108,7 +108,7 @@ export class BrokerClient {
     this.socket.on("data", (chunk: Buffer) => this.onData(chunk))
   }
 
-  /** With MQTT 5 or else 3.1.1. The session ends with the connection. */
+  /** Connects with MQTT 5, and falls back to 3.1.1. The session ends with the connection. */
   static async open(place: BrokerPlace): Promise<BrokerClient> {
     const session = {
       clientId: `emqttd-copy-${crypto.randomUUID().slice(0, 8)}`,

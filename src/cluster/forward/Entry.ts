@@ -152,7 +152,7 @@ export class Entry extends Run implements Position {
   /** The numbers of the nodes that got the message when it was published; undefined: not known. */
   readonly given: ReadonlyArray<number> | undefined
   readonly level: RouteLevel
-  /** When the entry was queued, ms. */
+  /** When the entry was queued, in ms. */
   readonly at: number
   /** Null if no publisher waits, or none waits any more. */
   forward: Forward | null

@@ -36,7 +36,10 @@ export interface ForwarderOptions {
    * it.
    */
   readonly deliver: (message: Message, target: Target) => Forward | null
-  /** A peer is gone that was to serve these shared groups. Delivers the message to other members, as `deliver` does. */
+  /**
+   * Called when the peer that was chosen for these shared groups is gone. Delivers the message to other members, as
+   * `deliver` does.
+   */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
   /** Asks for a call of `flush` in a turn of the cluster. */
   readonly wake: () => void
@@ -53,7 +56,7 @@ export interface ForwarderOptions {
   readonly mayOpen?: (peer: string, upMillis: number) => boolean
   /** This node is still working out what it has to send. */
   readonly isBusy?: () => boolean
-  /** All peers may be sent everything from now on. */
+  /** Called when no peer's messages are held back any more. */
   readonly onOpen?: () => void
 }
 
@@ -162,7 +165,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return places.filter((place) => place.node !== this.bus.self.name && isAfter(place, this.reached(place.node)))
   }
 
-  /** Whether the message that is being delivered stands before one of these positions. */
+  /** Whether the message that is being delivered comes before one of these positions. */
   wasSeen(places: ReadonlyArray<Place>): boolean {
     const { hasPlace, origin } = this
     if (origin === null || !hasPlace) return false

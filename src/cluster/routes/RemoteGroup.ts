@@ -21,7 +21,7 @@ export class RemoteGroup {
   readonly nodes: Array<NodeMembers> = []
   /** The members of this node. Undefined: there are none. */
   local: SharedGroup | undefined = undefined
-  /** The same for the members of this node. */
+  /** Like `turn`, for the members of this node. */
   readonly ownTurn = { turn: 0 }
   /** The node that SharedPick prefers with the strategy "sticky". -1: this node. */
   favourite: number | undefined = undefined

@@ -39,7 +39,7 @@ export interface ClaimsOptions {
 
 /** A member that does not answer for this long may be frozen, while the holder is well. In ms. */
 const patienceMillis = 500
-/** How long a claim waits that only the holder can answer, in ms. */
+/** The time limit for a claim that only the holder can answer, in ms. */
 const searchMillis = 300
 /** A search goes to all peers. Without a limit, searches would add to an overload that delays the answers. */
 const searchesPerTick = 20
@@ -61,7 +61,7 @@ export class Claims {
   open(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {
     const { ask, claimMillis, memberFor, now } = this.options
     const member = memberFor(clientId)
-    // The holder would not check the user.
+    // A claim for one user is never sent as a search, because the holder would not check the user.
     const searchAt = mark === null ? now() + patienceMillis : Infinity
     ask(this.add({ clientId, wanted, mark, member, deadline: now() + claimMillis, searchAt, done }), member)
   }

@@ -1,6 +1,7 @@
 // Chooses the member that is responsible for a key. Each member's name is hashed with the key, and the member with the
-// highest hash is chosen. Plain function. Invariants: when a member joins or leaves, only the keys that it gets or had
-// move. All nodes that see the same members choose the same one.
+// highest hash is chosen. Plain function.
+// Invariants: when a member joins or leaves, only its own keys move. All nodes that see the same members choose the
+// same one.
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
 /** Computes one hash for each member. `members` must not be empty. */

@@ -9,8 +9,8 @@ export interface StoreSettings {
   /** `sqlite` = a file in node.data_dir; `postgres` = the database in `url`; `memory` = nothing survives. */
   readonly engine: StoreEngine
   /**
-   * The events that acknowledged data survives: `fsync` a power failure, `process` a kill -9, `memory` nothing (nothing
-   * is written).
+   * Acknowledged data survives a power failure with `fsync`, and a kill -9 with `process`. With `memory` nothing is
+   * written.
    */
   readonly durability: Durability
   /** postgres://user:password@host:port/database. Secret. */

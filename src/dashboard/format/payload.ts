@@ -46,7 +46,7 @@ export const contentOf = (bytes: Uint8Array, isCut = false): Content => {
 
 const deepest = 6
 
-/** The values in a payload by their paths. A payload that is no JSON has one value, with the path "". */
+/** The values in a payload by their paths. A payload that is not JSON has one value, with the path "". */
 export const fieldsOf = (content: Content): ReadonlyMap<string, unknown> => {
   const fields = new Map<string, unknown>()
   const add = (value: unknown, path: ReadonlyArray<string>): void => {

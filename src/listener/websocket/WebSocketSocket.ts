@@ -1,6 +1,6 @@
 // Makes a WebSocket connection look like a TcpSocket, so that listeners and connections need not know the difference.
 // It is between the handlers of the platform and those of the listener. Before the upgrade it collects the request.
-// After it, it decodes frames and puts each write into one frame.
+// Afterwards it decodes frames and puts each write into one frame.
 // Invariant: the inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
 import { GrowingBytes } from "../../platform/GrowingBytes.ts"
 import { type PeerCertificate, type TcpHandlers, type TcpSocket, unknownAddress } from "../../platform/Tcp.ts"
@@ -41,8 +41,8 @@ interface Shared<S> {
   readonly options: WebSocketOptions
   readonly inner: TcpHandlers<S>
   /**
-   * Number of sockets that have got their last answer and may still close in order. Above `lingeringAtATime`, sockets
-   * are closed at once.
+   * Number of sockets that have got their last answer and wait for their client to close. Above `lingeringAtATime`,
+   * sockets are closed at once.
    */
   lingering: number
 }
@@ -161,7 +161,7 @@ export class WebSocketSocket<S> implements TcpSocket {
   onTimer(): void {
     if (this.isLingering) return this.raw.destroy()
     if (this.ending) return
-    // A client that does not read must not get more bytes to read.
+    // No Ping is added while the client has not read the earlier bytes.
     if (this.isSilent && this.raw.bufferedBytes === 0) this.raw.write(pingFrame, 0, pingFrame.length)
     this.awaitSilence()
   }

@@ -53,8 +53,8 @@ export class Receipts {
   }
 
   /**
-   * True if the session had the message before the record began. If `other` offers it and had it before its own record
-   * too, then it may be older than this session. That cannot be if both records have the same beginning.
+   * True if the session had the message before the record began. A message that also precedes the record of `other` may
+   * be older than this session, unless both records have the same beginning.
    */
   isEarlier(place: Place, other?: ReceiptsState): boolean {
     if (!covers(this.before, place)) return false
@@ -75,8 +75,8 @@ export class Receipts {
   }
 
   /**
-   * The session has taken all deliveries of another one. So the client gets or has got all messages in that record. The
-   * time before that record counts only if the other session had all subscriptions of this one.
+   * Adds the record of another session, after this session has taken all its deliveries. The time before that record
+   * counts only if the other session had all subscriptions of this one.
    */
   include({ before, blocks }: ReceiptsState, hadAllSubscriptions: boolean): void {
     for (const [name, bits] of blocks) this.put(name, this.copyOf(name).map((byte, at) => byte | (bits[at] ?? 0)))

@@ -116,7 +116,7 @@ export class OutgoingQueue {
     return found
   }
 
-  /** The youngest message. */
+  /** The newest message. */
   get last(): Delivery | undefined {
     return this.items[this.items.length - 1]
   }

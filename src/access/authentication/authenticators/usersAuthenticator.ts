@@ -1,4 +1,4 @@
-// The authenticator "users": the users that the node keeps itself.
+// The authenticator "users": the users in the node's own store.
 // Invariants: an unknown user takes as long as a wrong password, and the client gets the same answer to both.
 import { Effect } from "effect"
 import type { AuthUsersSettings } from "../../../config/Settings.ts"

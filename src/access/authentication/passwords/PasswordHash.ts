@@ -1,6 +1,6 @@
 // Password hashes: parses them, writes them and makes new ones. `verifyPassword` compares.
-// Invariants: the cost of a hash is bounded, so a file cannot block the broker. Text that is no hash never counts as a
-// password in plain text.
+// Invariants: the cost of a hash is bounded, so a file cannot block the broker. Text that is not a hash never counts as
+// a password in plain text.
 import { randomBytes } from "node:crypto"
 
 export type PasswordHash =
@@ -71,7 +71,7 @@ const options = (text: string | undefined): ReadonlyMap<string, string> =>
     })
   )
 
-/** Returns undefined if the text is no known hash, or if the hash costs too much. */
+/** Returns undefined if the text is not a known hash, or if the hash costs too much. */
 export const parsePasswordHash = (text: string): PasswordHash | undefined => {
   if (/^\$2[abxy]\$(?:0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}$/.test(text)) return { _tag: "Bcrypt", text }
   const parts = text.split("$")

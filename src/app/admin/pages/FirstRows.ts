@@ -23,7 +23,7 @@ export class FirstRows<Row> {
     return this.heap.length
   }
 
-  /** Returns true if `one` stands behind `other` in the list. */
+  /** Returns true if `one` comes after `other` in the list. */
   isBehind(one: Position, other: Position): boolean {
     return comparePositions(one, other) * this.direction > 0
   }
@@ -34,7 +34,7 @@ export class FirstRows<Row> {
     return this.heap.length < this.limit || (last !== undefined && this.isBehind(last.position, position))
   }
 
-  /** Adds a row that is accepted. Returns the position of the row that has to go for it. */
+  /** Adds a row that is accepted. Returns the position of the row that it displaces. */
   add(position: Position, row: Row): Position | undefined {
     const { heap } = this
     const entry = { position, row }

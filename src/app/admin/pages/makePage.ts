@@ -30,7 +30,7 @@ export interface Listing<Entry, Row> {
   readonly counts?: ((entry: Entry) => boolean) | undefined
 }
 
-/** Fails if `after` is no cursor. */
+/** Fails if `after` is not a cursor. */
 export const checkCursor = ({ after }: PageRequest): Effect.Effect<void, Invalid> =>
   after === undefined || readCursor(after) !== undefined
     ? Effect.void

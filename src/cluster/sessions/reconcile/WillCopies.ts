@@ -17,7 +17,7 @@ export interface WillCopiesOptions {
 const frameBytes = 32 * 1024
 /** How many sessions one tick checks for a new executor. */
 const sessionsPerTick = 2_000
-/** If the link takes nothing and more changes wait, all wills are copied again later. */
+/** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
 const mostChanged = 100_000
 
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)

@@ -33,7 +33,7 @@ export interface JwtOptions extends
   readonly keys: KeySet | undefined
 }
 
-/** A token has three parts in base64url. Anything else is no token, and another authenticator may know it. */
+/** A token has three parts in base64url. Anything else is not a token, and another authenticator may know it. */
 const tokenForm = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*\.[A-Za-z0-9_-]*$/
 
 export class JwtAuthenticator implements Authenticator {

@@ -21,7 +21,7 @@ export interface KeySet {
 /** The highest number of keys in a document. */
 const atMost = 100
 
-/** Returns undefined if the text is no set of public keys. */
+/** Returns undefined if the text is not a set of public keys. */
 export const parseKeySet = (text: string): JSONWebKeySet | undefined => {
   const document = parseBoundedJson(text)
   if (!Predicate.isObject(document) || !("keys" in document) || !Array.isArray(document.keys)) return undefined
