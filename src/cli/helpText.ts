@@ -1,4 +1,5 @@
-// The text of --help. Used by the command line and by `emqttd pub`, `sub` and `bench`, which have their own.
+// The text of --help. The main command line uses it, and so do `emqttd pub`, `sub` and `bench`, which parse their own
+// options.
 import { CliOutput, type HelpDoc } from "effect/cli"
 import { noColour } from "../config/environment.ts"
 

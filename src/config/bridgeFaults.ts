@@ -201,7 +201,7 @@ const checkTopicOfService = (
   const { maximumQoS, service } = limits
   const remote = remotePrefix + filter
   if (qos > maximumQoS) report("qos", `${service} accepts at most QoS ${maximumQoS}`)
-  // An outgoing "a/#" also stands for "a". All topics of an incoming filter count with it.
+  // An outgoing "a/#" also matches "a", so its "#" does not count as a level. The peer gets an incoming filter whole.
   const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
   if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
   if (peer !== "azure-iot-hub" || clientId === "") return

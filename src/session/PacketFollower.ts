@@ -12,9 +12,9 @@ export interface FollowedClient {
   readonly mountpoint: string
   /** False until CONNACK has been written. Until then the client id may change. */
   readonly accepting: boolean
-  /** The number of the set of traces that do not follow this client. 0: it is not known yet. */
+  /** The serial number of the current traces, if none of them follows this client. 0: this is not known yet. */
   unfollowed: number
-  /** Returns the topic of an alias that the client, or with `isSent` the broker, has set. */
+  /** Returns the topic of an alias. `isSent` selects the broker's aliases instead of the client's. */
   topicOfAlias(alias: number, isSent: boolean): string | undefined
 }
 

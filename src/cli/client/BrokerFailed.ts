@@ -4,7 +4,7 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 export type Failure =
   /** There was no connection. `code` is the one of the system or of TLS, such as ECONNREFUSED. */
   | { readonly _tag: "Unreachable"; readonly code: string }
-  /** CONNACK has this reason code, which is a return code of MQTT 3 below 128. */
+  /** The reason code of CONNACK. A value below 128 is a return code of MQTT 3. */
   | { readonly _tag: "Refused"; readonly reasonCode: number }
   /** The broker has sent DISCONNECT with this reason code. */
   | { readonly _tag: "Ended"; readonly reasonCode: number }

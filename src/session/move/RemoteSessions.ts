@@ -95,8 +95,8 @@ export interface RemoteSessions {
    */
   tokenOf(clientId: string): number
   /**
-   * The client has come back here, and nobody was asked. Returns a new token, because this is later than what any other
-   * node has.
+   * The client has reconnected here without a claim. Returns a new token, because this connection is later than those
+   * on other nodes.
    */
   attached(clientId: string): number
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
