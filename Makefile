@@ -6,6 +6,7 @@ DENO := $(BIN)/deno
 VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default --reporter=./test/tally.ts
 # Brokers that tests start as processes would all want the default port of the HTTP API.
 TEST_ENVIRONMENT := EMQTTD_HTTP__ENABLED=false
+TEST_ON_BUN := $(TEST_ENVIRONMENT) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
 READY := node_modules/.package-lock.json
 # Deno would ask its maker's server for a newer version.
 export DENO_NO_UPDATE_CHECK := 1
@@ -20,12 +21,12 @@ SUITE ?=
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-bridge bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-bridge bench-overload profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
 	@echo
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 	@echo
 	@echo 'examples:'
 	@echo '  make run ARGS="--port 1884 --log-level debug"'
@@ -40,39 +41,42 @@ run: $(READY) ## start the broker on Bun; ARGS="--port 1884" is passed on
 run-deno: $(READY) ## start the broker on Deno
 	@exec $(DENO) run -A src/main.ts $(ARGS)
 
-# The whole run starts hundreds of processes. The executable starts in half the time of the source.
-test: $(if $(ARGS),$(READY),build) ## all tests on Bun, with dist/emqttd where they start processes; ARGS=test/router narrows them down
-	@$(TEST_ENVIRONMENT) $(if $(ARGS),,EMQTTD_BINARY=dist/emqttd) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) $(ARGS)
+# Without ARGS, tests start dist/emqttd, because it starts in half the time of the source.
+test: $(if $(ARGS),$(READY),build) ## run the short tests on Bun; ARGS=test/router runs any files, also long ones
+	@$(if $(ARGS),,TEST_PART=short EMQTTD_BINARY=dist/emqttd) $(TEST_ON_BUN) $(ARGS)
 
-test-deno: $(READY) ## the same tests on Deno
+test-long: build ## run the other tests on Bun: browsers, packages, commands, databases, real clusters, kills
+	@TEST_PART=long EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
+
+test-deno: $(READY) ## run the short and the long tests on Deno
 	@$(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS) $(ARGS)
 
-test-crash: $(READY) ## 30 rounds of kill -9 under load, also beside a bridge; CRASH_SEED=7 runs one again
+test-crash: $(READY) ## run 30 rounds of kill -9 under load, also beside a bridge; CRASH_SEED=7 runs one again
 	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/bridge/outages.test.ts"
 
-test-cluster: $(READY) ## clusters of real processes under load, killed, restarted, split; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
+test-cluster: $(READY) ## kill, restart and split real clusters under load; CLUSTER_SEED=7 CLUSTER_ROUNDS=3
 	@CLUSTER_ROUNDS=$${CLUSTER_ROUNDS:-3} $(MAKE) --no-print-directory test ARGS="test/cluster $(ARGS)"
 
-simulate: $(READY) ## simulated clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
+simulate: $(READY) ## simulate clusters with faults: SEEDS=10000; SEED=7 TRACE=1 shows one run
 	@$(BUN) test/cluster/simulator/main.ts
 
-build: $(READY) ## the broker as one executable, dist/emqttd, and its papers
+build: $(READY) ## build the executable dist/emqttd, its manual pages and its licence files
 	@$(BUN) scripts/release/compile.ts
 	@$(BUN) scripts/release/papers.ts
 
-test-binary: build ## the end-to-end tests on that executable
+test-binary: build ## run the end-to-end tests on dist/emqttd
 	@EMQTTD_BINARY=dist/emqttd $(MAKE) --no-print-directory test ARGS="test/e2e test/cli test/release $(ARGS)"
 
-release: $(READY) ## archives for all platforms into dist/release; ARGS="linux-x64 macos-arm64" for some
+release: $(READY) ## build archives for all platforms into dist/release; ARGS="linux-x64 macos-arm64" for some
 	@$(BUN) scripts/release/release.ts $(ARGS)
 
-test-overload: $(READY) ## the service of connected clients under attack, 30 s each
+test-overload: $(READY) ## check that connected clients are served during attacks, 30 s each
 	@EMQTTD_OVERLOAD_SECONDS=30 $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS) test/broker/overload
 
-packages: build ## a .deb and an .rpm of dist/emqttd into dist/packages
+packages: build ## build a .deb and an .rpm of dist/emqttd into dist/packages
 	@$(BUN) scripts/release/packages.ts
 
-check: $(READY) ## types, lint, Effect diagnostics, format, architecture, conformance table
+check: $(READY) ## check types, lint, Effect diagnostics, format, architecture, conformance table
 	@passed=0; failed=0; \
 	for step in $(CHECKS); do \
 	  if $(MAKE) --no-print-directory $$step; then passed=$$((passed + 1)); echo "ok      $$step"; \
@@ -102,46 +106,46 @@ check-conformance: $(READY)
 bench: $(READY) ## measure Mosquitto and this broker, write docs/benchmarks.md (RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout)
 	@$(BUN) scripts/bench/bench.ts $(ARGS)
 
-bench-check: $(READY) ## the speed of dist/emqttd against another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
+bench-check: $(READY) ## compare the speed of dist/emqttd with another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
 	@test -n "$$BASE" || { echo 'bench-check: say what to compare with: make bench-check BASE=/path/to/released/emqttd' >&2; exit 2; }
 	@test -n "$$NEW" || $(MAKE) --no-print-directory build
 	@$(BUN) scripts/bench/benchCheck.ts
 
-bench-workers: $(READY) ## two workers against one process, pairs in turn (RUNS=3 SECS=4 WARMUP=10)
+bench-workers: $(READY) ## compare two workers with one process (RUNS=3 SECS=4 WARMUP=10)
 	@RUNS=$${RUNS:-3} SECS=$${SECS:-4} WARMUP=$${WARMUP:-10} BROKERS=emqttd ONLY=qos0,workers-qos0,qos1,workers-qos1,tls-qos0,workers-tls-qos0,churn,workers-churn,tls-churn,workers-tls-churn \
 	  $(BUN) scripts/bench/bench.ts $(ARGS)
 
-bench-startup: build ## how fast dist/emqttd starts and its memory, into docs/benchmarks.md (RUNS=15)
+bench-startup: build ## measure the start time and memory of dist/emqttd, into docs/benchmarks.md (RUNS=15)
 	@$(BUN) scripts/bench/startup.ts
 
-bench-costs: $(READY) ## what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
+bench-costs: $(READY) ## measure what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
 	@$(BUN) scripts/bench/costs.ts
 
-bench-rules: $(READY) ## what message rules cost (RUNS=5 SECS=3)
+bench-rules: $(READY) ## measure what message rules cost (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/messageRules.ts
 
-bench-plugins: $(READY) ## what plugins cost in a thread and in process (RUNS=5 SECS=3)
+bench-plugins: $(READY) ## measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/plugins.ts
 
-bench-cluster: $(READY) ## take-over between nodes and the joining of a large one (HOPS=600)
+bench-cluster: $(READY) ## measure take-overs, and the time to join a cluster with much data (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
 
-bench-failures: $(READY) ## how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
+bench-failures: $(READY) ## measure how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
 	@$(BUN) scripts/bench/failures.ts
 
-bench-connections: build ## 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
+bench-connections: build ## measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
 	@$(BUN) scripts/bench/connections.ts
 
-bench-bridge: $(READY) ## bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
+bench-bridge: $(READY) ## measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
 	@$(BUN) scripts/bench/bridge.ts
 
-bench-overload: $(READY) ## the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
+bench-overload: $(READY) ## measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts
 
-profile: $(READY) ## CPU profile of the broker under a scenario: make profile ARGS=qos1
+profile: $(READY) ## record a CPU profile of the broker under a scenario: make profile ARGS=qos1
 	@$(BUN) scripts/bench/profile.ts $(ARGS)
 
-interop: $(READY) ## the Eclipse Paho suite: make interop SUITE=<clone of eclipse/paho.mqtt.testing>
+interop: $(READY) ## run the Eclipse Paho suite: make interop SUITE=<clone of eclipse/paho.mqtt.testing>
 	@test -n "$(SUITE)" || { \
 	  echo 'interop: say where the suite is: make interop SUITE=<folder>, a clone of eclipse/paho.mqtt.testing' >&2; exit 2; }
 	@$(BUN) scripts/interop/interop.ts "$(SUITE)"
@@ -152,7 +156,7 @@ fmt: $(READY) ## format the sources
 clean: ## remove what was installed, built and measured (not data/)
 	rm -rf node_modules dist coverage
 
-# Installed anew only when the lockfile is newer. Where npm is told to ignore install scripts, Bun's has to be run by hand.
+# Installs the packages if the lockfile has changed. If npm ignores install scripts, this rule runs Bun's script itself.
 $(READY): package-lock.json
 	@command -v npm >/dev/null || { echo 'npm is missing: install Node.js 20 or later, which brings it' >&2; exit 1; }
 	@npm ci --prefer-offline --no-audit --no-fund

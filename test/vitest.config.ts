@@ -1,4 +1,8 @@
 import { defineConfig } from "vitest/config"
+import { longTests } from "./longTests.ts"
+
+/** The Makefile sets "short" or "long". Without the variable, any file can run. */
+const part = process.env["TEST_PART"]
 
 // Bun 1.4 cannot start vitest's `forks` pool and Deno 2.9 cannot run its `threads` pool: each runtime gets the pool it has.
 // Files share the modules that a worker has loaded, which halves the work of a run. So a test must leave nothing behind: it stops what it starts and
@@ -6,7 +10,8 @@ import { defineConfig } from "vitest/config"
 // The time-outs end only tests that hang: a test that waits for an event may take long on a slow, busy machine.
 export default defineConfig({
   test: {
-    include: ["test/**/*.test.ts"],
+    include: part === "long" ? longTests : ["test/**/*.test.ts"],
+    exclude: part === "short" ? longTests : [],
     pool: process.versions["bun"] ? "threads" : "forks",
     maxWorkers: 2,
     isolate: false,

@@ -22,7 +22,7 @@ export interface PeerLimits {
   readonly maxPacketBytes: number
   readonly maxTopicBytes: number
   readonly maxTopicLevels: number
-  /** Topics that begin like this may have more levels: those of the matched text do not count. */
+  /** A topic prefix whose levels do not count towards the limit of levels. */
   readonly uncountedLevels: RegExp | undefined
   readonly maxClientIdBytes: number
   /** Topic filters in one SUBSCRIBE, and all those of a connection. */

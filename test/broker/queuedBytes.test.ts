@@ -88,6 +88,8 @@ describe("queue.max_memory", () => {
     await publisher.publish("small", "kept", { qos: 1 })
     for (let index = 0; index < 60; index++) await publisher.publish("q/1", payloadOf(index), { qos: 1 })
     expect(inner.broker.services.memory.used).toBeLessThan(150 * KIB)
+    // The last PUBACK can leave before the turn in which the session drops messages.
+    await publisher.ping()
     const dropped = inner.broker.counters.deliveries_dropped_queue_full_total
     expect(dropped).toBeGreaterThan(40)
     const line = inner.lines.find((one) => one.includes("queue full"))

@@ -14,7 +14,7 @@ const races = rounds === 1 ? 100 : 1_000
 const sizes = rounds === 1 ? [3] : [2, 3, 5]
 
 /**
- * `make test` runs only the take-overs, because the other cases take minutes. `make test-cluster` runs all.
+ * `make test-long` runs only the take-overs, because the other cases take minutes. `make test-cluster` runs all.
  */
 const describeWhole = isWhole ? describe : () => {}
 

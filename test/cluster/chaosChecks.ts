@@ -4,7 +4,7 @@ import { assert } from "@effect/vitest"
 import type { ChaosRun } from "./ChaosRun.ts"
 import { type Findings, nothing } from "./History.ts"
 
-/** `make test-cluster` runs all cases, and `make test` only a selection. */
+/** `make test-cluster` runs all cases, and `make test-long` only a selection. */
 export const isWhole = process.env["CLUSTER_ROUNDS"] !== undefined
 export const rounds = Number(process.env["CLUSTER_ROUNDS"] ?? 1)
 export const seed = Number(process.env["CLUSTER_SEED"] ?? 1)

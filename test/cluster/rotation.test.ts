@@ -83,7 +83,10 @@ describe("changes while the cluster runs", { timeout: 300_000 }, () => {
     withSecret("a@test", after, "QUJD")
     const refused = await a.ctl("reload")
     assert.strictEqual(refused.code, 1)
-    assert.match(refused.stderr, /^emqttd: cluster secret and certificates not changed: .* not a secret of 16 characters/)
+    assert.match(
+      refused.stderr,
+      /^emqttd: cluster secret and certificates not changed: .* not a secret of 16 characters/
+    )
     await someMessages()
     publisher.drop()
     subscriber.drop()

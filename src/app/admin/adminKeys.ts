@@ -68,7 +68,7 @@ const faultOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKe
   if (topics.length > 0 && role !== "publisher") return "only a key with the role publisher can have topics"
   if (topics.length > 100) return "a key has at most 100 topic filters"
   if (topics.some((topic) => !validateTopicFilter(topic))) return "a topic filter of the key is not valid"
-  if (typeof milliseconds === "number" && milliseconds <= 0) return "a key has to last"
+  if (typeof milliseconds === "number" && milliseconds <= 0) return "the lifetime of a key must be above 0"
   return undefined
 }
 

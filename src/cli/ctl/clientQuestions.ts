@@ -99,7 +99,7 @@ const retainedLines = (message: RetainedMessage): ReadonlyArray<string> => [
     ["topic", plain(message.topic)],
     ["since", `${timeText(message.received_at)} by ${message.publisher === "" ? "-" : plain(message.publisher)}`],
     ["size", `${bytesText(message.payload_bytes)}, QoS ${message.qos}`],
-    ...(message.payload_encoding === "base64" ? [["encoding", "base64, because the payload is no text"]] : [])
+    ...(message.payload_encoding === "base64" ? [["encoding", "base64, because the payload is not valid text"]] : [])
   ]),
   "",
   message.payload.split("\n").map(plain).join("\n"),

@@ -49,7 +49,7 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
   if (parsed === undefined || !/^https?:$/.test(parsed.protocol)) {
     return yield* badUsage(`--url ${plain(url)}: expected a URL such as https://host:18083`)
   }
-  if (parsed.username !== "") return yield* badUsage("--url: the key does not belong into the URL. Use --key.")
+  if (parsed.username !== "") return yield* badUsage("--url: the key does not belong in the URL. Use --key.")
   const given = flags.key === undefined && flags.keyFile === undefined ? variables : flags
   const file = given.key === undefined ? given.keyFile : undefined
   const text = file === undefined ? given.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()

@@ -9,9 +9,9 @@ import type { SqlError } from "effect/sql/SqlError"
 import {
   checksumSize,
   type GroupItem,
-  type OperationRun,
   messageOf,
   Operation,
+  type OperationRun,
   readBatch,
   recordKeyOf,
   topicOf

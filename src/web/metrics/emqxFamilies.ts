@@ -84,7 +84,9 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["authentication_failure", [["authentications_denied_total"]]]
 ]
 
-/** `emqx_NAME_count` and `emqx_NAME_max`. In EMQX a connection can be offline, so it means a session. */
+/**
+ * `emqx_NAME_count` and `emqx_NAME_max`. In EMQX a connection can be offline, so its "connections" are our sessions.
+ */
 const levels: ReadonlyArray<readonly [name: string, source: Source | undefined]> = [
   ["connections", ["sessions"]],
   ["live_connections", ["clients"]],

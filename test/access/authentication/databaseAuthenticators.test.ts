@@ -270,10 +270,10 @@ describe("ldap", () => {
         assert.strictEqual(yield* ask(asked, { userName }), "allow as bob", `"${userName}" is bob to the directory`)
       }
       assert.strictEqual(yield* ask(asked, password("wrong")), "deny 86 wrong name or password")
-      assert.strictEqual(yield* ask(asked, password("")), "deny 86 no password, or one that is no text")
+      assert.strictEqual(yield* ask(asked, password("")), "deny 86 no password, or one that is not valid text")
       assert.strictEqual(
         yield* ask(asked, { password: Uint8Array.of(0xff) }),
-        "deny 86 no password, or one that is no text"
+        "deny 86 no password, or one that is not valid text"
       )
       assert.strictEqual(yield* ask(asked, { userName: "eve" }), "deny 86 wrong name or password")
       assert.strictEqual(yield* ask(asked, { userName: `bob,ou=people,${suffix}` }), "deny 86 wrong name or password")

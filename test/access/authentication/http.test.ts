@@ -246,7 +246,10 @@ describe("the authenticator http", () => {
       const { ask } = yield* httpLink({ authReq: `${server.url}/%c` })
       assert.strictEqual(yield* ask({ userName: undefined, password: undefined }), "Ignore")
       assert.strictEqual(yield* ask({ clientId: ".." }), "Deny 134 http: a name that cannot be in the path")
-      assert.strictEqual(yield* ask({ password: new Uint8Array([0xff]) }), "Deny 134 http: the password is no text")
+      assert.strictEqual(
+        yield* ask({ password: new Uint8Array([0xff]) }),
+        "Deny 134 http: the password is not valid text"
+      )
       assert.strictEqual(server.asked.length, 0)
     }))
 

@@ -73,7 +73,7 @@ describe("rows", () => {
       [row(1, null, "bob", null, 1, "a#"), /topic: "a#" is not a topic filter/],
       [row(1, null, "bob", null, 1, null), /topic: null is not a topic filter/],
       [row(1, null, "bob", null, 1, "eq "), /topic: "eq " is not a topic filter/],
-      [row(1, "10.0.0.0/40", "bob", null, 1, "a"), /ipaddr: "10.0.0.0\/40" is no address/],
+      [row(1, "10.0.0.0/40", "bob", null, 1, "a"), /ipaddr: "10.0.0.0\/40" is neither an address nor a range/],
       [row(0, null, null, "", 1, "a"), /ipaddr, username and clientid are all empty/]
     ]
     for (const [one, fault] of faults) assert.match(String(rulesOfRows("postgres", [one])), fault)

@@ -122,7 +122,7 @@ const tried = async ({ begin, hasNoSides, nodes, what }: Trouble, times: number,
 }
 
 const describeNet = networkMissing === undefined ? describe : describe.skip
-/** In `make test`, once, while clients stay where they are. */
+/** In `make test-long`, once, while clients stay where they are. */
 const selected = ["one node of three apart from the two others"]
 
 describeNet(`trouble under load, seed ${seed}`, { timeout: 240_000 }, () => {

@@ -12,9 +12,9 @@ const simulate = (variables: Record<string, string>) =>
 // The result does not depend on the runtime of the tests, so one of the two runs is enough.
 describe.runIf(process.versions["bun"] !== undefined)("a simulated cluster", { timeout: 900_000 }, () => {
   it("keeps its promises under every kind of fault", async () => {
-    const { code, text } = await simulate({ SEEDS: "100" })
+    const { code, text } = await simulate({ SEEDS: "200" })
     expect(code, text).toBe(0)
-    expect(text).toContain("100 seeds, 0 with a violation")
+    expect(text).toContain("200 seeds, 0 with a violation")
     expect(text).not.toMatch(/ 0 {2}fault:/)
   })
 

@@ -43,7 +43,7 @@ export class HttpAuthenticator implements Authenticator {
     // The client has given neither a user name nor a password, so there is nothing to ask.
     if (this.wantsNames && credentials.userName === undefined && password === undefined) return ignore
     const secret = password === undefined ? "" : textOf(password)
-    if (secret === undefined) return denied("the password is no text")
+    if (secret === undefined) return denied("the password is not valid text")
     const values = valuesOf(credentials, secret)
     return Effect.flatMap(this.ask(this.authRequest, values), (verdict) => {
       if ("_tag" in verdict) return Effect.succeed(verdict)

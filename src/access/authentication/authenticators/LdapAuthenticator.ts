@@ -52,7 +52,7 @@ class LdapAuthenticator implements Authenticator {
     const who = directoryText(searches ? this.filter : this.dn, names)
     if (who === undefined || credentials.password === undefined) return ignore
     const { password } = names
-    if (password === undefined || password === "") return denied("no password, or one that is no text")
+    if (password === undefined || password === "") return denied("no password, or one that is not valid text")
     return denyWhenBusy(
       this.pool.use((connection) =>
         searches

@@ -1,0 +1,43 @@
+// The test files of `make test-long`. They start many processes or brokers, or wait for real time to pass.
+// `make test` runs all other files, so a new file cannot be left out of both. It keeps a sample of each kind
+// of risk: e2e/process, e2e/mqttjs, bridge/outages and the cluster simulator.
+
+const groups = {
+  "browsers and packages": ["dashboard/{operator,page}", "e2e/websocket", "release/*", "web/dashboard"],
+  "commands, with a process for each": [
+    "cli/{aclTest,commands,copy,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
+    "cli/{passwd,releasedAnswers,reload,ruleTest,start,store,systemd}",
+    "cli/{bridge/bridgeTest,import/importSettings}",
+    "e2e/passwords",
+    "cli/client/{clients,measuring,sameAsMosquitto}",
+    "docs/examples",
+    "plugin/pluginCommand"
+  ],
+  "servers of other products, and imitations of cloud services": [
+    "access/backends/{ldap,mysql,postgres*,redis,tls}",
+    "access/authentication/databaseAuthenticators",
+    "{connection,e2e}/databases",
+    "bridge/{cloud,loopsMosquitto,peers}",
+    "messageRules/sinks/sinks",
+    "platform/dialBrokers",
+    "store/Postgres*",
+    "web/metrics/observability"
+  ],
+  "clusters, workers and networks of bridges": [
+    "bridge/{circles,cluster*,connections,loops,loopsCluster,status}",
+    "messageRules/cluster",
+    "cluster/{adoption,allNodes,*[bB]rokers,chaos,ctl,failures,hopping,memberHealth,*[pP]rocesses}",
+    "cluster/{returning,rotation,simulation,strangers,systemTopics,takeover,worker*}",
+    "cluster/net/*",
+    "**/workers"
+  ],
+  "kills, outages and attacks": [
+    "broker/{*Attacks,clock,fuzz,largeFanOut,overload}",
+    "crash/*",
+    "e2e/{guessing,watchdog}",
+    "messageRules/outage",
+    "store/faults/*"
+  ]
+}
+
+export const longTests = Object.values(groups).flat().map((pattern) => `test/${pattern}.test.ts`)
