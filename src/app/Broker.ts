@@ -93,7 +93,7 @@ export class Broker {
   /** Starts, stops and changes listeners by name. */
   readonly listeners: Listeners
   readonly overload: Overload
-  /** The users and access rules that the node keeps itself. */
+  /** The users and access rules in the node's own store. */
   readonly builtIn: BuiltInAccess
   readonly cluster: AdminCluster | undefined
   readonly clusteredNode: ClusteredNode | undefined

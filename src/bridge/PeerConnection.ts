@@ -74,7 +74,7 @@ const statusHop = {
 } as const
 const framesPerTurn = 512
 const stepsPerFrame = 8
-/** A peer that does not close its half of the connection is cut off after this time, ms. */
+/** A peer that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
 
 /** A DISCONNECT with one of these reasons may be about a message. */

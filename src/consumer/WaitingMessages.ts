@@ -14,7 +14,7 @@ export interface Waiting extends WaitingSize {
   readonly oldestMillis: number | undefined
 }
 
-/** The store is not read again within this time, ms. */
+/** The store is not read again within this time, in ms. */
 const goodForMillis = 5_000
 /** After this time in ms, the oldest message has probably been sent, so its age no longer counts. */
 const knownForMillis = 120_000

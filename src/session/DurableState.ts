@@ -40,7 +40,7 @@ export class DurableState {
     this.sequence = lastSequence
   }
 
-  /** The sequence of the youngest delivery. */
+  /** The sequence of the newest delivery. */
   get lastSequence(): number {
     return this.sequence
   }

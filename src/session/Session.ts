@@ -84,7 +84,9 @@ export class Session extends Actor
    * the session.
    */
   userName: string | null | undefined = undefined
-  /** How long the session outlives its connection, ms. 0: it ends with its connection. Infinity: it never expires. */
+  /**
+   * How long the session outlives its connection, in ms. 0: it ends with its connection. Infinity: it never expires.
+   */
   expiryMillis = 0
   expiresAt = Infinity
   private timer: Timer<Timed> | undefined

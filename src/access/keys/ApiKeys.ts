@@ -72,7 +72,7 @@ export class ApiKeys {
     return this.stored.delete(name) ? { batch: this.journal.deleteRecord(keyKind, name) } : undefined
   }
 
-  /** Takes a key from another node. Null means that it was removed there. Returns false if the value is no key. */
+  /** Takes a key from another node. Null means that it was removed there. Returns false if the value is not a key. */
   take(name: string, value: Uint8Array | null): boolean {
     if (value === null) {
       this.remove(name)

@@ -122,7 +122,7 @@ export const topicsList = (target: Target, query: TopicsQuery): Told =>
     target,
     query,
     (node) => Effect.map(node.topics.list({ query }), ({ topics, ...page }) => ({ ...page, rows: topics })),
-    // The node adds its name to the filter. This position stands behind the filter on all workers.
+    // The node adds its name to the filter. This position comes after the filter on all workers.
     ({ topic_filter }) => at(query.order === "desc" ? topic_filter : `${topic_filter}\0\uffff`),
     {
       field: "topics",

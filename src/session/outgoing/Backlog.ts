@@ -70,8 +70,8 @@ export class Backlog {
   private readonly durable: DurableState
   private readonly owner: Waiter
   /**
-   * The sequence of the youngest unread delivery. Younger ones are in memory, here or on their way here, even if a page
-   * has them too.
+   * The sequence of the newest unread delivery. Newer ones are in memory, here or on their way here, even if a page has
+   * them too.
    */
   private last: number
   /** The highest sequence that the backlog has seen. */
@@ -85,7 +85,7 @@ export class Backlog {
   private pageSize = smallPage
   private reading = false
   private arrived: DeliveryPage | null = null
-  /** The batch that has the youngest unread delivery. */
+  /** The batch that has the newest unread delivery. */
   private batch = 0
   /** The committed batch when the last page was requested. `askedWhole`: that batch had all unread deliveries. */
   private askedAt = -1

@@ -135,7 +135,7 @@ export class Outgoing implements MemoryHolder {
     this.watchMemory()
   }
 
-  /** The message stands behind those that are on disk. The bounds of the queue hold for all of them together. */
+  /** The message comes after those that are on disk. The bounds of the queue hold for all of them together. */
   private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
     const { queue } = this
     const isLong = queue.size + backlog.size >= queue.capacity
