@@ -12,6 +12,9 @@ import { withoutPlace } from "./messagePlace.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
+/** Up to this size in bytes, a copy costs less than a view. */
+const smallPacket = 1_000
+
 const isStoredAsReceived = ({ mark, shape }: Message): boolean => (shape & Shape.TopicAlias) === 0 && mark === undefined
 
 const withMark = (message: Message): Message =>
@@ -65,7 +68,7 @@ export const readableMessage = (
 /** Throws if the bytes are not a message. */
 export const messageOf = (content: StoredContent, topics: TopicTable): Message => {
   const { packet, shape } = content
-  const buffer = Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
+  const buffer = packet.length <= smallPacket ? Buffer.from(packet) : Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
   const size = buffer.length
   const topicStart = headerLength(size) + 2
   const topicEnd = topicStart + buffer.readUInt16BE(topicStart - 2)

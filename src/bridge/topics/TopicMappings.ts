@@ -41,7 +41,11 @@ class Direction {
 
   map(topic: string): Mapped | undefined {
     const known = this.answers.get(topic)
-    if (known !== undefined) return known ?? undefined
+    return known === undefined ? this.find(topic) : known ?? undefined
+  }
+
+  /** This is a method of its own, because its closure would make every call of `map` allocate memory. */
+  private find(topic: string): Mapped | undefined {
     const mapping = this.mappings.find(({ filter }) => matches(filter, topic))
     const mapped = mapping === undefined ? null : this.mappedBy(mapping, topic)
     if (this.answers.size >= remembered) this.answers = new Map()

@@ -15,15 +15,15 @@ export const checksumOf = (a: number, b: number, content: Uint8Array): number =>
   return crc32(content, crc32(keyBytes))
 }
 
+/** The CRC-32 of any bytes that are followed by their own CRC-32. */
+const residue = 0x2144_df1c
+
+export const isIntact = (a: number, b: number, body: unknown): body is Uint8Array =>
+  body instanceof Uint8Array && body.length >= checksumSize && checksumOf(a, b, body) === residue
+
 /** Returns the body without its checksum, or undefined if the row is damaged. */
-export const contentOf = (a: number, b: number, body: unknown): Uint8Array | undefined => {
-  if (!(body instanceof Uint8Array) || body.length < checksumSize) return undefined
-  const end = body.length - checksumSize
-  const content = body.subarray(0, end)
-  const stored = (body[end] ?? 0) + (body[end + 1] ?? 0) * 0x100 + (body[end + 2] ?? 0) * 0x10000 +
-    (body[end + 3] ?? 0) * 0x1000000
-  return checksumOf(a, b, content) === stored ? content : undefined
-}
+export const contentOf = (a: number, b: number, body: unknown): Uint8Array | undefined =>
+  isIntact(a, b, body) ? body.subarray(0, body.length - checksumSize) : undefined
 
 /** The exchange of a delivery, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
 export const sealExchange = (session: number, sequence: number, exchange: number): number => {

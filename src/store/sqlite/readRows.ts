@@ -5,7 +5,7 @@ import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { checksumSize } from "../records/packBatch.ts"
 import { fixedDeliveryBytes } from "../records/rows.ts"
-import { contentOf, openExchange } from "./checksum.ts"
+import { contentOf, isIntact, openExchange } from "./checksum.ts"
 import type { Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
@@ -146,17 +146,19 @@ export const readDeliveryPage = (
     for (const row of rows) {
       last = Number(row["sequence"])
       const message = row["message"]
-      const content = contentOf(session, last, row["body"])
+      const body = row["body"]
       const exchange = openExchange(session, last, row["exchange"])
       const stored = typeof message === "number" ? contentOf(message, 0, row["stored"]) : null
       if (stored === undefined && row["stored"] !== null) damage({ table: "message", key: [Number(message)] })
-      if (content === undefined || exchange === undefined || stored === undefined) {
+      if (!isIntact(session, last, body) || exchange === undefined || stored === undefined) {
         damage({ table: "delivery", key: [session, last] })
         continue
       }
       to.float64(last)
       to.uint32(exchange)
-      to.raw(content)
+      // A view without the checksum would cost more than the copy, because the runtime makes an ArrayBuffer for it.
+      to.raw(body)
+      to.length -= checksumSize
       if (stored !== null) to.raw(stored)
     }
     if (rows.length < wanted) {
