@@ -57,6 +57,7 @@ export type SessionsMessage =
   /** A session comes from another node, although no client waits for it here. */
   | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
   /** The cluster has a new fact about this client id. */
+  | { readonly _tag: "Early"; readonly state: SessionState }
   | { readonly _tag: "Reconcile"; readonly clientId: string }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
@@ -132,6 +133,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     let count = 0
     for (const { move } of this.departing) if (!move.isLingering) count++
     return count
+  }
+
+  get isBridgeDeparting(): boolean {
+    return [...this.departing].some(({ move, services }) => !move.isLingering && isBridgeZone(services.zone))
   }
 
   get(clientId: string): Session | undefined {
@@ -215,6 +220,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.cast({ _tag: "Adopt", state, done })
   }
 
+  /** Takes an early part of a bridge's long queue from another node. Returns false if the mailbox is full. */
+  takeEarly(state: SessionState): boolean {
+    return this.cast({ _tag: "Early", state })
+  }
+
   reconcile(clientId: string): void {
     if (this.byClientId.has(clientId)) this.cast({ _tag: "Reconcile", clientId })
   }
@@ -238,6 +248,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
         return this.runWith(message.clientId, message.run)
       case "Adopt":
         return this.install(message.state, this.servicesOf(message.state.row.zone ?? ""), message.done)
+      case "Early":
+        return this.passEarly(message.state)
       case "Reconcile":
         return this.applyFact(this.byClientId.get(message.clientId))
       case "Stays":
@@ -463,6 +475,27 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     session.install(state, done)
     this.applyFact(session)
     if (present !== undefined) this.mergeAtHome(present)
+  }
+
+  /** A new session begins without subscriptions. So new messages still join the end of the queue on the other node. */
+  private passEarly(state: SessionState): void {
+    const { clientId, zone = "" } = state.row
+    if (this.byClientId.get(clientId)?.isFinished !== false) {
+      const services = this.claiming.get(clientId)?.last.connection.services ?? this.servicesOf(zone)
+      const nothing = {
+        subscriptions: [],
+        deliveries: [],
+        seen: [],
+        received: undefined,
+        from: { node: "", session: 0 }
+      }
+      const session = this.create(clientId, services)
+      session.token = this.remote?.tokenOf(clientId) ?? 0
+      session.install({ ...state, ...nothing }, () => {})
+      session.move.stopHolding()
+      session.move.awaitsSubscriptions = true
+    }
+    this.runWith(clientId, (move) => move?.takeEarly(state))
   }
 
   private merge(present: Session, state: SessionState, done: (batch: number) => void): void {

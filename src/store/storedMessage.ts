@@ -68,7 +68,9 @@ export const readableMessage = (
 /** Throws if the bytes are not a message. */
 export const messageOf = (content: StoredContent, topics: TopicTable): Message => {
   const { packet, shape } = content
-  const buffer = packet.length <= smallPacket ? Buffer.from(packet) : Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
+  const buffer = packet.length <= smallPacket
+    ? Buffer.from(packet)
+    : Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
   const size = buffer.length
   const topicStart = headerLength(size) + 2
   const topicEnd = topicStart + buffer.readUInt16BE(topicStart - 2)

@@ -6,7 +6,7 @@ import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
 import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
 import { Publisher, Subscriber } from "./clients.ts"
-import { mostGrowthMegabytes, peakMegabytes, storeAll, stored } from "./longOutage.ts"
+import { endLoad, mostGrowthMegabytes, peakMegabytes, startLoad, storeAll, stored } from "./longOutage.ts"
 
 describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
   it(`stores ${stored} messages in constant memory while its peer is away`, async () => {
@@ -36,29 +36,42 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
     }
   })
 
-  it(`stores ${stored} messages in constant memory in a cluster, and they follow when their killed node returns`, async () => {
-    const cluster = await BridgedCluster.start(2)
-    try {
-      const runner = await cluster.runner()
-      const other = cluster.nodes.find((node) => node !== runner) ?? runner
-      await cluster.killPeer()
-      const { publishers } = cluster
-      publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
-      for (const publisher of publishers) await publisher.connect(other.door)
-      const early = await storeAll(publishers, runner.process.pid)
-      const peak = peakMegabytes(runner.process.pid)
-      expect(peak - early).toBeLessThan(mostGrowthMegabytes)
-      await runner.kill()
-      await cluster.restartPeer()
-      await cluster.runner([other])
-      cluster.merged = 1
-      await cluster.publish(5)
-      await cluster.restart(runner)
-      expect(await cluster.findings()).toEqual(nothing)
-      const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
-      process.stdout.write(`cluster, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`)
-    } finally {
-      cluster.close()
+  it.each(["is killed", "leaves", "stops"])(
+    `in a cluster keeps ${stored} messages in constant memory, also when its node %s`,
+    async (event) => {
+      const cluster = await BridgedCluster.start(2)
+      try {
+        const runner = await cluster.runner()
+        const other = cluster.nodes.find((node) => node !== runner) ?? runner
+        await cluster.killPeer()
+        const { publishers } = cluster
+        publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
+        for (const publisher of publishers) await publisher.connect(other.door)
+        const early = await storeAll(publishers, runner.process.pid)
+        const peak = peakMegabytes(runner.process.pid)
+        expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+        if (event === "leaves") {
+          startLoad(publishers.slice(-1))
+          expect((await runner.ctl("cluster", "leave")).code).toBe(0)
+          await endLoad(publishers)
+        } else {
+          runner.process.signal(event === "stops" ? "SIGTERM" : "SIGKILL")
+          await runner.process.ended
+          cluster.merged = 1
+        }
+        await cluster.restartPeer()
+        await cluster.runner([other])
+        await cluster.publish(5)
+        if (event !== "leaves") await cluster.restart(runner)
+        expect(await cluster.findings()).toEqual(nothing)
+        const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
+        process.stdout.write(
+          `a node ${event}, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`
+        )
+        expect(peakMegabytes(other.process.pid) - peak).toBeLessThan(mostGrowthMegabytes)
+      } finally {
+        cluster.close()
+      }
     }
-  })
+  )
 })

@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises"
 import type { Publisher } from "./clients.ts"
 
 export const rounds = Number(process.env["CRASH_ROUNDS"] ?? 3)
-export const stored = Number(process.env["STORED"] ?? (rounds >= 30 ? 1_000_000 : 3_000))
+export const stored = Number(process.env["STORED"] ?? (rounds >= 30 ? 1_000_000 : 5_000))
 
 // vitest.config.ts turns the optimising compiler off for brokers that live for seconds. These live for minutes.
 if (stored >= 100_000) delete process.env["BUN_JSC_useDFGJIT"]

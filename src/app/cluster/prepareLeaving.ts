@@ -28,7 +28,16 @@ export const prepareLeaving = (
   { counters, log, settings }: Pick<SessionServices, "counters" | "log" | "settings">
 ): void => {
   const { cluster, handOver, later, links, membership, routes } = clusteredNode
-  const handBridgesOver = () => handOverBridges(clusteredNode, sessions, settings.cluster.takeoverTimeoutMillis)
+  const handBridgesOver = () =>
+    Effect.andThen(
+      handOverBridges(clusteredNode, sessions, settings.cluster.takeoverTimeoutMillis),
+      // A long queue needs more time. A move that makes no progress ends by its own time-out.
+      Effect.whileLoop({
+        while: () => sessions.isBridgeDeparting,
+        body: () => Effect.sleep(lookMillis),
+        step: () => {}
+      })
+    )
   const disconnectClients = Effect.suspend(() => {
     for (const listener of listeners.open) listener.disconnectAll(ReasonCode.ServerMoved, reason)
     return Effect.forEach(listeners.open, (listener) => listener.emptied, { discard: true }).pipe(

@@ -2,6 +2,7 @@
 // receiving side. A complete session is installed for the client that waits for it, merged into a present session, or
 // adopted without a client. Owned by Takeover. Invariants: each claim is answered once. The former holder gets a
 // confirmation only for data that is on disk here.
+import { isBridgeZone } from "../../config/bridgeNames.ts"
 import type { Claimed, SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
@@ -21,6 +22,9 @@ const fenceMillis = 1_000
  */
 const answerMillis = 500
 
+/** The number of deliveries in an early part. At least as many stay for the last part. */
+const earlyPart = 2_048
+
 interface Arrival extends Move {
   session: number
   head: SessionPart["head"]
@@ -29,8 +33,8 @@ interface Arrival extends Move {
   isComplete: boolean
   /** When the last part has arrived, in ms. */
   completeAt: number
-  /** True if this node had a session of the client already. */
-  merges: boolean
+  /** True if this node had a session of the client already. Undefined until the registry gets the first part. */
+  merges: boolean | undefined
   /** Null: no claim waits for the session. */
   answer: ((claimed: Claimed) => void) | null
 }
@@ -39,7 +43,7 @@ type MoveName = Pick<Move, "clientId" | "peer" | "token">
 
 export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
-  readonly sessions: Pick<Sessions, "adopt" | "get" | "with">
+  readonly sessions: Pick<Sessions, "adopt" | "get" | "takeEarly" | "with">
   readonly directory: Pick<Directory, "isClaiming" | "settled" | "tokenOf">
   readonly journal: Journal
   /** Runs the task in a turn of the cluster. */
@@ -123,7 +127,25 @@ export class Arrivals {
     if (none) move.head = null
     move.isComplete = last
     move.completeAt = this.options.now()
+    this.passEarlyParts(move)
     this.checkComplete(move)
+  }
+
+  /**
+   * A bridge may have millions of messages. In one piece they would fill the memory and block this node, until the others
+   * count it as dead.
+   */
+  private passEarlyParts(move: Arrival): void {
+    const { answer, clientId, deliveries, head, peer, session, subscriptions } = move
+    if (head?.received === undefined || !isBridgeZone(head.row.zone ?? "")) return
+    const { sessions } = this.options
+    const isHere = sessions.get(clientId) !== undefined
+    while (deliveries.length >= 2 * earlyPart && (isHere || answer !== null)) {
+      move.merges ??= isHere
+      const part = { ...head, subscriptions, deliveries: deliveries.slice(0, earlyPart), from: { node: peer, session } }
+      if (!sessions.takeEarly(part)) return
+      deliveries.splice(0, earlyPart)
+    }
   }
 
   /** The session that came from this node with this token is on disk. */
@@ -181,7 +203,7 @@ export class Arrivals {
       deliveries: [],
       isComplete: false,
       completeAt: 0,
-      merges: false,
+      merges: undefined,
       answer: null
     })
   }
@@ -245,7 +267,7 @@ export class Arrivals {
         if (head === null) return
         move.answer = null
         move.deliveries = []
-        move.merges = sessions.get(clientId) !== undefined
+        move.merges ??= sessions.get(clientId) !== undefined
         const state: SessionState = { ...head, subscriptions, deliveries, from: { node: peer, session } }
         if (answer === null) this.adopt(state, token)
         else answer({ _tag: "Granted", token, state })
@@ -254,7 +276,7 @@ export class Arrivals {
       giveUp: () => void this.late++,
       fence: (move) => {
         for (const name of bus.peers.keys()) move.unfenced.add(name)
-        fence(move, move.merges)
+        fence(move, move.merges === true)
       },
       awaitFences: (move) => {
         move.deadline = now() + fenceMillis

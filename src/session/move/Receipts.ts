@@ -63,6 +63,10 @@ export class Receipts {
       this.before.every((last) => covers(other.before, last))
   }
 
+  has(place: Place): boolean {
+    return ((this.blocks.get(blockOf(place))?.[byteOf(place)] ?? 0) & bitOf(place)) !== 0
+  }
+
   /** Returns false if the message was recorded before. */
   add(place: Place): boolean {
     const name = blockOf(place)

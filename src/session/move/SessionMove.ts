@@ -45,6 +45,8 @@ export class SessionMove {
   isLingering = false
   /** True if the client has a newer session. No client may resume this one, but the newer one gets its messages. */
   isOutdated = false
+  /** True if the session was made for the early parts of a long queue. Its subscriptions come with the last part. */
+  awaitsSubscriptions = false
   /** Null: the session does not record which messages it gets. */
   receipts: Receipts | null = null
   /** The places of the messages that wait in the inbox while the session is holding. */
@@ -223,6 +225,25 @@ export class SessionMove {
     }
     done(this.services.journal.barrier())
     session.wake()
+  }
+
+  /**
+   * Takes an early part of a bridge's long queue. The last part comes through `merge`. The session remembers these rows
+   * only by their sequence, because so many would displace all other receipts.
+   */
+  takeEarly(state: SessionState): void {
+    if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
+    const { deliveries, from, received } = state
+    const { receipts } = this
+    if (receipts !== null) this.keepReceipts()
+    const known = this.takenRanges.find(({ node, session }) => node === from.node && session === from.session)
+    for (const row of deliveries) {
+      const place = placeOfRow(row)
+      const isCopy = place !== undefined && receipts !== null &&
+        (receipts.has(place) || receipts.isEarlier(place, received))
+      if (!isCopy && row.sequence > (known?.sequence ?? 0)) this.take(row)
+    }
+    this.note([], from, deliveries, false)
   }
 
   /**

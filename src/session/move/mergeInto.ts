@@ -27,7 +27,8 @@ export const mergeInto = (session: Session, state: SessionState, done: (batch: n
 }
 
 const inherits = (session: Session, { from, row, subscriptions }: SessionState): boolean =>
-  session.subscriptions === null && subscriptions.length > 0 && session.isOfClient && !session.startedClean &&
+  session.subscriptions === null && subscriptions.length > 0 &&
+  (session.isOfClient || session.move.awaitsSubscriptions) && !session.startedClean &&
   row.userName === session.userName && !session.move.descendsFrom(from)
 
 const allowed = (session: Session, subscriptions: SessionState["subscriptions"]): SessionState["subscriptions"] => {

@@ -42,11 +42,27 @@ export const decodeDeliveries = (page: Uint8Array, session: number): DeliveryPag
   const deliveries: Array<StoredDelivery> = []
   while (!from.atEnd) {
     const sequence = from.float64()
-    const { message, packetIdentifier, qos, retain, state, subscriptionIdentifiers, topicFilter } = readDelivery(from, session, sequence, from.uint32())
+    const { message, packetIdentifier, qos, retain, state, subscriptionIdentifiers, topicFilter } = readDelivery(
+      from,
+      session,
+      sequence,
+      from.uint32()
+    )
     const { expiresAt, packet, publisher, receivedAt, shape } = readMessage(from)
     // The fields are named, because a spread is several times slower.
     const stored = { message, packet, shape, publisher, receivedAt, expiresAt }
-    deliveries.push({ session, sequence, message, qos, retain, topicFilter, subscriptionIdentifiers, state, packetIdentifier, stored })
+    deliveries.push({
+      session,
+      sequence,
+      message,
+      qos,
+      retain,
+      topicFilter,
+      subscriptionIdentifiers,
+      state,
+      packetIdentifier,
+      stored
+    })
   }
   return pageOf(deliveries, more)
 }
