@@ -29,22 +29,25 @@ interface Load {
   readonly qos: 0 | 1
   /** Where emqttd keeps the messages until the peer has them. Mosquitto keeps them in memory. */
   readonly keeping: Keeping
+  /** The version of MQTT for emqttd, if it is not 5. Mosquitto uses its default, 3.1.1. */
+  readonly protocol?: "3.1.1"
 }
 
 const loads: ReadonlyArray<Load> = [
   { title: "QoS 0", qos: 0, keeping: "default" },
+  { title: "QoS 0, both with MQTT 3.1.1", qos: 0, keeping: "default", protocol: "3.1.1" },
   { title: "QoS 1, kept on disk by emqttd", qos: 1, keeping: "default" },
   { title: "QoS 1, kept in memory", qos: 1, keeping: "nothing" }
 ]
 
 interface Bridging {
   readonly title: string
-  readonly start: (peerPort: number, load: Pick<Load, "qos" | "keeping">) => Promise<RunningBroker>
+  readonly start: (peerPort: number, load: Omit<Load, "title">) => Promise<RunningBroker>
 }
 
 const emqttd: Bridging = {
   title: "emqttd",
-  start: (peerPort, { keeping, qos }) =>
+  start: (peerPort, { keeping, protocol = "5", qos }) =>
     startEmqttd({
       keeping,
       more: [
@@ -52,6 +55,7 @@ const emqttd: Bridging = {
         "enabled = false",
         "[bridges.peer]",
         `addresses = ["mqtt://127.0.0.1:${peerPort}"]`,
+        `protocol = "${protocol}"`,
         'connect_timeout = "2s"',
         'retry_max = "1s"',
         "[[bridges.peer.topics]]",
@@ -235,7 +239,7 @@ if (stored > 0) lines.push(...await deliveryLines(brokers))
 const section = [
   `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
     (os.loadavg()[1] ?? 0).toFixed(1)
-  }; \`RUNS=${runs} SECS=${seconds} make bench-bridge\`. Medians of ${runs} runs. 100 publishers, 100 subscribers at the peer.`,
+  }; \`RUNS=${runs} SECS=${seconds} WARMUP=${warmup} make bench-bridge\`. Medians of ${runs} runs. 100 publishers, 100 subscribers at the peer.`,
   "",
   `| | ${brokers.map(({ title }) => title).join(" | ")} | ratio |`,
   "| --- | ---: | ---: | ---: |",

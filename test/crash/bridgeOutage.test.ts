@@ -1,5 +1,6 @@
 // A bridge through a long outage: no acknowledged message is missing, nothing of QoS 2 comes twice, and each publisher's
 // messages keep their order.
+import { setTimeout as delay } from "node:timers/promises"
 import { describe, expect, it } from "vitest"
 import { BridgedCluster } from "../bridge/BridgedCluster.ts"
 import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
@@ -52,7 +53,10 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
         expect(peak - early).toBeLessThan(mostGrowthMegabytes)
         if (event === "leaves") {
           startLoad(publishers.slice(-1))
-          expect((await runner.ctl("cluster", "leave")).code).toBe(0)
+          // With a long queue, the command answers before the node has left.
+          const { code, stderr } = await runner.ctl("cluster", "leave")
+          if (code !== 0) expect(stderr).toContain("still being handed over")
+          while (runner.count("cluster: sessions handed over") === 0) await delay(50)
           await endLoad(publishers)
         } else {
           runner.process.signal(event === "stops" ? "SIGTERM" : "SIGKILL")
