@@ -56,7 +56,7 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
           // With a long queue, the command answers before the node has left.
           const { code, stderr } = await runner.ctl("cluster", "leave")
           if (code !== 0) expect(stderr).toContain("still being handed over")
-          while (runner.count("cluster: sessions handed over") === 0) await delay(50)
+          while (runner.count("cluster: sessions handed over", "stayed=0") === 0) await delay(50)
           await endLoad(publishers)
         } else {
           runner.process.signal(event === "stops" ? "SIGTERM" : "SIGKILL")
