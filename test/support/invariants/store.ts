@@ -42,9 +42,15 @@ export const checkStore = async ({ engine, services: { journal, retainer }, sess
     "the store has no ended session",
     async () => (await Effect.runPromise(engine.stats)).sessions === sessions.size
   )
-  await Effect.runPromise(awaitBatch(journal, journal.barrier()))
-  const rows = await Effect.runPromise(readRows(engine))
-  assert.deepStrictEqual(await Effect.runPromise(readRows(mirror)), rows)
+  let batch, rows, mirrored
+  // A commit between the reads would show two different states, so the reads are then repeated.
+  do {
+    batch = journal.barrier()
+    await Effect.runPromise(awaitBatch(journal, batch))
+    rows = await Effect.runPromise(readRows(engine))
+    mirrored = await Effect.runPromise(readRows(mirror))
+  } while (journal.batch !== batch + 1)
+  assert.deepStrictEqual(mirrored, rows)
   assert.deepStrictEqual(rows.retained, [...retainer.tree.topics()].sort())
   for (const [clientId, { lazyOutgoing, subscriptions }] of sessions.byClientId) {
     const { deliveries, filters } = rows.sessions.get(clientId)
