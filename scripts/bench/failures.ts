@@ -2,6 +2,8 @@
 // wait, and when a client of the failed node has its stored message. Writes the table of docs/failures.md.
 // Environment: POSTGRES=postgres://user@host/database adds rows for PostgreSQL; the run leaves its schemas there.
 import * as fs from "node:fs"
+import * as http from "node:http"
+import { text } from "node:stream/consumers"
 import * as os from "node:os"
 import { setTimeout as pause } from "node:timers/promises"
 import { withSchema } from "../../src/config/storeUrl.ts"
@@ -33,6 +35,17 @@ const millisOf = async (work: Promise<unknown>): Promise<number> => {
   return performance.now() - began
 }
 
+/** The run fails if a client of a healthy node waits longer, in ms. */
+const goalMillis = 500
+
+const seesDeadMember = async (data: string): Promise<boolean> => {
+  const answer = await new Promise<http.IncomingMessage>((resolve, reject) =>
+    http.get({ socketPath: `${data}/emqttd.sock`, path: "/api/v1/cluster/", agent: false }, resolve).on("error", reject)
+  )
+  const { members } = JSON.parse(await text(answer)) as { members: ReadonlyArray<{ status: string }> }
+  return members.some(({ status }) => status === "dead")
+}
+
 const measure = async (signal: "SIGKILL" | "SIGSTOP", postgres: string | undefined): Promise<string> => {
   const folder = scratchFolder()
   const addresses = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`)
@@ -53,16 +66,19 @@ const measure = async (signal: "SIGKILL" | "SIGSTOP", postgres: string | undefin
     const subscriber = await subscriberAt(second, "subscriber", "live")
     // Each message has to go to the failing node too.
     for (const topic of ["live", "stored"]) (await subscriberAt(failing, topic, topic)).socket.destroy()
+    // The first request loads the code of the API.
+    await seesDeadMember(`${folder}/0`)
     await pause(2_000)
     await publish(publisher, "stored")
 
     process.kill(failing.pid, signal)
+    const failedAt = performance.now()
     const returned = pause(awaySeconds * 1_000).then(async () => {
       if (postgres !== undefined) return
       if (signal === "SIGSTOP") process.kill(failing.pid, "SIGCONT")
       else await start(2)
     })
-    const longest = { connack: 0, puback: 0, delivery: 0, session: 0 }
+    const longest = { dead: 0, connack: 0, puback: 0, delivery: 0, session: 0 }
     const roaming = ProbeClient.connect(second.port, "stored", 1_000).then(({ client, millis }) => {
       longest.connack = millis
       return receive(client)
@@ -76,11 +92,17 @@ const measure = async (signal: "SIGKILL" | "SIGSTOP", postgres: string | undefin
       ])
       longest.puback = Math.max(longest.puback, puback)
       longest.delivery = Math.max(longest.delivery, delivery)
+      if (longest.dead === 0 && await seesDeadMember(`${folder}/0`)) longest.dead = performance.now() - failedAt
     }
     await returned
-    const times = [longest.puback, longest.delivery, longest.connack, longest.session]
+    // A frozen process would not react to SIGTERM.
+    if (signal === "SIGSTOP") process.kill(failing.pid, "SIGKILL")
+    if (Math.max(longest.puback, longest.delivery) > goalMillis) process.exitCode = 1
+    const times = [longest.dead, longest.puback, longest.delivery, longest.connack, longest.session]
     const cells = [postgres === undefined ? "SQLite" : "PostgreSQL", signal === "SIGKILL" ? "killed" : "frozen"]
-    return `| ${[...cells, ...times.map((millis) => `${(millis / 1000).toFixed(2)} s`)].join(" | ")} |`
+    return `| ${
+      [...cells, ...times.map((millis) => millis === 0 ? "never" : `${(millis / 1000).toFixed(2)} s`)].join(" | ")
+    } |`
   } finally {
     await Promise.all(nodes.map((node) => node.stop()))
     fs.rmSync(folder, { recursive: true, force: true })
@@ -94,8 +116,8 @@ const lines = [
   }, ${os.cpus().length} cores; \`POSTGRES=… make bench-failures\`. One of three nodes on loopback fails, and one of its clients connects to another node at once.`,
   `With SQLite the node returns after ${awaySeconds} s. With PostgreSQL it never returns, and \`adopt_after\` is ${awaySeconds} s.`,
   "",
-  "| store | the node is | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |",
-  "|---|---|---:|---:|---:|---:|"
+  "| store | the node is | counts as dead | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |",
+  "|---|---|---:|---:|---:|---:|---:|"
 ]
 for (const url of postgres === undefined ? [undefined] : [undefined, postgres]) {
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) lines.push(await measure(signal, url))

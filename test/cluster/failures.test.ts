@@ -35,11 +35,23 @@ class FailureRun extends ChaosRun {
     this.away.delete(node.name)
   }
 
+  async movesEnded(node: ClusterNode): Promise<void> {
+    await eventually("no session is moving", async () => {
+      const { sessions } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      return sessions.moving === 0
+    })
+  }
+
+  /** The order is promised only if no move is interrupted and the publishers return to their nodes. */
   async powerFailure(): Promise<void> {
+    for (const node of this.nodes) await this.movesEnded(node)
     for (const { name } of this.nodes) this.away.add(name)
     await Promise.all(this.nodes.map((node) => node.kill()))
     for (const node of [...this.nodes]) await this.start(node)
-    for (const client of this.clients) await this.move(client)
+    for (const publisher of this.publishers) {
+      await publisher.connect(this.nodes.find(({ name }) => name === this.places.get(publisher.name)).door)
+    }
+    for (const subscriber of this.subscribers) await this.move(subscriber)
   }
 
   async grow(name: string): Promise<void> {
@@ -100,10 +112,7 @@ describe.runIf(isWhole)(`failures under load (make test-cluster), seed ${seed}`,
     await begin()
     const node = run.pick()
     await run.desert(node)
-    await eventually("its sessions have left", async () => {
-      const { sessions } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
-      return sessions.moving === 0
-    })
+    await run.movesEnded(node)
     await run.kill(node)
     rmSync(join(run.farm.directory, node.name), { recursive: true })
     await run.start(node)

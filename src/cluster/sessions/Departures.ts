@@ -46,6 +46,8 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
   /** Tells the other node that the client has connected here after its claim. */
   readonly tellNewer: (move: Move) => void
+  /** Returns true if the client is connected here. Then this node holds its client id with a new token. */
+  readonly keepIfConnected: (clientId: string) => boolean
   /** The session stays here, if it has not ended. */
   readonly holdAgain: (clientId: string) => void
   /** The session has ended here. After `batch` it will not be sent again. */
@@ -215,8 +217,10 @@ export class Departures {
     const { moves, options: { bus, directory } } = this
     const { clientId, peer, token, wanted } = move
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
+    if (wanted === Wanted.Idle && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
     // A client may still wait for its session, even if it has been here after its claim.
-    if (wanted !== Wanted.State && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
+    const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
+    if (!isClaimed && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
   }
 

@@ -379,6 +379,10 @@ export class Directory implements BusPart, DirectoryOrders {
         return this.onSearch({ ...readClaim(body), claimant: peer.name })
       case FrameKind.ClaimAnswer: {
         const { clientId, from, request, token } = readAnswer(body)
+        // A member that answers too late may not be responsible any more. Its table still waits for the move.
+        if (token > 0 && this.claims.get(request) === undefined && peer.name !== this.memberFor(clientId)) {
+          this.saySettled([peer.name], clientId, token)
+        }
         this.answered(request, clientId, token, from)
         // The responsible member does not know of an answer to a search.
         if (token > 0 && peer.name !== this.memberFor(clientId)) this.announce(clientId)

@@ -15,7 +15,9 @@ export const Wanted = {
    * Its messages. Both nodes had a session while there was no link between them. The node with the greater token keeps
    * its session and gets the messages of the other one.
    */
-  Merge: 2
+  Merge: 2,
+  /** The complete session, unless its client is connected. A leaving node has offered it. Not in protocol 1. */
+  Idle: 3
 } as const
 export type Wanted = (typeof Wanted)[keyof typeof Wanted]
 

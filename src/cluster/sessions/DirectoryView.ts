@@ -10,6 +10,8 @@ import { rendezvous } from "./rendezvous.ts"
 const startMillis = 2_000
 /** If a peer sees other members than this node for longer than this time, this node does not wait for it, in ms. */
 const steadyMillis = 3_000
+/** After a change of the members, the reports of the peers may be out of date for this long, in ms. */
+const newsMillis = 500
 
 interface Told {
   readonly names: ReadonlyArray<string>
@@ -71,6 +73,7 @@ export class DirectoryView {
 
   /** True if all peers see the same members as this node. Otherwise they may announce a session to another member. */
   get isShared(): boolean {
+    if (this.options.now() - this.changedAt < newsMillis) return false
     return [...this.options.bus.peers.keys()].every((peer) =>
       this.hasTold(peer) && this.told.get(peer)?.names.length === this.names.length
     )

@@ -9,7 +9,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
@@ -120,6 +120,13 @@ export class Takeover implements BusPart, RemoteSessions {
         if (session?.connected !== true || !session.isOfClient) return
         reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
         reconciler?.facts.remind(peer, clientId)
+      },
+      keepIfConnected: (clientId) => {
+        const session = sessions.get(clientId)
+        if (session?.connected !== true || !session.isOfClient || this.leaving !== null) return false
+        // The directory names the wrong node until it has the new token.
+        reconciler?.absences.trouble()
+        return directory.raise(clientId) > 0
       },
       detach: (clientId, ends, reply) => sessions.yieldTo(clientId, ends, reply),
       ask: (member, { clientId, peer, token }, { epoch, version }) => {
@@ -416,7 +423,9 @@ export class Takeover implements BusPart, RemoteSessions {
     const { bus, isFull } = this.options
     if (this.directory.holds(clientId) || this.directory.isClaiming(clientId)) return
     if (isFull?.() === true) return void bus.send(from, FrameKind.OfferRefused, writeNames([clientId]))
-    this.directory.claim(clientId, Wanted.State, null, ({ from: holder, token }) => {
+    // The client may reach another node first, and must not lose that connection.
+    const wanted = [...bus.peers.values()].every(reconciles) ? Wanted.Idle : Wanted.State
+    this.directory.claim(clientId, wanted, null, ({ from: holder, token }) => {
       if (token === 0) return
       this.arrivals.granted(clientId, token, holder, (claimed) => {
         if (claimed._tag !== "Granted") return

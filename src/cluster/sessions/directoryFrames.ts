@@ -28,7 +28,7 @@ export interface Answer {
 const body = new BodyWriter(4096)
 
 const wantedOf = (value: number): Wanted => {
-  if (value > 2) throw new RangeError("an unknown kind of claim")
+  if (value > 3) throw new RangeError("an unknown kind of claim")
   return value as Wanted
 }
 

@@ -119,6 +119,11 @@ export class Machine {
       world.trace?.(`${name}: move of ${clientId}: ${transition}`)
       history.count("transition", transition)
       if (event === "failed") history.failedMoves.push({ clientId, at: world.now })
+      if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
+      if (event !== "fence missing") return
+      for (const node of later.takeover.departures.moves.of(clientId).flatMap(({ unfenced }) => [...unfenced])) {
+        if (links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
+      }
     }
     if (world.trace === null) return
     const send = links.send.bind(links)

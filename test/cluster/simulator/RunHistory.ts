@@ -14,6 +14,12 @@ interface Outage {
   readonly cause: Cause
 }
 
+interface MoveNote {
+  readonly clientId: string
+  readonly node: string
+  readonly at: number
+}
+
 export class RunHistory {
   /** Lines that a broker has logged as errors. */
   readonly errors: Array<string> = []
@@ -29,6 +35,12 @@ export class RunHistory {
   readonly lost = new Map<string, number>()
   /** Moves that have failed, or whose node has crashed. */
   readonly failedMoves: Array<{ readonly clientId: string; readonly at: number }> = []
+  /** Sessions that have arrived on a node. */
+  readonly arrivals: Array<MoveNote> = []
+  /** Moves that went on without the fence of a node, although its link seemed to be up. */
+  readonly missedFences: Array<MoveNote> = []
+  /** The times at which a link went up or down. */
+  readonly linkChanges: Array<number> = []
   private readonly world: World
   private readonly outages: Array<Outage> = []
   private readonly brokenLinks = new Map<string, () => void>()
@@ -55,6 +67,7 @@ export class RunHistory {
   }
 
   linkUp(node: string, peer: string): void {
+    this.linkChanges.push(this.world.now)
     this.brokenLinks.get(`${node}>${peer}`)?.()
   }
 

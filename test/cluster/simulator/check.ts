@@ -39,17 +39,23 @@ export const check = (run: Run): ReadonlyArray<Finding> => [
 const accepted = ({ visits }: Client) => visits.filter(({ acceptedAt }) => acceptedAt < Infinity)
 
 /** True if the node of this connection could not reach a node that may have had the client's latest session. */
-const isCutOff = ({ history }: Run, { visits }: Client, visit: Visit): boolean => {
+const isCutOff = ({ history }: Run, { id, visits }: Client, visit: Visit): boolean => {
   const before = visits.slice(0, visits.indexOf(visit))
   const last = before.findLastIndex(({ acceptedAt }) => acceptedAt < Infinity)
   const until = Math.min(visit.acceptedAt, visit.endedAt + 10_000)
-  return last >= 0 &&
-    before.slice(last).some(({ node }) => history.wereApart(node, visit.node, visit.askedAt - catchUpMillis, until))
+  if (last < 0) return false
+  // An earlier CONNECT that was served late may have taken the session to its node.
+  const since = before[last].askedAt
+  const arrivals = history.arrivals.filter(({ at, clientId }) => clientId === id && at > since && at < visit.askedAt)
+  return [...before.slice(last), ...arrivals].some(({ node }) =>
+    history.wereApart(node, visit.node, visit.askedAt - catchUpMillis, until)
+  )
 }
 
-/** True if the nodes may have seen different members, because of a cut or of several faults. */
+/** True if the nodes may have seen different members, because a link has just changed, or during a cut or several faults. */
 const isDirectorySplit = ({ history }: Run, { acceptedAt, askedAt, endedAt }: Visit): boolean => {
   const [from, until] = [askedAt - catchUpMillis, Math.min(acceptedAt, endedAt + 10_000)]
+  if (history.linkChanges.some((at) => at >= from && at <= until)) return true
   const since = history.rests.findLast((rest) => rest < askedAt) ?? 0
   const isSeveral = history.faults.filter((at) => at >= since && at <= until).length > 1
   return isSeveral ? history.wereApart("*", "*", from, until) : history.wereApartBy("cut", ["*", "*"], from, until)
@@ -148,7 +154,10 @@ const checkMessages = (run: Run, client: Client): ReadonlyArray<Finding> => {
         history.wereApartBy(cause, [former, origin], askedAt - catchUpMillis, at)
       )
     )
-    return isSilent ? "silent node" : undefined
+    const isSlow = history.missedFences.some((one) =>
+      one.clientId === client.id && one.node === origin && one.at >= since && one.at <= at
+    )
+    return isSilent || isSlow ? "silent node" : undefined
   }
 
   for (const publisher of run.publishers) {

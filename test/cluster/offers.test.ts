@@ -1,0 +1,23 @@
+// A leaving node offers its sessions to other nodes while their clients reconnect.
+import { afterEach, expect, it } from "vitest"
+import { FrameKind } from "../../src/cluster/Bus.ts"
+import { writeNames } from "../../src/cluster/sessions/directoryFrames.ts"
+import { BrokerCluster } from "./BrokerCluster.ts"
+
+const cluster = new BrokerCluster()
+afterEach(() => cluster.stop())
+
+it("a late offer does not disconnect a client that has reached a third node", async () => {
+  const [a, b, c] = await cluster.start("a", "b", "c")
+  const client = await b.durable("s")
+  await client.subscribe("t", 1)
+  const answered = new Promise((resolve) => {
+    c.broker.clusteredNode.later.takeover.onTransition = (_, __, event) => resolve(event)
+  })
+  a.broker.clusteredNode.links.send("c", FrameKind.Offer, writeNames(["s"]))
+  expect(await answered).toBe("no session")
+  await cluster.settled()
+  await (await c.durable("p")).publish("t", "still here", { qos: 1 })
+  await client.receive("publish", { payload: "still here" })
+  expect((await a.durable("s")).connack.sessionPresent).toBe(true)
+})
