@@ -334,6 +334,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
       session = this.create(clientId, connection.services)
       session.userName = connection.subject.userName ?? null
+      // Another CONNECT may come before the session's first turn. It must not end the session, because in a cluster
+      // that also ends the client's older sessions.
+      session.expiryMillis = expiryMillis
       counters.sessions_created_total++
     } else {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]

@@ -77,6 +77,26 @@ describe("a node that returns", () => {
     expect(c.broker.sessions.get(id).subscriptions?.topicFilters()).toEqual(["t"])
   })
 
+  it("keeps the messages of a client that has sent two CONNECTs at once to another node", async () => {
+    const [a, b] = await cluster.start("a", "b")
+    const first = await a.durable("s")
+    await first.subscribe("t", 1)
+    await first.disconnect()
+    await (await a.durable("p")).publish("t", "kept", { qos: 1 })
+    await kill("a")
+    // The registry gets the answer to the first claim and the second CONNECT in one turn.
+    const { sessions } = b.broker
+    const cast = sessions.cast.bind(sessions)
+    const held = []
+    sessions.cast = (message) =>
+      message._tag === "Claimed" ? held.push(message) > 0 : [...held.splice(0), message].every(cast)
+    b.durable("s").catch(() => {})
+    await until("the claim is answered", () => held.length > 0)
+    const second = await b.durable("s")
+    await cluster.start("a")
+    await second.receive("publish", { payload: "kept" })
+  })
+
   it("gives the new session only the messages that it has not had", async () => {
     const [a, b, c] = await cluster.start("a", "b", "c")
     const first = await a.durable("s")

@@ -140,3 +140,11 @@ describe("a session that is offered again by the node that it was taken from", (
     expect(deleted.length).toBe(2)
   })
 })
+
+it("takes the messages of shared groups that an old copy got after its restart", () => {
+  const from = { node: "a", session: 1 }
+  const taken = new TakenDeliveries([{ ...from, sequence: 1, descends: true }])
+  taken.offered(from, 1)
+  const rows = ["$share/g/t", "t", "$share/g/t"].map((topicFilter, at) => ({ sequence: at + 1, topicFilter }))
+  assert.deepStrictEqual(taken.unknown(from, rows), [rows[2]])
+})
