@@ -146,5 +146,5 @@ it("takes the messages of shared groups that an old copy got after its restart",
   const taken = new TakenDeliveries([{ ...from, sequence: 1, descends: true }])
   taken.offered(from, 1)
   const rows = ["$share/g/t", "t", "$share/g/t"].map((topicFilter, at) => ({ sequence: at + 1, topicFilter }))
-  assert.deepStrictEqual(taken.unknown(from, rows), [rows[2]])
+  expect(taken.unknown(from, rows)).toEqual([rows[2]])
 })
