@@ -97,6 +97,15 @@ describe("a node that returns", () => {
     await second.receive("publish", { payload: "kept" })
   })
 
+  it("knows that an absent member may keep messages for it, even one without durable sessions", async () => {
+    const [a] = await cluster.start("a", "b")
+    await (await a.durable("s")).subscribe("t", 1)
+    await kill("a")
+    await kill("b")
+    const [back] = await cluster.start("a")
+    expect([...back.broker.clusteredNode.later.reconciler.absences.absent]).toEqual(["b"])
+  })
+
   it("gives the new session only the messages that it has not had", async () => {
     const [a, b, c] = await cluster.start("a", "b", "c")
     const first = await a.durable("s")

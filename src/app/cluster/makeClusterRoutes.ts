@@ -2,7 +2,7 @@
 // nodes are restored before the first link is up.
 import { Effect } from "effect"
 import type { Cluster } from "../../cluster/Cluster.ts"
-import { ClusterRoutes, groupKind, peerKind } from "../../cluster/routes/ClusterRoutes.ts"
+import { ClusterRoutes, groupKind, memberKind, peerKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { filledKind, gapKind } from "../../cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
 import type { Links } from "../../cluster/links/Links.ts"
@@ -69,6 +69,12 @@ export const makeClusterRoutes = (
   membership.listen(routes.forwarder)
   membership.listen(routes.filler)
   membership.listen(routes.gaps)
+  membership.listen({
+    memberChanged: (name, status) => {
+      if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
+      else if (name !== membership.self) journal.putRecordLazily(memberKind, name, new Uint8Array(1))
+    }
+  })
   cluster.add(routes, routes.routes, routes.forwarder, routes.filler, routes.gaps)
   return routes
 }
@@ -93,5 +99,6 @@ export const restoreClusterRoutes = Effect.fnUntraced(function* (
   yield* eachRecord(engine, filledKind, ({ key }) => routes.filler.restore(key))
   yield* eachRecord(engine, peerKind, ({ key }) => routes.expect(key))
   yield* eachRecord(engine, groupKind, ({ key }) => routes.expectGroup(key))
+  yield* eachRecord(engine, memberKind, ({ key }) => routes.expectMember(key))
   if (damaged > 0) log.error("cluster: records in the store cannot be read", { records: damaged })
 })

@@ -70,6 +70,8 @@ const noRouter: LocalRouter = {
  * these peers.
  */
 export const peerKind = "cluster_peer"
+/** The kind of the records that name all other members. Each of them may keep messages for this node. */
+export const memberKind = "cluster_member"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
 /** A member that was known before this node started counts as dead after this time without a sign of life. */
@@ -178,7 +180,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** All nodes that may keep messages for this one. */
   others(): ReadonlySet<string> {
-    const names = new Set(this.routes.peerNames())
+    const names = new Set([...this.routes.peerNames(), ...this.expected])
     for (const name of this.options.members.present) names.add(name)
     names.delete(this.options.bus.self.name)
     return names
@@ -203,6 +205,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   expect(name: string): void {
     this.expected.add(name)
     this.routes.expect(name)
+  }
+
+  /** Like `expect`, but this node keeps no messages for the member. Sessions that move wait for its messages. */
+  expectMember(name: string): void {
+    this.expected.add(name)
   }
 
   /**
@@ -233,6 +240,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
         this.expected.delete(name)
       } else if (now - this.startedAt > this.options.forgetAfterMillis) {
         this.expected.delete(name)
+        this.options.journal.deleteRecordLazily(memberKind, name)
         this.routes.memberChanged(name, "forgotten")
         this.forwarder.memberChanged(name, "forgotten")
       } else if (now - this.startedAt > silentMillis && !this.silent.has(name)) {
