@@ -102,7 +102,7 @@ const repairPauseMillis = 10_000
 /** Costs for `Scheduler.spend`. */
 const stepsPerDelivery = 1
 const stepsPerVisit = 4
-const stepsPerFilter = 16
+const stepsPerFilter = 64
 
 export class Router extends MailboxActor<Request> {
   readonly marks: Marks

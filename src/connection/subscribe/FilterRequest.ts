@@ -16,8 +16,8 @@ import { permitted } from "./permitted.ts"
 import type { RuleAsking } from "../RuleAsking.ts"
 
 /** How many filters are read at a time, and how many the session gets at a time. */
-const filtersRead = 4_096
-const filtersAsked = 1_024
+const filtersRead = 1_024
+const filtersAsked = 512
 
 interface Requester extends ClientConnection {
   readonly version: ProtocolVersion
