@@ -74,6 +74,14 @@ const attack = (inner: InnerBroker, random: (below: number) => number): Promise<
     socket.end()
   })
 
+/** On Bun, other test files run in other threads of this process. So only the heap of this thread counts there. */
+const usedBytes = (): number => {
+  if (globalThis.Bun === undefined) return process.memoryUsage().rss
+  Bun.gc(true)
+  const { external, heapUsed } = process.memoryUsage()
+  return heapUsed + external
+}
+
 describe("a flood of mutated packets", () => {
   it(
     `${packets} packets (seed ${seed}): two other clients lose nothing, memory is level`,
@@ -97,7 +105,7 @@ describe("a flood of mutated packets", () => {
         const packet = await subscriber.receive("publish", { topic: "calm/1", payload: `${sent++}` })
         await subscriber.acknowledge(packet)
         await Promise.all(wave)
-        if (done % (connections / 8) === 0) memory.push(process.memoryUsage().rss)
+        if (done % (connections / 8) === 0) memory.push(usedBytes())
       }
       const { broker } = inner
       assert.isAbove(broker.counters.protocol_errors_total, connections / 4)
