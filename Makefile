@@ -21,7 +21,7 @@ SUITE ?=
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-bridge bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-soak bench-sizes bench-pauses bench-bridge bench-overload profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -135,6 +135,15 @@ bench-failures: $(READY) ## measure how long clients wait when a node fails, int
 
 bench-connections: build ## measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
 	@$(BUN) scripts/bench/connections.ts
+
+bench-soak: build ## memory during an hour of changing load, into docs/benchmarks.md (MINUTES=60)
+	@$(BUN) scripts/bench/soak.ts
+
+bench-sizes: build ## time and memory at 1, 10 and 100 times the usual sizes, into docs/benchmarks.md
+	@$(BUN) scripts/bench/sizes.ts
+
+bench-pauses: build ## how long a client waits while another one causes much work (RUNS=5)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/pauses.ts
 
 bench-bridge: $(READY) ## measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
 	@$(BUN) scripts/bench/bridge.ts

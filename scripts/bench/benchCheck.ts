@@ -2,7 +2,7 @@
 // machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load, and only
 // the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is below the
 // bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15, BAR=0.97, and
-// in seconds of the broker's CPU WARMUP=1, TURN=0.2. With SCRAPE=1, the metrics of the new build are read every second.
+// in seconds of the broker's CPU WARMUP=3, TURN=0.2. With SCRAPE=1, the metrics of the new build are read every second.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { freePort, projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
@@ -27,7 +27,7 @@ const programFrom = (name: string, otherwise?: string): string => {
 const rounds = numberFrom("ROUNDS", 15)
 const bar = numberFrom("BAR", 0.97)
 const cpuSeconds = numberFrom("TURN", 0.2)
-const warmup = numberFrom("WARMUP", 1)
+const warmup = numberFrom("WARMUP", 3)
 
 /** The just-in-time compiler optimizes differently in each process, so the rounds use several processes. */
 const roundsPerProcess = 5
