@@ -93,7 +93,7 @@ export interface Peer {
   readonly version: number
 }
 
-/** Nodes of protocol 1 know neither facts about clients, nor copies of wills, nor the places of stored messages. */
+/** Nodes of protocol 1 do not support facts about clients, copies of wills, or the places of stored messages. */
 export const reconciles = (peer: Peer | undefined): boolean => peer !== undefined && peer.version >= 2
 
 export interface Bus {
@@ -102,7 +102,7 @@ export interface Bus {
   readonly peers: ReadonlyMap<string, Peer>
   /**
    * May be called in any turn of the scheduler. Copies the body. Returns false if there is no link or its queue is
-   * full. Callers must keep data that may not be lost until it is acknowledged.
+   * full. If data must not be lost, the caller has to keep it until it is acknowledged.
    */
   send(peer: string, kind: FrameKind, body: Uint8Array): boolean
   /** True if the send queue of the link is more than half full. A part with much data must wait for `writable`. */

@@ -30,8 +30,7 @@ export class HybridClock {
   }
 
   /**
-   * Moves this clock behind a stamp of another node. Returns false and ignores the stamp if it is more than a day
-   * ahead.
+   * Advances this clock to a stamp of another node. Returns false and ignores the stamp if it is more than a day ahead.
    */
   observe(stamp: number): boolean {
     if (stamp > (this.now() + maximumLead) * perMillisecond) return false

@@ -11,7 +11,7 @@ export class ChunkMailbox {
   private readonly capacity: number
   private chunks: Array<Buffer> = noChunks
   private next = 0
-  /** Bytes that are not handled yet, whether they were taken or not. */
+  /** Bytes that are not handled yet, including those that `take` has returned. */
   private bytes = 0
   private paused = false
 

@@ -5,7 +5,7 @@ import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import type { Refusal } from "./Refusal.ts"
 
 export interface ClientHooks {
-  /** Calls `done` once, at once or later. Null: no plugin has this hook. */
+  /** Calls `done` exactly once, now or later. Null: no plugin has this hook. */
   connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => void) | null
   /** `done` gets the positions of the subscriptions that are refused. Null: no plugin has this hook. */
   subscribing:

@@ -167,8 +167,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.idle.stop()
       if (this.ended) this.listener.closed(this)
     } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
-      // No DISCONNECT can be waiting here. When thousands of clients go at once, the broker serves those that stay
-      // first.
+      // No DISCONNECT can be waiting here. When thousands of clients leave at once, the broker first serves the
+      // remaining clients.
       this.detach()
       this.wakeLast()
     } else this.wake()
@@ -243,8 +243,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private takeChunks(): boolean {
     let budget = framesPerTurn
     // Packets are handled one after the other, so their answers have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. None
-    // is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. A client that does not take its answers
-    // is not read either.
+    // is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. If a client does not read its answers,
+    // the broker stops reading from it.
     while (!this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
       if (this.reader.next()) {
         this.services.counters.packetReceived(this.reader.header >> 4)
@@ -307,7 +307,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       case PacketType.Puback:
       case PacketType.Pubrec:
       case PacketType.Pubcomp:
-        // [MQTT5-3.3.4-10] [MQTT5-4.9.0-3] also while the client's receive maximum is reached
+        // [MQTT5-3.3.4-10] [MQTT5-4.9.0-3] Acknowledgements are handled even while the client's receive maximum is
+        // reached.
         return session.acknowledge(decodeAcknowledgement(this.reader, this.version) | type << 24)
       case PacketType.Pubrel:
         return this.publishing(session).onPubrel(decodeAcknowledgement(this.reader, this.version))
@@ -378,7 +379,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.phase = Phase.Connected
     this.enhanced = attempt.enhanced
     this.reader.maximumPacketSize = settings.connection.maxPacketSize
-    // [MQTT-3.1.4-4] [MQTT5-3.1.4-5] [MQTT5-3.2.0-2] the only CONNACK of this connection
+    // [MQTT-3.1.4-4] [MQTT5-3.1.4-5] [MQTT5-3.2.0-2] This is the only CONNACK of this connection.
     if (!this.sendConnack(acceptance(settings, attempt, sessionPresent))) return this.finish()
     this.listener.admitted(this)
     if (session.isForBridge) this.recogniseBridge()
@@ -402,7 +403,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.translation = new BridgeClientTranslation(this.translation)
   }
 
-  /** Returns false if CONNACK is larger than the client takes. Then it is not sent. */
+  /** Returns false if CONNACK exceeds the client's Maximum Packet Size. Then it is not sent. */
   private sendConnack(connack: Connack): boolean {
     const bytes = fittingConnack(connack, this.maximumPacketSize)
     if (bytes !== undefined) this.outlet.appendBytes(bytes)
@@ -465,7 +466,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /**
-   * Sends SUBACK or UNSUBACK, and reads on. An answer that is larger than the client takes is not sent
+   * Sends SUBACK or UNSUBACK, and continues reading. An answer above the client's Maximum Packet Size is not sent
    * [MQTT5-3.1.2-24].
    */
   private answer(bytes: Uint8Array | undefined): void {

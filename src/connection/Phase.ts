@@ -20,7 +20,7 @@ export const secondConnect = (): ProtocolError =>
 /** How a connection ended, for its log line and its session. */
 export interface Ending {
   readonly publishWill: boolean
-  /** The session expiry that DISCONNECT asks for. Undefined: the one of CONNECT holds. */
+  /** The session expiry that DISCONNECT asks for. Undefined: the value from CONNECT applies. */
   readonly expiryMillis: number | undefined
   /** The reason as one word, for `$SYS` (session/Presence.ts). */
   readonly because: string
@@ -63,7 +63,7 @@ const words: ReadonlyMap<number, string> = new Map([
 export const endingOf = (settings: Settings, packet: Disconnect, endsWithSession: boolean): Ending => {
   const interval = packet.sessionExpiryInterval
   if (interval !== undefined && interval > 0 && endsWithSession) {
-    // Section 3.14.2.2.2: DISCONNECT cannot keep a session that CONNECT wanted to end with the connection.
+    // Section 3.14.2.2.2: if CONNECT asked for a session that ends with the connection, DISCONNECT cannot extend it.
     throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-3.14.2.2.2", "session expiry above 0 after 0 in CONNECT")
   }
   return {

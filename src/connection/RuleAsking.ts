@@ -1,7 +1,7 @@
-// Asks the access rules for one connection. Some answers have to be fetched, for example from an HTTP service. It has
-// the Permissions and the packet that waits for them. Owned by the connection. Invariants: only one packet waits, and
-// the connection reads nothing until then, so packets stay in order. The packet is handled in a turn of the connection,
-// and never after the connection has ended.
+// Asks the access rules for one connection. Some answers have to be fetched, for example from an HTTP service. This
+// class has the Permissions and the packet that waits for them. Owned by the connection. Invariants: only one packet
+// waits, and the connection reads nothing while it waits, so packets stay in order. The packet is handled in a turn of
+// the connection, and never after the connection has ended.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
@@ -27,7 +27,7 @@ export class RuleAsking {
 
   /**
    * Calls `next` in a later turn of the connection, when the answers are there. `next` asks the rules again, and may
-   * wait again. If there is nothing to fetch, the next turn calls it. `fetch` is for other answers than those of the
+   * wait again. If there is nothing to fetch, the next turn calls it. `fetch` is for answers that do not come from the
    * rules.
    */
   wait(next: () => void, fetch = (done: () => void): () => void => this.permissions.fetch(done)): void {

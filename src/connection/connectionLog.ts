@@ -119,7 +119,7 @@ const protocolError = (connection: Logged, { clause, message, reasonCode }: Prot
   return reason
 }
 
-/** The codec cannot name the setting, because it does not know which one its limit comes from. */
+/** The codec cannot name the setting, because it does not know where its limit comes from. */
 const limitOf = (reasonCode: number, clause: string, accepting: boolean): string | undefined => {
   if (reasonCode === ReasonCode.PacketTooLarge && clause === "MQTT5-3.2.2.3.6") {
     return accepting ? "connection.max_packet_size" : "connection.max_connect_size"

@@ -1,5 +1,5 @@
-// A session keeps the settings with which it was made. This gives the session of a bridge or a message rule the limits
-// of a reload. Messages that wait already stay.
+// A session keeps the settings with which it was made. After a reload, this function applies the new limits to the
+// session of a bridge or a message rule. Messages that are already queued stay.
 import type { ConsumerParts } from "./SessionClient.ts"
 
 export const limitQueue = ({ clientId, services, sessions }: ConsumerParts): void => {

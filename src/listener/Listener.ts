@@ -18,7 +18,10 @@ import type { Overload } from "./Overload.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Sessions } from "../session/Sessions.ts"
 
-/** Young garbage is collected after each increase by this number of connections. That takes about 4 ms. */
+/**
+ * The listener collects young garbage each time the number of connections has grown by this much. That takes about 4
+ * ms.
+ */
 const connectionsPerCollection = 512
 
 export interface ListenerOptions {

@@ -35,8 +35,8 @@ interface Entered {
 }
 
 /**
- * If the limit is a count, the overload ends after this time below it, in ms. So a client that keeps trying causes only
- * one overload.
+ * If the limit is a count, the overload ends when the count has stayed below the limit for this long, in ms. So a
+ * client that keeps trying causes only one overload.
  */
 const calmMillis = 10_000
 /** For memory and the event loop the time is shorter, because these limits refuse all new clients. */
@@ -169,8 +169,8 @@ export class Overload {
   private judgeHandshake(now: number, network: string): Refusal | undefined {
     const { maxHandshakes, maxHandshakesPerAddress } = this.options.settings.overload
     const { QuotaExceeded } = ReasonCode
-    // Checked before the limit for all networks, so that one network that floods the node does not count as an overload
-    // of the node.
+    // This check comes before the limit for all networks. So a flood from one network does not count as an overload of
+    // the node.
     if (maxHandshakesPerAddress > 0 && network !== "" && this.handshakes.from(network) >= maxHandshakesPerAddress) {
       return this.refuse(now, "overload.max_handshakes_per_address", QuotaExceeded)
     }

@@ -49,7 +49,7 @@ export interface RecordedEvent {
 }
 
 export interface HistoryLimits {
-  /** Client ids, and as many addresses. */
+  /** The limit of client ids. The same limit applies to addresses. */
   readonly clients: number
   /** Events of one client. */
   readonly events: number
@@ -57,7 +57,7 @@ export interface HistoryLimits {
   readonly maxMemoryBytes: number
 }
 
-/** A little more than the memory of an event, and of a client without events. Texts are added. */
+/** These sizes are a little above the memory of an event and of a client without events. Texts count in addition. */
 const eventBytes = 200
 const subjectBytes = 200
 /** The share of the memory that the events of addresses may take. */
@@ -83,8 +83,8 @@ interface Events {
 }
 
 /**
- * The events of clients or of addresses. The order is a linked list: to find the oldest key of a Map takes time for each
- * key that was removed before it.
+ * The events of clients or of addresses. The order is a linked list. In a Map, each removed key would slow down the
+ * search for the oldest key.
  */
 class Subjects {
   private readonly subjects = new Map<string, Events>()

@@ -32,7 +32,9 @@ export class PublishTimes {
   tracer: PublishTracer | null = null
   /** The earliest time for the next sample, by the scheduler's clock. */
   dueAt = 0
-  /** When the first bytes of this round arrived, if a PUBLISH among them is to be measured; 0 = none is. */
+  /**
+   * The arrival time of the first bytes of this round, if one of their PUBLISH packets will be measured. Otherwise 0.
+   */
   arrivedAt = 0
   private turn = -1
   private deliveredSince = 0
@@ -44,7 +46,7 @@ export class PublishTimes {
     this.arrivedAt = performance.now()
   }
 
-  /** A PUBLISH is handled. Returns its arrival if it is to be measured, otherwise 0. */
+  /** A PUBLISH is handled. Returns its arrival time if it is to be measured, otherwise 0. */
   take({ now, turns }: TurnSource): number {
     const { arrivedAt } = this
     this.arrivedAt = 0

@@ -40,8 +40,8 @@ export const Property = {
 } as const
 
 /**
- * The places of properties, as bits: a client's packets, and the will in CONNECT. PublishDecoder checks those of
- * PUBLISH.
+ * Each bit stands for a place that can have properties: a packet of a client, or the will in CONNECT. PublishDecoder
+ * checks the properties of PUBLISH.
  */
 export const PacketKind = {
   Connect: 1,

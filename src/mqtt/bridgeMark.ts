@@ -1,6 +1,7 @@
 // The mark of a message that goes from broker to broker: a user property with the id of the message and the names of
 // the brokers that it has crossed (publish/BridgeMarks.ts). Packets for bridges and for the store have it among their
-// properties. In memory it stands beside the bytes, in `Message.mark`, so other clients neither see it nor pay for it.
+// properties. In memory it is kept apart from the bytes, in `Message.mark`. So other clients neither see it nor pay for
+// it.
 //
 // Its text is the series of a broker process (8 characters), the number of the message in this series (12 hexadecimal
 // digits), and a space and a name for each broker: "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8". The fixed lengths let the
@@ -50,7 +51,7 @@ export interface Mark {
 /** The last ways that were read. Messages of one broker follow each other, so a few are enough. */
 const ways: Array<MarkWay | undefined> = new Array<undefined>(64).fill(undefined)
 
-/** Returns undefined if the property in buffer[at..next) is another one, or if its text is not a mark. */
+/** Returns undefined if the property in buffer[at..next) is not the mark property, or if its text is not a mark. */
 export const readMark = (buffer: Buffer, at: number, next: number): Mark | undefined => {
   const size = next - at
   if (size < pathAt + 2 || size > longest || !isEqual(buffer, at, beginning, 0, beginning.length)) return undefined

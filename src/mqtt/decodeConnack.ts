@@ -11,16 +11,16 @@ export interface ReceivedConnack {
   readonly sessionPresent: boolean
   /** The return codes of MQTT 3.1 and 3.1.1 become the reason codes of MQTT 5. */
   readonly reasonCode: number
-  /** "" if the broker says no more. */
+  /** "" if the broker sends no reason string. */
   readonly reasonString: string
   readonly receiveMaximum: number
   readonly maximumQoS: QoS
   readonly retainAvailable: boolean
   readonly maximumPacketSize: number
   readonly topicAliasMaximum: number
-  /** Undefined: the client id of CONNECT holds. */
+  /** Undefined: the client id from CONNECT applies. */
   readonly assignedClientId: string | undefined
-  /** In seconds. Undefined: the keep alive of CONNECT holds. */
+  /** In seconds. Undefined: the keep alive from CONNECT applies. */
   readonly serverKeepAlive: number | undefined
 }
 

@@ -4,8 +4,8 @@ import { encodePropertyList, lengthPrefixed, type PropertyList } from "./propert
 import { variableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * Encodes the packets that only a client sends. Used where this program is the client of a broker. Older versions than
- * MQTT 5 get the packets without their properties.
+ * Encodes the packets that only a client sends. Used where this program is the client of a broker. Versions before MQTT
+ * 5 get the packets without their properties.
  */
 
 export interface ClientWill {
@@ -26,7 +26,7 @@ export interface ClientConnect {
   readonly password: string | undefined
   readonly will: ClientWill | undefined
   readonly properties: PropertyList
-  /** Sets bit 7 of the protocol level, by which brokers know a bridge. */
+  /** Sets bit 7 of the protocol level. Brokers recognise a bridge by this bit. */
   readonly asBridge?: boolean
 }
 

@@ -129,7 +129,7 @@ export const writePacketIdentifier = (target: Buffer, start: number, size: numbe
 // Positions in the source and lengths in the target. All calls share one object; no call uses values of an earlier one.
 const measured = { topicFrom: 0, topicTo: 0, topicLength: 0, propertiesFrom: 0, propertiesLength: 0, remaining: 0 }
 
-/** True if the topic of the bytes cannot be copied: it is missing, or it is another one. */
+/** True if the topic in the bytes cannot be copied, because it is missing or differs from the topic of the message. */
 const hasOwnTopic = (shape: number, topicFrom: number, topicTo: number): boolean =>
   topicFrom === topicTo || (shape & Shape.OtherTopic) !== 0
 

@@ -4,7 +4,7 @@ import { headerLength } from "./FrameReader.ts"
 import type { Frame } from "./Message.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
-// Copies are made in shared blocks, as received packets do, because a buffer for each would cost more than the copy.
+// Copies share blocks of memory, as received packets do, because a buffer for each would cost more than the copy.
 // `Message.detach` takes a message out of its block if it is kept for long.
 const blockSize = 64 * 1024
 let block = Buffer.allocUnsafeSlow(0)

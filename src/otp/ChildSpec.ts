@@ -1,6 +1,6 @@
 /**
- * The description of a child that a supervisor gets, and the data that a supervisor shows and reports about it. Code
- * that starts children writes `ChildSpec`. `ctl tree` reads `TreeNode`, and the log reads `CrashReport`.
+ * These types describe a child to its supervisor. They also hold what the supervisor shows and reports about the child.
+ * Code that starts children writes `ChildSpec`. `ctl tree` reads `TreeNode`, and the log reads `CrashReport`.
  */
 import type { Effect, Scope } from "effect"
 import type { Actor } from "./Actor.ts"

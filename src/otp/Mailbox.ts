@@ -63,8 +63,8 @@ export class Mailbox<M> {
   }
 
   /**
-   * Call this after each batch. Otherwise an idle mailbox keeps its last messages in memory, and the received chunks
-   * behind them.
+   * Call this after each batch. Otherwise an idle mailbox keeps its last messages in memory, and also the received
+   * chunks that they refer to.
    */
   release(): void {
     const spare = this.spare

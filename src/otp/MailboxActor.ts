@@ -1,7 +1,7 @@
 /**
  * An actor whose only input is a mailbox. `cast` sends a message; `call` also waits for the answer.
- * Invariant: each message is handled once. If handling throws, that message is lost, and the next life handles the ones
- * behind it.
+ * Invariant: each message is handled once. If handling throws, that message is lost, and the next life handles the
+ * messages after it.
  */
 import { Data, Duration, Effect } from "effect"
 import { Actor } from "./Actor.ts"

@@ -175,7 +175,7 @@ export class Scheduler {
     this.turns++
     const deadline = this.refresh() + this.turnMillis
     let generations = this.turnGenerations
-    // After a defect the cursors point behind the task that threw, so the loops continue with the next task.
+    // After a defect the cursors point past the task that threw, so the loops continue with the next task.
     for (;;) {
       try {
         while (this.runGeneration(deadline) && --generations > 0);

@@ -19,7 +19,7 @@ export class Timer<T> {
   readonly item: T
   /** The deadline, in ticks since the epoch. */
   tick: number
-  /** The slot that holds the timer. After the deadline moved later, this can be an earlier slot than its own. */
+  /** The slot that holds the timer. If the deadline was postponed, the timer may still be in its earlier slot. */
   slot: number = nowhere
   previous: Timer<T> | undefined = undefined
   next: Timer<T> | undefined = undefined

@@ -12,7 +12,7 @@ export class GrowingBytes {
     return this.used
   }
 
-  /** All bytes so far. The caller may keep them, because later chunks are written behind them. */
+  /** All bytes so far. The caller may keep them, because later chunks are written after them. */
   get bytes(): Buffer {
     return this.store.subarray(0, this.used)
   }

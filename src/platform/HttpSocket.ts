@@ -38,7 +38,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
 const maximumBodyBytes = 1024 * 1024
 const maximumConnections = 64
 const requestMillis = 10_000
-/** The length limit of `sun_path` without its final zero byte: 108 bytes on Linux, 104 elsewhere. */
+/** The length limit of a path. `sun_path` has 108 bytes on Linux and 104 elsewhere, including its final zero byte. */
 const maximumPathBytes = process.platform === "linux" ? 107 : 103
 
 const codeOf = (error: unknown): string =>
@@ -180,8 +180,8 @@ const headersOf = (incoming: IncomingMessage): Headers => {
 }
 
 /**
- * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body, except
- * an event stream, whose parts can be read as they come.
+ * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. An
+ * event stream is the exception: its parts can be read as they come.
  */
 export const requestHttpSocket = (
   path: string,

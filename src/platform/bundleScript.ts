@@ -1,5 +1,6 @@
-// Makes one script for browsers from a TypeScript module and all that it imports. Bun has a bundler. That of Deno has
-// to be downloaded and to run as a program, so there Sucrase translates the modules, and a few lines link them.
+// Makes one script for browsers from a TypeScript module and all that it imports. Bun has a bundler. Deno's bundler
+// must be downloaded and run as a separate program. So on Deno, Sucrase translates the modules, and a few lines link
+// them.
 import { readFile } from "node:fs/promises"
 import { createRequire } from "node:module"
 
@@ -17,7 +18,7 @@ const withBun = async (entry: string): Promise<string> => {
   return script.text()
 }
 
-/** Translates the three statements by which the minified files of Preact are linked. Sucrase confuses their variables. */
+/** Translates the three statements that link the minified files of Preact. Sucrase confuses their variables. */
 const withRequire = (source: string): string =>
   source
     .replace(/\bexport\{(\w+)\}from("[^"]+")/g, "exports.$1 = require($2).$1")

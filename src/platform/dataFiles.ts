@@ -30,8 +30,8 @@ const ownUser = (): number | undefined => {
 }
 
 /**
- * Fails if the path exists and is not a regular file. A link is accepted if root, this process's user or the user who
- * called sudo made it, because an operator may move a large file to another disk.
+ * Fails if the path exists and is not a regular file. A link is accepted if it was made by root, by this process's user
+ * or by the user who called sudo. An operator may move a large file to another disk.
  */
 export const checkDataFile = (file: string, here = processFacts): void => {
   const found = fs.lstatSync(file, { throwIfNoEntry: false })

@@ -37,7 +37,7 @@ const systemAuthorities = (): Array<string> => {
   return system.length > 0 ? system : tls.getCACertificates("bundled")
 }
 
-/** To read some hundred authorities takes several milliseconds, so each set of settings has one context. */
+/** Reading a few hundred authorities takes several milliseconds, so each set of settings has one context. */
 const contexts = new WeakMap<DialTls, tls.SecureContext>()
 
 /** Returns a text instead if the certificates of the settings have a fault. */
@@ -148,7 +148,7 @@ const certificateReason = (
   }
 }
 
-/** Deno gives the code of an unknown authority for an expired certificate too. So its dates count first. */
+/** Deno reports an expired certificate with the same code as an unknown authority. So the dates are checked first. */
 const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): string => {
   const now = Date.now()
   if (validTo.getTime() < now) return "CERT_HAS_EXPIRED"

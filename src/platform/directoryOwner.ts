@@ -12,7 +12,10 @@ export interface DirectoryFacts {
   readonly mode: number
   /** The user id that owns new files of this process. */
   readonly self: number
-  /** Symbolic links with their owners: the directory itself, if it is one, and those in it. */
+  /**
+   * Symbolic links with their owners. The list has the links in the directory, and the directory itself if it is a
+   * link.
+   */
   readonly links: ReadonlyArray<{ readonly path: string; readonly owner: number }>
 }
 

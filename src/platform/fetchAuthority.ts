@@ -1,7 +1,7 @@
 // Options for `fetch` to trust an authority of the operator, to show a certificate of this broker, and to ignore the
 // proxy of the environment (HTTP_PROXY).
-// Bun accepts both with each request. Deno needs a client object that is created once. On Bun the authority replaces
-// those of the system; on Deno it is added to them.
+// Bun accepts these options with each request. Deno needs a client object that is created once. On Bun the authority
+// replaces those of the system; on Deno it is added to them.
 
 interface DenoClient {
   readonly close: () => void

@@ -1,8 +1,8 @@
-// Gives messages that go to other brokers a mark (mqtt/bridgeMark.ts), and uses incoming marks to recognise messages
-// that were here before. So messages neither circle nor arrive twice, whatever brokers are connected. Plain code that
+// Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers. It uses incoming marks to recognise messages
+// that were here before. So messages never loop or arrive twice, however the brokers are connected. Plain code that
 // runs only for messages of bridges.
-// Invariants: a message gets its number once, so all its copies have the same. A message that was refused, or that the
-// store has lost, is not remembered.
+// Invariants: a message gets its number once, so all its copies have the same number. A message that was refused, or
+// that the store has lost, is not remembered.
 import { randomBytes, randomInt } from "node:crypto"
 import type { Counters } from "../metrics/Counters.ts"
 import { type Mark, MarkWay, seriesLength } from "../mqtt/bridgeMark.ts"
@@ -32,7 +32,7 @@ interface Uncommitted {
 }
 
 export class BridgeMarks implements Marks {
-  /** The bridges of the settings set this. */
+  /** The configured bridges set this function. */
   concernsOthers: ((topic: string) => boolean) | null = null
   private readonly parts: BridgeMarksParts
   private readonly series = randomBytes(seriesLength).toString("base64url").slice(0, seriesLength)

@@ -210,7 +210,10 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
   journal.failing !== null || (journal.isOverQuota && !(retain && payloadLength === 0))
 
-/** Whether the message has to be stored, here or for another node, before it can be acknowledged. QoS 0 never is. */
+/**
+ * Whether the message has to be stored, here or for another node, before it can be acknowledged. This is never true for
+ * QoS 0.
+ */
 const needsStore = (router: PublishParts["router"], message: Message): boolean => {
   if (message.qos === 0) return false
   if (message.retain) return true

@@ -1,7 +1,7 @@
 // Publishes a message and says when it is safe: when the PUBACK or PUBREC of a client would have left. For publishers
 // without a socket, such as the HTTP API.
 // Invariant: a message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
-// the store fails before, the message is withdrawn and refused.
+// the store fails first, the message is withdrawn and refused.
 import type { Decision } from "../access/rules/Rule.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -24,7 +24,7 @@ export interface AcknowledgedParts {
   readonly scheduler: Pick<Scheduler, "enqueue">
 }
 
-/** Call this in a turn of the scheduler. `acknowledged` is called once: at once, or in a later turn. */
+/** Call this in a turn of the scheduler. `acknowledged` is called exactly once, now or in a later turn. */
 export const publishAcknowledged = (
   parts: AcknowledgedParts,
   queue: PublishQueue,

@@ -5,8 +5,8 @@ import type { Message } from "../mqtt/Message.ts"
 
 export interface RetainedReplicas {
   /**
-   * A message was accepted to be retained, or to delete the retained one if its payload is empty. This includes
-   * messages from other nodes; the cluster recognises those by their object.
+   * The retainer has accepted a message. An empty payload deletes the retained message. Messages from other nodes are
+   * reported too. The cluster recognises those by object identity.
    */
   taken(message: Message): void
   /** The message expired on this node. It expires on the other nodes as well. */

@@ -1,7 +1,7 @@
 // Visits the nodes of a RetainedTree that match a filter, one node a step, depth first. It never enters branches that
 // cannot match, and needs memory for one iterator per level.
 // Invariant: the tree may change between two steps. Nodes that exist the whole time are visited once, removed nodes are
-// not visited, and new nodes may be.
+// not visited, and new nodes may or may not be visited.
 import { RetainedNode } from "./RetainedNode.ts"
 
 /** Used instead of a position in the filter: all nodes below match. */

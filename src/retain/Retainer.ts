@@ -219,7 +219,7 @@ export class Retainer extends MailboxActor<Message> {
     }
     // The message is kept, so it must not keep the received chunk in memory.
     message.detach()
-    // [MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.1.2-7] A message is retained for any QoS, and longer than its publisher's
+    // [MQTT-3.3.1-5] [MQTT-3.3.1-7] [MQTT-3.1.2-7] A message is retained with any QoS, and it outlives its publisher's
     // session.
     this.changing = true
     const replaced = tree.set(message, this.expiryOf(message))

@@ -30,7 +30,7 @@ export class FilterSubscribers {
     return this.list
   }
 
-  /** The caller must read the array at once, because the next change is made in it. */
+  /** The caller must read the array at once, because the next change modifies this array. */
   get routes(): ReadonlyArray<Route> {
     return this.list
   }

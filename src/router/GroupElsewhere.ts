@@ -2,7 +2,7 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "./Route.ts"
 
-/** A group with members on other nodes asks it for every message. */
+/** A group with members on other nodes calls this interface for every message. */
 export interface GroupElsewhere {
   /**
    * Returns the member of this node that gets the message. Undefined: no member gets it, or a member on another node

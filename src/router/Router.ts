@@ -53,13 +53,13 @@ export interface Marks {
    */
   enter(message: Message, batch: number): boolean
   /**
-   * Another node of the cluster has sent the message on. Returns false if this node has had it before: two nodes may get
-   * the same message over two bridges.
+   * Another node of the cluster has forwarded the message. Returns false if this node has had it before: two nodes may
+   * get the same message over two bridges.
    */
   enterFromNode(message: Message): boolean
   /**
-   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that copies over two of
-   * them have the same mark. Null: there are fewer than two bridges.
+   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that the copies sent over
+   * two bridges have the same mark. Null: there are fewer than two bridges.
    */
   concernsOthers: ((topic: string) => boolean) | null
   /** The acknowledgement of a copy waits for this batch, because the first instance may not be stored yet. */
@@ -88,7 +88,7 @@ export interface RouterOptions {
   readonly marks?: Marks
   /**
    * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the reason for the new
-   * table if no supervisor has reported it, or else the first error of a failed subscription.
+   * table, unless a supervisor has reported that reason. In that case it is the first error of a failed subscription.
    */
   readonly onRebuild?: (
     report: { readonly subscriptions: number; readonly failed: number; readonly defect: unknown }
@@ -116,8 +116,8 @@ export class Router extends MailboxActor<Request> {
   /** The subscribers on other nodes. */
   readonly remote: RemoteRoutes
   /**
-   * Requests to unsubscribe that met a full mailbox, oldest first. The router never refuses them, because their routes
-   * would stay for ever. Their number never exceeds the number of subscriptions.
+   * Requests to unsubscribe that arrived while the mailbox was full, oldest first. The router never refuses them,
+   * because their routes would stay for ever. Their number never exceeds the number of subscriptions.
    */
   private readonly overflow: Array<Unsubscribe> = []
   /**

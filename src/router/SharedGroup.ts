@@ -120,7 +120,7 @@ export class SharedGroup implements Share {
   passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean {
     const { members } = this
     const count = members.length
-    // The search starts behind `from`, because the members before it may have refused the message already.
+    // The search starts after `from`, because the members before it may have refused the message already.
     const start = (this.positions.get(from) ?? -1) + 1
     let away: Route | undefined
     for (let step = 0; step < count; step++) {

@@ -59,7 +59,7 @@ export class TopicLevels {
     return ((this.prefixes[end] ?? 0) - before) | 0
   }
 
-  /** Returns the part that one level has in the hash of a range with this end. */
+  /** Returns how much one level adds to the hash of a range that ends at `end`. */
   hashAt(level: number, end: number): number {
     return Math.imul(this.hashes[level] ?? 0, this.powers[end - 1 - level] ?? 0)
   }

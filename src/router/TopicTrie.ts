@@ -177,7 +177,7 @@ export class TopicTrie<V extends object> {
     if (higher !== undefined) this.join(higher, above)
   }
 
-  /** Joins a node that has no value and only one child with this child. */
+  /** Merges a node with its only child, if the node has no value. */
   private join(above: TrieNode<V>, node: TrieNode<V>): void {
     if (node.hasValue || node.childCount !== 1) return
     const child = node.anyChild

@@ -1,7 +1,7 @@
 // One node of the TopicTrie. Its label has all levels down to the next place where filters differ or one ends. So a
-// filter of a hundred levels that shares none with others is one node. One child is kept in a field, several are in a
-// hash table with linear probing that is at most three quarters full. Invariant: the children of a node differ in their
-// first level.
+// filter with a hundred levels is one node, if it shares no level with other filters. One child is kept in a field,
+// several are in a hash table with linear probing that is at most three quarters full. Invariant: the children of a
+// node differ in their first level.
 import { hashOf, slash, type TopicLevels, withLevel } from "./TopicLevels.ts"
 
 const plusSign = 43
@@ -166,7 +166,7 @@ export class TrieNode<V> {
     }
     const mask = slots.length - 1
     let hole = slotOf(slots, node)
-    // A search stops at an empty slot. So later nodes that may move forward fill the hole.
+    // A search stops at an empty slot. So later nodes move forward into the hole where they can.
     for (let slot = (hole + 1) & mask;; slot = (slot + 1) & mask) {
       const next = slots[slot]
       if (next === undefined) break

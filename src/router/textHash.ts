@@ -1,4 +1,4 @@
-// Hashes of texts that are the same on every node and in every version. They are used to choose a group member, a
+// These hashes of texts are the same on every node and in every version. They are used to choose a group member, a
 // bucket or a node, and for digests. Plain functions.
 
 export const fnvBasis = 0x811c9dc5

@@ -12,8 +12,8 @@ const timedAtMost = 256
 export class AwaitingPubrel {
   readonly capacity: number
   private readonly durable: DurableState | null
-  // A packet identifier and the time when it came, in ms, have the same position. There is no order. For a few entries
-  // that change all the time, a search is faster than a Map.
+  // A packet identifier and its arrival time in ms have the same index in the two arrays. There is no order. For a few
+  // entries that change all the time, a search is faster than a Map.
   private readonly identifiers: Array<number> = []
   private readonly times: Array<number> = []
   private bits: Uint32Array | undefined

@@ -42,7 +42,7 @@ export interface ClientConnection {
   readonly peer: string
   /** The start of every topic of this client within the broker. The client does not see it. "" is none. */
   readonly mountpoint: string
-  /** Undefined: messages go to the client as they are, and come from it as they are. */
+  /** Undefined: messages to and from the client are not changed. */
   readonly translation: Translation | undefined
   readonly outlet: Outlet
   /** False until CONNACK has been written. */
@@ -57,15 +57,15 @@ export interface ClientConnection {
   readonly maximumPacketSize: number
   /** Undefined: the client takes no aliases. */
   readonly aliases: OutgoingAliases | undefined
-  /** The session is no longer behind, so the connection may read on. */
+  /** The session is no longer behind, so the connection may continue reading. */
   wake(): void
   /** Adds an event to the connection's mailbox. */
   post(event: ConnectionEvent): void
 }
 
 /**
- * A SUBSCRIBE or UNSUBSCRIBE that an administrator sends for a client. The session treats it like one of the client's own
- * connection, except that the client's access rules do not apply.
+ * A SUBSCRIBE or UNSUBSCRIBE that an administrator sends for a client. The session treats it like a request from the
+ * client's own connection, except that the client's access rules do not apply.
  */
 export class AdministratorRequest {
   readonly asksMore = false

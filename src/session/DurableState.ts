@@ -9,8 +9,8 @@ import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
 /**
- * The user name in a session's row. A row from an earlier version has none, which is not the same as a client without
- * one.
+ * The user name in a session's row. A row from an earlier version does not record the name. That differs from a client
+ * without a user name.
  */
 export const userNameColumn = (userName: string | null | undefined): { readonly userName?: string | null } =>
   userName === undefined ? {} : { userName }

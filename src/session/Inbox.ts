@@ -121,8 +121,8 @@ export class Inbox {
   }
 
   /**
-   * Removes the messages that have also come from another node. The others are recorded again, so that in the store,
-   * too, they come after the messages from that node.
+   * Removes the messages that have also come from another node. The others are recorded again. So they follow the
+   * messages from that node in the store too.
    */
   placeBehind(durable: DurableState | null, hasCome: (message: Message) => boolean): void {
     const { messages, records, routes } = this

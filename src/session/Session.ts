@@ -49,7 +49,7 @@ export interface SessionOwner {
    * The other node has not taken the session. `done` is called in a turn of the registry, which has the session again.
    */
   stays(session: Session, done: () => void): void
-  /** An Attach met a session that had ended: the registry opens another one. */
+  /** An Attach arrived after the session had ended. The registry opens another one. */
   reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void
 }
 
@@ -120,8 +120,8 @@ export class Session extends Actor
   /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
   token = 0
   /**
-   * The message positions of all nodes at the client's last SUBSCRIBE during the absence of a node. Null: no node was
-   * away.
+   * The message positions of all nodes, taken at the last SUBSCRIBE that the client sent while a node was away. Null:
+   * no node was away.
    */
   subscribedAt: ReadonlyArray<Place> | null = null
   private crashes = 0
@@ -146,8 +146,8 @@ export class Session extends Actor
   protected prepare(_outgoing: Outgoing): void {}
 
   /**
-   * True if the client keeps its exchanges although this node has begun a new session for it. Those of another node then
-   * go on with their packet identifiers.
+   * True if the client keeps its exchanges although this node has begun a new session for it. Exchanges from another
+   * node then continue with their packet identifiers.
    */
   get keepsExchanges(): boolean {
     return false
@@ -175,7 +175,7 @@ export class Session extends Actor
     return this.connection
   }
 
-  /** The QoS 2 messages of the client whose PUBREL has not come, for another node. */
+  /** Lists the client's QoS 2 messages that still wait for PUBREL. The list is for another node. */
   get openReceipts(): SessionHead["awaitingPubrel"] {
     return this.lazyAwaitingPubrel?.toArray() ?? []
   }
@@ -258,7 +258,7 @@ export class Session extends Actor
   }
 
   get isForBridge(): boolean {
-    // A bridge subscribes to all its topics in this way, so the first one is enough.
+    // A bridge subscribes to all its topics with the same options, so checking the first subscription is enough.
     for (const subscription of this.subscriptions?.values() ?? []) return isForBridge(subscription)
     return false
   }
@@ -412,8 +412,8 @@ export class Session extends Actor
     if (this.stored > 0) this.outgoing.attach(connection)
     else this.lazyOutgoing?.attach(connection)
     this.setTimer()
-    // [MQTT5-3.1.3-9] Within its delay the new connection cancels the will of the old one. A will without a delay is
-    // published.
+    // [MQTT5-3.1.3-9] The new connection cancels the will of the old one if the will delay has not ended. A will
+    // without a delay is published.
     formerWill?.arm(this.services, this.clientId, this.scheduler.now, Infinity)
   }
 
@@ -700,7 +700,7 @@ export class Session extends Actor
   }
 
   /**
-   * Makes the session as it was on another node, before its client attaches. When the router has its subscriptions,
+   * Recreates the session as it was on another node, before its client attaches. When the router has its subscriptions,
    * `done` gets the batch that stores it.
    */
   install(state: SessionState, done: (batch: number) => void): void {
@@ -727,7 +727,7 @@ export class Session extends Actor
     this.takeSubscriptions(subscriptions, () => done(batch))
   }
 
-  /** Calls `done` when the router has them. */
+  /** Calls `done` when the router has the subscriptions. */
   takeSubscriptions(rows: SessionHead["subscriptions"], done: () => void): void {
     const all = rows.flatMap(storedSubscription)
     for (const subscription of all) {
@@ -747,8 +747,8 @@ export class Session extends Actor
   // --- the end -----------------------------------------------------------------------------------------------------
 
   /**
-   * Ends the session: its subscriptions go, a will that waits is published [MQTT5-3.1.2-8], shared messages find
-   * another member.
+   * Ends the session and removes its subscriptions. A waiting will is published [MQTT5-3.1.2-8]. Messages of shared
+   * subscriptions go to another member.
    */
   private terminate(reasonCode: number, reason: string, detail = reason): void {
     recordEnd(this, reasonCode, detail)

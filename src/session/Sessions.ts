@@ -56,8 +56,8 @@ export type SessionsMessage =
   | { readonly _tag: "With"; readonly clientId: string; readonly run: (move: SessionMove | undefined) => void }
   /** A session comes from another node, although no client waits for it here. */
   | { readonly _tag: "Adopt"; readonly state: SessionState; readonly done: (batch: number) => void }
-  /** The cluster has a new fact about this client id. */
   | { readonly _tag: "Early"; readonly state: SessionState }
+  /** The cluster has a new fact about this client id. */
   | { readonly _tag: "Reconcile"; readonly clientId: string }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
@@ -314,8 +314,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const outdated = reconciler === null ? undefined : this.takeOutdated(clientId)
     const present = this.byClientId.get(clientId)
     let session = present?.isFinished === true ? undefined : present
-    // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. So does a
-    // CONNECT if the present session was to end with its connection.
+    // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT
+    // ends a session that was meant to end with its connection.
     let batch = 0
     const resume = session !== undefined && !connect.cleanStart && session.expiryMillis > 0
     if (session !== undefined && !resume) {
@@ -353,7 +353,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   // --- other nodes -------------------------------------------------------------------------------------------------
 
-  /** A claim may have waited so long that its token is older than another connection of the client. */
+  /** A claim may have waited so long that its token is older than the token of another connection of the client. */
   private tokenFor(remote: RemoteSessions, { clientId, token }: Session, claimed: number): number {
     const fact = this.services.cluster.reconciler?.factOf(clientId)
     const latest = Math.max(token, fact?.token ?? 0, fact?.endedBefore ?? 0)
@@ -441,7 +441,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token
-    // If this very claim has ended the other session, one of the two connections has to stay.
+    // If this claim itself has ended the other session, one of the two connections has to stay.
     const fact = reconciler?.factOf(clientId)
     const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
     if (isAlive && reconciler?.isSuperseded(clientId, token) === true) message.connection.post(superseded)

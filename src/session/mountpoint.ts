@@ -1,5 +1,5 @@
 // A mount point is a prefix that the broker puts before every topic that a client names, and removes from the topics
-// that the client gets. So clients of different mount points never get messages of each other. "" means none and costs
+// that the client gets. So clients of different mount points never get each other's messages. "" means none and costs
 // one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed only on
 // the way to the client.
 import type { Settings } from "../config/Settings.ts"
@@ -88,7 +88,9 @@ export class MountTranslation implements Translation {
   }
 }
 
-/** Returns a message of its own, which may be published. Throws ProtocolError if the topic is too long or not valid. */
+/**
+ * Returns an independent message, which may be published. Throws ProtocolError if the topic is too long or not valid.
+ */
 export const renamedMessage = (message: Message, topic: string, topics: TopicTable): Message => {
   const { mark, payload, properties, publisher, qos, receivedAt: now, retain } = message
   const renamed = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })

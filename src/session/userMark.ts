@@ -1,5 +1,5 @@
-// Marks the user of a session in a form of bounded length that travels between nodes. Plain. Invariant: two marks are
-// equal if and only if the user names are equal, or neither client gave one.
+// Makes a mark that identifies the user of a session. The mark has a bounded length, and nodes send it to each other.
+// Plain. Invariant: two marks are equal if and only if the user names are equal, or neither client gave one.
 import { createHash } from "node:crypto"
 
 /** At most 45 characters. `userName` is null if the client gave none. */

@@ -49,7 +49,7 @@ const lazyAtMost = 4_096
 const endingsAtOnce = 256
 
 /**
- * After this time without a batch the journal commits an empty one. So the next start knows until when the broker was
+ * After this time without a batch the journal commits an empty one. So the next start knows when the broker was last
  * running.
  */
 export const beatMillis = 10_000
@@ -69,7 +69,7 @@ export class Journal implements Task {
   failing: StoreFailure | null = null
   /** True while the store exceeds store.max_size (Quota.ts). New messages must not be stored then. */
   isOverQuota = false
-  /** Called for every changed record, also if nothing is stored. The value is null if the record was deleted. */
+  /** Called for every changed record, even if nothing is stored. The value is null if the record was deleted. */
   onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
   private readonly counters: Counters
   private readonly scheduler: Scheduler
@@ -91,7 +91,7 @@ export class Journal implements Task {
   /** Messages of that batch whose publisher has got an error in the meantime. */
   private withdrawn = new Set<number>()
   /**
-   * Expired sessions that are in no batch yet, oldest first. If the broker stops before, the next start finds them
+   * Expired sessions that are in no batch yet, oldest first. If the broker stops first, the next start finds them
    * expired.
    */
   private readonly ending: Array<number> = []

@@ -1,6 +1,7 @@
 // Splits a batch of changes into the smallest parts that can be committed one by one, and merges them again. Used if an
 // engine fails on a batch.
-// Invariant: committed in the order of `partsOf`, in any division, the parts have the same effect as the batch.
+// Invariant: the parts have the same effect as the batch if they are committed in the order of `partsOf`. They may be
+// grouped in any way.
 import { type Changes, type DeliveryRow, growingChanges } from "./Engine.ts"
 
 /** One row, or a message with all its deliveries, because the engine deletes a message without deliveries. */

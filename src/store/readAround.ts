@@ -40,7 +40,7 @@ const inHalves = (
   const half = limit >> 1
   return Effect.flatMap(readAround(from, after, half, setAside), (first) => {
     const last = first[first.length - 1]
-    // The first half is the end, or has reached the size limit of a page.
+    // The first half has the last delivery, or has reached the size limit of a page.
     if (last === undefined || !hasMore(first, half) || first.length < half) return Effect.succeed(first)
     return Effect.map(
       readAround(from, last.sequence, limit - half, setAside),

@@ -1,4 +1,4 @@
-// The report of a node about itself, with the topics and payloads of the original: statistics with their highest
+// The report of a node about itself, with the topics and payloads of the original emqttd: statistics with their highest
 // values, and the totals since the start. Pure. Invariant: every name under `stats/` and `metrics/` is here once, with
 // the source of its figure (docs/sys.md lists them).
 import type { Counters } from "../metrics/Counters.ts"

@@ -28,7 +28,8 @@ interface Offer {
   readonly epoch: number
   readonly version: number
   /**
-   * The bridges in the settings of the node, each with the time since when the node runs it. 0 means that it does not.
+   * The bridges in the settings of the node. Each has the time at which the node began to run it, or 0 if the node does
+   * not run it.
    */
   readonly bridges: ReadonlyMap<string, number>
 }
@@ -83,7 +84,7 @@ export class BridgePlaces implements BusPart, MembersListener {
     this.decide()
   }
 
-  /** This node stops or leaves. Returns its bridges that another node takes. */
+  /** This node stops or leaves. Returns the bridges that another node takes over from it. */
   withdraw(): ReadonlyArray<string> {
     this.isWithdrawn = true
     this.change(new Map())

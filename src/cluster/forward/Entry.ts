@@ -22,10 +22,12 @@ export interface Target {
 export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 export const mostHops = 3
-/** A node without any member passes a message on beyond `mostHops`, as far as a frame can count. */
+/**
+ * A node without a group member may pass a message on after `mostHops`. This is the most hops that a frame can count.
+ */
 export const mostHopsInFrame = 7
 
-/** Stands in place of a group's key, and means the sessions that have this gap (gapFrames.ts). */
+/** A gap key replaces the key of a group. It selects the sessions that have this gap (gapFrames.ts). */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 
 /**
@@ -60,8 +62,8 @@ export const originalPosition = (keys: ReadonlyArray<string>, position: Position
 /** The largest size of a run. */
 const mostRunBytes = 32 * 1024
 /**
- * Packets with a topic alias or an expiry are runs of their own, as are those with a mark of bridges. An alias ends with
- * its connection, each node writes a new expiry, and a mark is written among the properties.
+ * A packet has a run of its own if it has a topic alias, an expiry or a bridge mark. An alias ends with its connection,
+ * each node writes a new expiry, and a mark is written among the properties.
  */
 const alone = Shape.TopicAlias | Shape.Expiry
 
@@ -137,7 +139,7 @@ export interface PeerMessage {
   readonly given: ReadonlyArray<number> | undefined
   /** Set if the publisher already waits for another peer. Null: it waits for none. */
   readonly forward: Forward | null
-  /** The message is stored with what its publisher's turn records, and is sent to the peer afterwards. */
+  /** The message is first stored with the other changes of its publisher's turn. Then it is sent to the peer. */
   readonly storeFirst: boolean
 }
 

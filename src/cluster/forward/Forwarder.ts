@@ -1,8 +1,8 @@
 // Sends messages to other nodes and receives theirs: a PeerStream for each node that gets messages, a Reception for
 // each that sends them. Plain code that runs in turns of the cluster's actor; only `keep` and `loose` run in the
 // publisher's turn, and they only queue. Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have
-// it, and on disk if a session is durable. The peer takes each message once. The messages of one publisher stay in
-// order.
+// it. It is kept on disk if a session is durable. The peer takes each message once. The messages of one publisher stay
+// in order.
 import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -50,8 +50,8 @@ export interface ForwarderOptions {
   /** The numbers of the nodes, which `keep` uses. */
   readonly names?: NodeNames
   /**
-   * Whether messages with a position may go to a peer whose link is `upMillis` old. Asked until it returns true. If it
-   * is not given, they may go at once.
+   * Whether messages with a position may go to a peer whose link is `upMillis` old. It is called until it returns true.
+   * Without this function, messages may go at once.
    */
   readonly mayOpen?: (peer: string, upMillis: number) => boolean
   /** This node is still working out what it has to send. */
@@ -78,7 +78,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private readonly acksDue = new Set<string>()
   /** The nodes that count as dead. */
   private readonly dead = new Set<string>()
-  /** Peers that get no messages with a position yet, and since when they have a link. */
+  /** These peers do not get messages with a position yet. The value is the time at which the link came up. */
   private readonly closed = new Map<string, number>()
   /** Calls that wait until all peers are open. */
   private held: Array<{ readonly peer: string; readonly run: () => void }> = []
@@ -102,8 +102,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   // --- messages out ------------------------------------------------------------------------------------------------
 
   /**
-   * Returns the position of the next message that is kept. It is the same for all peers. A peer that gets the message a
-   * second time, for a shared group, has another position for that.
+   * Returns the position of the next message that is kept. It is the same for all peers. If a peer gets the message
+   * again for a shared group, that copy has another position.
    */
   nextSequence(): number {
     return ++this.sequence

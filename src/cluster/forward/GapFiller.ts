@@ -277,7 +277,7 @@ export class GapFiller implements BusPart, MembersListener {
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
     if (kind === FrameKind.Gaps) return this.fill(name, readGaps(bytes, this.options.bus.self.name))
     this.told.add(name)
-    // The peer knows that the other gaps are filled, because it has not reported them again.
+    // The peer has not reported the other gaps again, so it knows that they are filled.
     for (const [id, again] of this.filledBy(name)) if (!again) this.forget(name, id)
     this.options.forwarder.wake()
   }

@@ -77,7 +77,7 @@ export class PeerStream {
   private secured = 0
   /** The highest position that was ever sent. Entries up to it are repetitions. */
   private sentTo: Position = nowhere
-  /** The peer has everything up to here, or it was sent on this link. */
+  /** Each entry up to this position has reached the peer or was sent on this link. */
   private reached: Position = nowhere
   /** The bytes of entries[first..kept) are no longer parts of larger chunks. */
   private kept = 0
@@ -86,9 +86,12 @@ export class PeerStream {
   private readonly loose: LooseRuns
   /** The peer has told its position on this link. Nothing is sent before that. */
   private ready = false
-  /** Since when the peer has no link. Infinity: it has one, or has never had one. */
+  /** The time at which the peer lost its link. Infinity: it has a link, or has never had one. */
   private brokenSince = Infinity
-  /** Since when messages wait without any acknowledgement. Infinity: none waits, or one has come since the last tick. */
+  /**
+   * The time at which the wait for an acknowledgement began. Infinity: no message waits, or an acknowledgement has
+   * arrived since the last tick.
+   */
   private silentSince = Infinity
   private full = false
   /** Calls that wait until everything up to a position has been sent on this link. */
@@ -165,7 +168,8 @@ export class PeerStream {
     const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, given)
     if (this.messages === 0) this.silentSince = now
     this.add(entry)
-    // A crash of this node must neither lose a QoS 2 message nor repeat it, once the publisher's identifier is on disk.
+    // Once the publisher's packet identifier is on disk, a crash of this node must not lose or repeat the QoS 2
+    // message.
     if (isStored) this.store(entry)
     if (this.isAway(now)) this.tick(now)
     return waited
@@ -267,7 +271,7 @@ export class PeerStream {
     this.owner.onFull(this.peer, full)
   }
 
-  /** Calls `run` when all current entries have been sent, but not if the link breaks before. */
+  /** Calls `run` when all current entries have been sent. If the link breaks first, `run` is not called. */
   whenSent(run: () => void): void {
     const last = this.entries[this.entries.length - 1]
     if (last === undefined || (this.ready && this.next >= this.entries.length)) return run()
@@ -405,7 +409,7 @@ export class PeerStream {
   /** The peer cannot answer, so its messages go to disk without a wait. */
   private isAway(now: number): boolean {
     if (this.isDown || now - this.brokenSince >= brokenLinkMillis) return true
-    // Above half of the outbox, publishers have to slow down for a peer that still has a link.
+    // Publishers have to slow down if the outbox is more than half full and the peer still has a link.
     const { outboxBytes, outboxMessages } = this.limits
     return now - this.silentSince >= silentMillis && this.messages * 2 < outboxMessages && this.bytes * 2 < outboxBytes
   }

@@ -72,7 +72,7 @@ export class Reception {
     const { journal } = this
     const position = this.position
     let batch = 0
-    // If nothing was recorded, no durable session got a message, and a crash ends the others anyway.
+    // If nothing was recorded, no durable session got a message. A crash ends all other sessions anyway.
     if (journal.changes !== changes) batch = journal.putRecord(positionKind, this.peer, positionValue(position))
     const forwards = this.forwards ?? noForwards
     this.forwards = undefined

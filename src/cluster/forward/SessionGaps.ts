@@ -1,8 +1,8 @@
 // The gaps of the sessions on this node. When a session moved, some member may have been out of reach and may still
-// keep messages for the session's former node. This node reports the gap when it reaches that member, the origin, which
-// then sends the missing messages (GapFiller.ts). A part of the cluster that runs in its turns. Takeover.ts reports
-// sessions that arrive and leave. Invariants: a gap is kept, also on disk, until its origin has filled it or has left
-// for ever. It moves with its session.
+// keep messages for the session's former node. This node reports the gap when it reaches that member, which is called
+// the origin. The origin then sends the missing messages (GapFiller.ts). A part of the cluster that runs in its turns.
+// Takeover.ts reports sessions that arrive and leave. Invariants: a gap is kept, also on disk, until its origin has
+// filled it or has left for ever. It moves with its session.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -38,7 +38,7 @@ export interface SessionGapsOptions {
 
 /** The largest number of gaps for one origin. Above it, the oldest gap is dropped. */
 const mostGaps = 100_000
-/** For this time after the arrival of a session, its former node may still report gaps, in ms. */
+/** A session's former node may still report gaps for this long after the session has arrived, in ms. */
 const enteredMillis = 60_000
 const mostEntered = 10_000
 
@@ -54,8 +54,8 @@ export class SessionGaps implements BusPart, MembersListener {
   /** The gaps, by origin and client id. */
   private readonly gaps = new Map<string, Map<string, Gap>>()
   /**
-   * The client ids by the key of their gap (`gapKey`), which messages for them carry. Gaps of different origins may
-   * have the same key, but each message comes from one origin.
+   * Maps the key of a gap (`gapKey`) to its client ids. Messages for these clients carry the key. Gaps of different
+   * origins may have the same key, but each message comes from one origin.
    */
   private readonly clients = new Map<string, Set<string>>()
   private readonly entered = new Map<string, Entered>()
@@ -69,7 +69,8 @@ export class SessionGaps implements BusPart, MembersListener {
   /** Frames for nodes that sessions have gone to. */
   private seen: Array<{ readonly to: string; readonly bytes: Uint8Array }> = []
   /**
-   * The gaps that still have to be reported to each origin with a link. `ends`: a frame then says that these were all.
+   * The gaps that still have to be reported to each origin with a link. If `ends` is true, a frame then says that the
+   * list is complete.
    */
   private readonly telling = new Map<string, { list: Array<Gap>; at: number; ends: boolean }>()
   private serial = 0
@@ -102,7 +103,7 @@ export class SessionGaps implements BusPart, MembersListener {
 
   /**
    * The session has arrived, and gets the messages that arrive from now on. `merges`: it is merged into a session that
-   * was here before. `subscribedAt` says from which positions on that session got messages, if this is known.
+   * was here before. `subscribedAt` has the positions at which that session began to get messages, if they are known.
    */
   cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<Place> | null): void {
     const { now, others, reached } = this.options
@@ -123,8 +124,8 @@ export class SessionGaps implements BusPart, MembersListener {
   }
 
   /**
-   * The session is leaving. Messages that arrive from now on do not move with it. `fenced` has the nodes whose messages
-   * it has all got, or will get on its next node.
+   * The session is leaving. Messages that arrive from now on do not move with it. The session misses no message of the
+   * nodes in `fenced`: it has them already, or gets them on its next node.
    */
   leaves(clientId: string, fenced: ReadonlySet<string>, to: string): void {
     const { bus, others, reached } = this.options

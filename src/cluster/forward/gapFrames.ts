@@ -104,8 +104,8 @@ export const readIds = (bytes: Buffer) => new BodyReader(bytes).texts()
 /** Records of the node that has the session. The key is the id of the gap. */
 export const gapKind = "cluster_gap"
 /**
- * Records of the origin for gaps that are filled, so that they are not filled again. The key is the node that has
- * reported the gap, and its id.
+ * The origin records the gaps that it has filled, so that it does not fill them again. The key consists of the
+ * reporting node and the id of the gap.
  */
 export const filledKind = "cluster_gap_filled"
 

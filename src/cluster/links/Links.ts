@@ -24,7 +24,8 @@ const silentHeartbeats = 5
 /** Limit of unauthenticated incoming connections from all networks together. */
 export const mostNewcomers = 512
 /**
- * A node sends its Hello as soon as it is connected. An incoming connection that is silent for longer is closed, in ms.
+ * A node sends its Hello as soon as it is connected. An incoming connection is closed if it is silent for longer than
+ * this, in ms.
  */
 const helloMillis = 2_000
 const windowBytes = 4 * 1024 * 1024
@@ -212,8 +213,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   }
 
   /**
-   * Closes all unfinished handshakes after a change of the secrets or versions. A handshake uses those with which it
-   * began, so it could admit a node with an old secret.
+   * Closes all unfinished handshakes after a change of the secrets or versions. A handshake keeps the values from its
+   * start, so it could admit a node with an old secret.
    */
   private endHandshakes(reason: string): void {
     for (const link of this.all) if (link.phase !== "up") link.close(reason, this.options.scheduler.now)

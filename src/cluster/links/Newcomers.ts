@@ -5,8 +5,8 @@
 // Hello.
 
 /**
- * A node sends its Hello as soon as it is connected. A connection that is silent for longer may be closed when there is
- * no place, in ms. A real node connects again.
+ * A node sends its Hello as soon as it is connected. When no place is free, a connection may be closed if it has been
+ * silent for longer than this, in ms. A real node connects again.
  */
 const silenceMillis = 500
 

@@ -1,7 +1,7 @@
 // The frames that wait for one peer, as blocks of whole frames in two lanes. Frames of the link itself and of
 // membership are sent first and need no credit, so that a busy peer does not look dead.
-// Invariant: each lane keeps the order of `push`. At most the limit and one frame wait. Without an answer of the peer,
-// at most its window and one block are sent.
+// Invariant: each lane keeps the order of `push`. The waiting bytes exceed the limit by at most one frame. The bytes
+// sent without an answer exceed the peer's window by at most one block.
 import { FrameKind } from "../Bus.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
 import type { Writer } from "./Seal.ts"

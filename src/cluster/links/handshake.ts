@@ -155,7 +155,7 @@ export const proofOf = (secret: string, role: Role, hello: Buffer, answer: Buffe
   digestOf(secret, role, hello, answer)
 
 /**
- * The key that encrypts what the node with this role sends after the handshake. It differs for each link, because it
+ * After the handshake, the node with this role encrypts its frames with this key. It differs for each link, because it
  * depends on both nonces.
  */
 export const sealingKeyOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>

@@ -1,7 +1,7 @@
 // The secret of a node without a configured one. The node writes it to its data directory and tells the file's path to
 // nodes on the same machine. Nodes of the same user can read the file and prove that they know the secret.
-// Invariant: whatever path another process names, a node only reads a file that its own user has created for this
-// purpose and that no other user can read.
+// Invariant: a node reads a file only if its own user created it for this purpose and no other user can read it. This
+// holds for any path that another process names.
 import { randomBytes } from "node:crypto"
 import { constants, type Stats } from "node:fs"
 import { lstat, open, rename, rm } from "node:fs/promises"
@@ -66,8 +66,7 @@ const writeNew = async (file: string, text: string): Promise<WrittenAs> => {
 
 /**
  * Returns the existing secret or creates a new one. The file keeps the owner of this process, unlike other files of a
- * root process (dataFiles.ts), because its owner tells other nodes who has written it. "wx" and `rename` follow no
- * link.
+ * root process (dataFiles.ts). The owner tells other nodes who has written it. "wx" and `rename` follow no link.
  */
 export const localSecretIn = async (dataDir: string): Promise<LocalSecret> => {
   const file = resolve(join(dataDir, fileName))

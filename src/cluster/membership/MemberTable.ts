@@ -101,7 +101,7 @@ export class MemberTable {
       return undefined
     }
     const before = { ...known }
-    // A suspected member that has answered and is suspected again gets the whole time again.
+    // If a suspected member answers and is later suspected again, its time limit starts again.
     if (known.status !== news.status || known.incarnation !== news.incarnation) {
       known.since = now - (isGone ? news.ageSeconds * 1000 : 0)
     }

@@ -454,7 +454,8 @@ export class Membership implements BusPart, Members {
   // Frames.
 
   /**
-   * The entry about the node that gets the frame, unless it counts as alive. So that node knows that it has to object.
+   * Returns the entry about the receiver of the frame, unless the receiver counts as alive. The entry tells the
+   * receiver that it has to object.
    */
   private about(name: string): ReadonlyArray<MemberEntry> {
     const member = this.table.get(name)

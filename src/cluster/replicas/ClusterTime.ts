@@ -14,7 +14,7 @@ export class ClusterTime implements BusPart {
   private readonly bus: Bus
   private readonly system: () => number
   private readonly steady: () => number
-  /** The distance from the steady clock, and the one that the peers were told last. */
+  /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
   private offset = -Infinity
   private told = -Infinity
 

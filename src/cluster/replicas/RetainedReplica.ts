@@ -71,7 +71,10 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
     })
   }
 
-  /** A will must not replace what its client has published on a later connection that this node does not know. */
+  /**
+   * The client may have published a message on a later connection that this node does not know. Its will must not
+   * replace that message.
+   */
   backdate(will: Message, connectedAt: number): void {
     this.backdated.set(will, connectedAt)
   }

@@ -1,8 +1,8 @@
 // Sends requests of the management API to other nodes, and returns their answers. Also answers such requests of other
 // nodes. A part of the cluster.
 // Invariants: `ask` always answers, at most one tick after its time limit. Requests go only over links that know the
-// secret of the cluster, because the other node trusts the role that this one names. A node that stood still does not
-// carry out requests for which nobody waits any longer, if it reads them together with their cancellation.
+// secret of the cluster, because the other node trusts the role that this one names. After a pause, a node may read a
+// request together with its cancellation. It then skips the request.
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   type ApiAnswer,

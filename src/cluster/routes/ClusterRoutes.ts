@@ -51,9 +51,7 @@ export interface ClusterRoutesOptions
   readonly random?: Random
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /**
-   * How long this node keeps messages for a member that was there before the start and has given no sign of life since.
-   */
+  /** How long this node keeps messages for a member from before its start, if that member gives no sign of life. */
   readonly forgetAfterMillis: number
 }
 
@@ -387,7 +385,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const { groups, levels, nodes } = answer
     result.receivers = 0
     result.forward = null
-    // Most messages with QoS 0 are for one node, and came in right behind the message before them.
+    // Most messages with QoS 0 are for one node, and arrived directly after the previous message.
     if (message.qos === 0 && answer.only >= 0 && this.pickedFor === undefined) {
       if (this.streams[answer.only]?.follow(message) === true) {
         result.receivers = 1

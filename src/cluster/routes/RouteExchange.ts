@@ -49,7 +49,7 @@ export interface RoutesOptions {
   readonly keepsRemoved?: () => boolean
 }
 
-/** The state of a peer's set on this node, and of the transfer of this node's set to the peer. */
+/** Has two states: that of the peer's set on this node, and that of the transfer of this node's set to the peer. */
 interface PeerRoutes {
   readonly number: number
   readonly name: string

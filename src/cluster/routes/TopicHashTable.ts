@@ -84,7 +84,7 @@ class Shard {
     }
   }
 
-  /** Frees a slot. A search stops at a free slot, so later routes that may move forward fill the hole. */
+  /** Frees a slot. A search stops at a free slot. So later routes move forward into the hole where they can. */
   free(hole: number): void {
     const { capacity } = this
     this.count--

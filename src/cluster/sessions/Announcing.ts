@@ -1,7 +1,7 @@
 // Announces the client ids of this node's sessions to the members that are responsible for them. This happens when
-// members join or leave, and when a link is new. At the end each peer is told that it knows all. Plain code that runs
-// in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later, and no other
-// member waits for it. The frame that says "this was all" comes after all announcements.
+// members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
+// that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
+// and no other member waits for it. The frame that says "this was all" comes after all announcements.
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 import { type Holding, HoldingsFrame, writeNames } from "./directoryFrames.ts"
@@ -17,7 +17,7 @@ interface Listener {
   ids: Array<string>
   /** The ids before this position are announced. */
   at: number
-  /** True if a frame then says that these were all. */
+  /** True if a frame then says that the list is complete. */
   tellsAll: boolean
 }
 
@@ -32,7 +32,7 @@ export interface AnnouncingOptions {
 
 export class Announcing {
   private readonly options: AnnouncingOptions
-  /** The held client ids that still have to be checked. Null: all are checked. */
+  /** The client ids of this node that still have to be checked. Null: all are checked. */
   private left: Iterator<string> | null = null
   private before: ReadonlyArray<string> = []
   /** Members that do not know what this node holds. */
@@ -95,10 +95,7 @@ export class Announcing {
 
   // --- inside ------------------------------------------------------------------------------------------------------
 
-  /**
-   * Checks held client ids. It announces those that have another responsible member now, or one that does not know
-   * them.
-   */
+  /** Checks held client ids. It announces an id if its responsible member has changed or does not know the id. */
   private look(): void {
     const { left, options: { atHome, bus, held, view } } = this
     if (left === null) return

@@ -18,7 +18,7 @@ import type { ArrivalAction, Move } from "./step.ts"
 const fenceMillis = 1_000
 /**
  * A complete session waits this long for the answer to a claim, in ms. The responsible member may hold that answer back
- * until this very move has ended.
+ * until this same move has ended.
  */
 const answerMillis = 500
 
@@ -67,7 +67,7 @@ export class Arrivals {
   late = 0
   private readonly options: ArrivalsOptions
   private readonly moves: Moves<Arrival>
-  /** The tokens of moves that have gone on while a claim for their client id was open. */
+  /** The tokens of moves that have continued while a claim for their client id was open. */
   private readonly unanswered = new Map<string, number>()
 
   constructor(options: ArrivalsOptions) {

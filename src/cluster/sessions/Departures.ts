@@ -93,7 +93,7 @@ export class Departures {
     return [...this.moves.all].filter(({ relaysUntil }) => relaysUntil > 0).length
   }
 
-  /** True while the session is on its way, and the other node does not have it with its late messages. */
+  /** True while the session is on its way, until the other node has both the session and its late messages. */
   has(clientId: string): boolean {
     return this.moves.of(clientId).some((move) => !isPending(move) && move.phase !== "lingering")
   }
@@ -137,7 +137,10 @@ export class Departures {
     }
   }
 
-  /** The client has come back to this node. The messages of a copy that relays are for its present session. */
+  /**
+   * The client has come back to this node. If a copy still relays messages, they belong to the client's present
+   * session.
+   */
   recall(clientId: string): void {
     for (const move of this.moves.of(clientId)) if (move.relaysUntil > 0) this.moves.fire(move, "failed")
   }
@@ -147,7 +150,7 @@ export class Departures {
     for (const move of this.of(clientId, token)) this.moves.fire(move, "failed")
   }
 
-  /** The other node has everything that was sent on disk. Its answer to late messages has no routes. */
+  /** The other node has written all sent data to disk. Its answer to late messages has no routes. */
   taken(clientId: string, token: number, routes: SetVersion): void {
     for (const move of this.of(clientId, token)) {
       if (move.sender?.isDone !== true) continue
@@ -218,7 +221,7 @@ export class Departures {
     const { clientId, peer, token, wanted } = move
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
     if (wanted === Wanted.Idle && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
-    // A client may still wait for its session, even if it has been here after its claim.
+    // A client may still wait for its session, even if it has connected here after its claim.
     const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
     if (!isClaimed && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")

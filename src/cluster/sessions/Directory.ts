@@ -1,8 +1,8 @@
-// Knows which node has the session of a client. This node claims a client id before it opens a session, gives sessions
-// up on request, and announces what it holds. One member is responsible for each client id (DirectoryView.ts), and its
-// table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of the
-// registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does not
-// answer, this node serves the client, and announces the session as soon as there is a link.
+// Knows which node has the session of a client. This node claims a client id before it opens a session, hands sessions
+// over on request, and announces what it holds. One member is responsible for each client id (DirectoryView.ts), and
+// its table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
+// the registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does
+// not answer, this node serves the client, and announces the session as soon as there is a link.
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
@@ -49,7 +49,7 @@ export interface DirectoryOptions {
   readonly hasSession?: (clientId: string) => boolean
   /** This node answers a search. The responsible member may give another answer to the same claim. */
   readonly onFound?: () => void
-  /** This node has to give a session up. */
+  /** This node has to hand a session over. */
   readonly onYield: (order: Yield) => void
   /**
    * Checks whether the session on this node belongs to this user (session/userMark.ts) or to no user. `reply` is called
@@ -113,7 +113,8 @@ export class Directory implements BusPart, DirectoryOrders {
     this.waitingClaims = new WaitingClaims({
       now,
       claimMillis: options.claimMillis,
-      // A node claims a client id that it holds only if its session may be outdated. So its own entry does not count.
+      // If a node already holds a client id, it claims the id only when its session may be outdated. So its own entry
+      // does not count.
       isKnown: (clientId, claimant) => {
         const holder = table.holder(clientId)
         return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)
@@ -152,7 +153,10 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.held.has(clientId)
   }
 
-  /** Returns true if no other node can have got the client id while this node was away. Then no claim is needed. */
+  /**
+   * Returns true if it is certain that no other node got the client id while this node was away. Then no claim is
+   * needed.
+   */
   isSureOf(clientId: string): boolean {
     const token = this.held.get(clientId)
     return token !== undefined && token > this.sureFrom && !this.doubted.has(clientId)
@@ -272,7 +276,8 @@ export class Directory implements BusPart, DirectoryOrders {
   }
 
   /**
-   * Takes the sessions of the store. Token 0 means that the store had none. Then any claim in the meantime is newer.
+   * Takes the sessions of the store. Token 0 means that the store had no token. Then any claim made in the meantime is
+   * newer.
    */
   restored(sessions: Iterable<{ readonly clientId: string; readonly token: number }>): void {
     const { clock } = this.options
@@ -420,7 +425,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.work()
   }
 
-  /** Does one slice of long work, so that other parts of the cluster do not wait longer than for this slice. */
+  /** Does one slice of long work, so that other parts of the cluster wait for one slice at most. */
   private work(): void {
     const more = this.announcing.some() || this.table.sweep(sweptPerSlice) || this.reassigned.some()
     this.waitingClaims.look()

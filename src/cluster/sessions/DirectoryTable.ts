@@ -1,8 +1,8 @@
 // The table of the member that is responsible for a client id. It says which node has the session, and with which
 // token. A plain state machine that sends its answers and orders through `DirectoryOrders` (Directory.ts). Invariants:
 // the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the newest
-// waiting claim is granted, the older ones are superseded, and then merges follow. Entries of a node that has gone, and
-// entries that it did not announce again, are void at once. `sweep` removes them later, in slices.
+// waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if its node
+// has gone or did not announce it again. `sweep` removes void entries later, in slices.
 import type { HybridClock } from "../HybridClock.ts"
 
 /** The part of the session that the claimant needs from the former holder. */
@@ -180,7 +180,7 @@ export class DirectoryTable {
     this.holderOf(node).generation++
   }
 
-  /** The node has announced all its sessions. The others have ended while there was no link. */
+  /** The node has announced all its sessions. Sessions that it did not announce have ended while there was no link. */
   confirmed(node: string): void {
     this.forgetBefore(this.holderOf(node))
   }
@@ -259,7 +259,7 @@ export class DirectoryTable {
     const newest = move.waiting.pop()
     for (const older of move.waiting) this.orders.answer(older, 0, "")
     if (newest !== undefined) this.grant(newest, now)
-    // The first of them may start a move. Then the others wait for its end.
+    // The first rival may start a move. Then the others wait for its end.
     for (const [node, token] of move.rivals) this.announce(clientId, node, token, now)
   }
 

@@ -1,14 +1,13 @@
 // The members that can be responsible for client ids, as this node sees them. These are the nodes with a link, so a
 // member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
-// Invariant: a node that sees fewer members assigns to each of them at least the client ids that it would get with more
-// members. So if this node sees all members that a peer sees, the peer has announced all client ids for which this node
-// is responsible.
+// Invariant: if a node sees fewer members, each remaining member keeps all its client ids and may get more. So if this
+// node sees all members that a peer sees, the peer has announced all client ids for which this node is responsible.
 import type { Bus, Members } from "../Bus.ts"
 import { rendezvous } from "./rendezvous.ts"
 
 /** After its start, a node waits this long for the members that it knows of, in ms. */
 const startMillis = 2_000
-/** If a peer sees other members than this node for longer than this time, this node does not wait for it, in ms. */
+/** This node stops waiting for a peer if the two see different members for longer than this, in ms. */
 const steadyMillis = 3_000
 /** After a change of the members, the reports of the peers may be out of date for this long, in ms. */
 const newsMillis = 500
@@ -57,8 +56,8 @@ export class DirectoryView {
   }
 
   /**
-   * The peer has announced all its sessions, as seen with these members. Returns true if this includes all client ids
-   * for which this node is responsible.
+   * The peer has announced all its sessions, based on this list of members. Returns true if this includes all client
+   * ids for which this node is responsible.
    */
   tell(peer: string, names: ReadonlyArray<string>): boolean {
     const covered = this.covers(names)

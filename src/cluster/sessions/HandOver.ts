@@ -46,7 +46,7 @@ export class HandOver {
     this.fill()
   }
 
-  /** Checks a session again that has ended here, was refused, or has stayed. */
+  /** Checks a session again after it has ended here, was refused, or has stayed. */
   look(clientId: string): void {
     const offered = this.offered.get(clientId)
     if (offered === undefined) return

@@ -24,7 +24,10 @@ import { UnlistedSessions } from "./UnlistedSessions.ts"
 import { readSessionPart } from "./sessionFrames.ts"
 import type { Granted } from "./Claims.ts"
 
-/** Late messages are refused if their session has moved on from here. This is remembered for this many client ids. */
+/**
+ * Late messages are refused if their session has moved on from here. The node remembers such moves for this number of
+ * client ids.
+ */
 const movedRemembered = 10_000
 const nowhere: SetVersion = { epoch: 0, version: 0 }
 const nobody: ReadonlySet<string> = new Set()
@@ -156,7 +159,10 @@ export class Takeover implements BusPart, RemoteSessions {
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
   }
 
-  /** The former node may have failed before it marked its copy as outdated. The fact does that when it returns. */
+  /**
+   * The former node may have failed before it marked its copy as outdated. This fact marks the copy when that node
+   * returns.
+   */
   private outdateCopies(clientId: string): void {
     const { bus, reconciler, sessions } = this.options
     const session = sessions.get(clientId)

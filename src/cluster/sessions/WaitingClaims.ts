@@ -12,7 +12,7 @@ export interface WaitingClaimsOptions {
   readonly now: () => number
   /** After this time the claimant continues without an answer. */
   readonly claimMillis: number
-  /** Returns true if another node than the claimant has the session. */
+  /** Returns true if a node other than the claimant has the session. */
   readonly isKnown: (clientId: string, claimant: string) => boolean
   /** Returns true if all nodes have announced their sessions. */
   readonly isTold: () => boolean

@@ -115,7 +115,7 @@ export class ConnectAttempt {
     return this.awaited !== undefined && this.answer === undefined
   }
 
-  /** An authenticator or a plugin has answered, and the checks have not gone on yet. */
+  /** An authenticator or a plugin has answered, and the checks have not continued yet. */
   get isAnswered(): boolean {
     if (this.asked !== undefined) return this.asked.waits && this.asked.isAnswered
     return this.awaited !== undefined && this.answer !== undefined

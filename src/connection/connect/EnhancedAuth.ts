@@ -1,6 +1,7 @@
 // Enhanced authentication of MQTT 5 (section 4.12) for one connection: the exchange of AUTH packets at CONNECT, and the
 // re-authentication of a connected client. The connection sends the packets. Invariants: one exchange runs at a time,
-// each with the method of CONNECT. A client that proves another name than at CONNECT is disconnected.
+// each with the method of CONNECT. A client is disconnected if it later proves a name that differs from its name at
+// CONNECT.
 import { randomUUID } from "node:crypto"
 import { type Authentication, chainFor, type Verdict } from "../../access/authentication/Authentication.ts"
 import type { Credentials } from "../../access/authentication/Authenticator.ts"
@@ -37,7 +38,7 @@ export class EnhancedAuth {
   readonly method: string
   /** The server's last data of the exchange at CONNECT. CONNACK carries it [MQTT5-4.12.0-5]. */
   lastData: Uint8Array | undefined
-  /** In ms. A re-authentication that has begun has to be over by then. */
+  /** The deadline of a running re-authentication, in ms. */
   dueAt = Infinity
   private readonly services: Needs
   private claims: Claims
@@ -77,7 +78,7 @@ export class EnhancedAuth {
   }
 
   onAuth({ authenticationData, authenticationMethod, reasonCode }: Auth): EnhancedStep {
-    // [MQTT5-4.12.0-5] [MQTT5-4.12.1-1] the method of CONNECT, always
+    // [MQTT5-4.12.0-5] [MQTT5-4.12.1-1] The method must always be the same as in CONNECT.
     if (authenticationMethod !== this.method) {
       throw protocolError("MQTT5-4.12.0-5", "AUTH with another method than CONNECT's")
     }
@@ -123,7 +124,7 @@ export class EnhancedAuth {
     return this.services.settings.auth_users.key === "client_id"
   }
 
-  /** The proof was right. Returns a reason if it proves another name than the client's. */
+  /** The proof was right. Returns a reason if it proves a name other than the client's. */
   private faultOf(name: string): string | undefined {
     const { connect: { username }, credentials: { clientId } } = this.claims
     // [MQTT5-4.12.1-2] A client keeps the name of its CONNECT.

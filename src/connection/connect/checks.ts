@@ -154,7 +154,8 @@ function askPlugins(attempt: ConnectAttempt): CheckResult {
 }
 
 function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): CheckResult {
-  // Otherwise a client could take the messages that wait for the peer of a bridge.
+  // The client ids of bridges and message rules are reserved. Otherwise a client could take the messages that wait for
+  // the peer of a bridge.
   const { bridges, message_rules } = connection.services.settings
   if (message_rules.some(({ name }) => isOfRule(clientId, name))) {
     return refuse(ReasonCode.ClientIdentifierNotValid, "a message rule of this broker has this client id")

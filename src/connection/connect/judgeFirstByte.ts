@@ -9,8 +9,8 @@ export const judgeFirstByte = (chunk: Buffer): void => {
   const first = chunk[0]
   if (first === connectHeader || first === undefined) return
   const spoken = otherProtocol(chunk)
-  // The decoder judges the flags of a CONNECT, as it does for every packet [MQTT-2.2.2-2]. A TLS record begins with the
-  // type of a CONNECT too, but with flags that no CONNECT has.
+  // The decoder judges the flags of a CONNECT, as it does for every packet [MQTT-2.2.2-2]. The first byte of a TLS
+  // record also has the packet type CONNECT, but its flags are invalid for a CONNECT.
   if (first >> 4 === PacketType.Connect && spoken === undefined) return
   const what = spoken === undefined
     ? "the first packet is not a CONNECT"

@@ -35,7 +35,7 @@ export class AnswerGate {
   private readonly capacity: number
   private held = none
 
-  /** `capacity`: how many answers may wait before the client is no longer read. */
+  /** `capacity`: how many answers may wait before the broker stops reading from the client. */
   constructor(journal: GateJournal, owner: Waiter, capacity: number) {
     this.journal = journal
     this.owner = owner

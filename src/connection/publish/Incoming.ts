@@ -51,7 +51,8 @@ export class Incoming implements RateOwner, Source {
   private readonly owner: Publisher & Waiter
   private readonly journal: Journal
   /**
-   * True if the store has refused a message of an MQTT 3 client. PUBACK cannot say so, so the client is disconnected.
+   * True if the store has refused a message of an MQTT 3 client. PUBACK cannot report that, so the client is
+   * disconnected.
    */
   private refused = false
   private awaitsRoom = false
@@ -107,7 +108,7 @@ export class Incoming implements RateOwner, Source {
     this.close()
     this.limits = limits
     this.rate = PublishRate.of(this, this.services.wheel, limits, this.services.scheduler.now)
-    // A client that was above its old rate may be read again.
+    // The broker may read again from a client that was above its old rate.
     this.wake()
   }
 
@@ -140,8 +141,8 @@ export class Incoming implements RateOwner, Source {
     const message = translation === undefined ? decoded : translation.toBroker(decoded)
     if (message === undefined) return this.passOver(decoded.qos, decoder.packetIdentifier)
     const qos = message.qos
-    // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] A PUBLISH that the broker does not accept ends the connection,
-    // or its acknowledgement has the reason.
+    // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] If the broker does not accept a PUBLISH, it ends the connection
+    // or gives the reason in the acknowledgement.
     if (qos > services.settings.connection.maximumQoS) {
       throw new ProtocolError(ReasonCode.QoSNotSupported, "MQTT5-3.2.2-11", "QoS above connection.maximum_qos")
     }

@@ -1,5 +1,5 @@
-// The limits for messages and bytes that one client may publish in a second. Owned by one Incoming, which has none if
-// no limit is set.
+// The limits for messages and bytes that one client may publish in a second. One Incoming owns this object, which
+// exists only if a limit is set.
 // Invariant: if the rate pauses a connection, the connection is woken when the pause ends.
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
@@ -14,7 +14,7 @@ export const sameRates = (a: LimitsSettings, b: LimitsSettings): boolean =>
 
 export interface RateOwner {
   wake(): void
-  /** The client exceeds this setting. Called once until the client is within its rate again. */
+  /** The client exceeds this setting. The next call comes only after the client has been within its rate again. */
   onExceeded(setting: string): void
 }
 

@@ -39,8 +39,8 @@ export class FilterRequest {
   asksMore = false
   private isRead = false
   /**
-   * The next portion for the session. The access rules may need several turns for it, and they recognise it by its
-   * object.
+   * The next portion for the session. The access rules may need several turns for it, and they recognise it by object
+   * identity.
    */
   private portion: Subscribe | Unsubscribe | undefined
   /** The number of filters that the session has answered. */

@@ -69,7 +69,7 @@ export const permitted = (
 
 /**
  * A message does not go back to the bridge that brought it, and RETAIN stays as it was published. MQTT 5 has options
- * for that; bridges of the older versions say so by bit 7 of the protocol level, as between two Mosquittos.
+ * for that. Bridges of older versions ask for it with bit 7 of the protocol level, as Mosquitto does.
  */
 const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
   ...request,

@@ -28,7 +28,7 @@ export interface WebSocketOptions {
   /** Called for an invalid frame. The client gets the code. */
   readonly onFault: (code: number, fault: string, socket: TcpSocket) => void
   /**
-   * The broker sends a Ping after this time without sending anything, in ms; 0 = never. Otherwise proxies may close the
+   * The broker sends a Ping when it has sent nothing for this long, in ms; 0 = never. Otherwise proxies may close the
    * connection.
    */
   readonly pingMillis: number

@@ -1,7 +1,7 @@
-// Decodes the frames of one WebSocket connection (RFC 6455 section 5) as their bytes arrive. Pure. It unmasks the payload
-// in place, and moves it over the headers between the frames. So nothing is copied elsewhere, and the payload of a chunk
-// is one range. Payload without a mask that comes first in its chunk does not even move.
-// Invariant: it only keeps bytes of a header or control frame that the end of a chunk has cut.
+// Decodes the frames of one WebSocket connection (RFC 6455 section 5) as their bytes arrive. Pure. It unmasks the
+// payload in place, and moves it over the headers between the frames. So nothing is copied elsewhere, and the payload
+// of a chunk is one range. Payload does not move at all if it has no mask and comes first in its chunk.
+// Invariant: it keeps bytes only if a chunk ends in the middle of a header or control frame.
 import { copyBytes } from "../../mqtt/copyBytes.ts"
 
 /** From RFC 6455 section 7.4.1. */

@@ -2,7 +2,7 @@
 // because a socket uses or copies its bytes before `write` returns.
 import { copyBytes } from "../../mqtt/copyBytes.ts"
 
-/** Longer writes become several frames. They need more calls of the system, but no larger buffer. */
+/** Longer writes become several frames. They need more system calls, but no larger buffer. */
 export const longestMasked = 65_532
 
 /** The payload begins at a multiple of four bytes, directly behind the mask. */

@@ -18,9 +18,9 @@ import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 const remembered = 1_024
 
 /**
- * How many subscriptions are searched for one topic while all messages are checked. Otherwise each new topic would cost
- * as much as the client has subscriptions. The limit counts only subscriptions that a source before Mosquitto's file
- * has allowed.
+ * How many subscriptions are searched for one topic while all messages are checked. Without this limit, each new topic
+ * would need a search through all subscriptions of the client. The limit counts only subscriptions that a source before
+ * Mosquitto's file has allowed.
  */
 const lookedThrough = 1_000
 
@@ -106,7 +106,8 @@ export class ReadJudge {
     if (known !== undefined) return known
     const answer = authorization.awaits
       ? this.isBrought(topic, qos) || this.isAllowed(topic, qos)
-      // Rules in memory are found by topic, while a client may have a hundred thousand subscriptions.
+      // The rules are asked first, because rules in memory are found by topic. A client may have a hundred thousand
+      // subscriptions.
       : this.isAllowed(topic, qos) || this.isBrought(topic, qos)
     if (this.answers.size >= remembered) this.answers.clear()
     this.answers.set(key, answer)

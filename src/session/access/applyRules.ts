@@ -56,7 +56,7 @@ export const applyRules = (
   })
 }
 
-/** The rules have changed while the client is connected. `permissions` are given if a check goes on. */
+/** The rules have changed while the client is connected. `permissions` are given if a check continues. */
 export const applyChangedRules = (
   session: JudgedSession,
   whenRevoked: "unsubscribe" | "disconnect",

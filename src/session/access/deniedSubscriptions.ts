@@ -1,6 +1,6 @@
 // Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
 // when a client resumes it, and when the rules have changed while a client is connected. It then removes the
-// subscriptions. Invariant: a subscription without an answer is denied to a client that resumes.
+// subscriptions. Invariant: if the rules give no answer about a subscription, a resuming client loses it.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
@@ -30,7 +30,7 @@ type JudgedWhen = "the session was resumed" | "the rules have changed"
 
 type Denied = ReadonlyArray<readonly [topicFilter: string, decision: Decision]>
 
-/** By connection, because a session that is being resumed has two. */
+/** The key is the connection, because a session has two connections while it is being resumed. */
 const checks = new LongCheck<ClientConnection, Denied>()
 
 /**

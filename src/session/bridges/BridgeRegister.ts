@@ -13,7 +13,7 @@ export const bridgeRecords = "bridge"
 /** An operator has started or stopped the bridge. */
 export type BridgeOrder = "started" | "stopped"
 
-/** The name that a cluster has at its peers, and when a node made it, in ms since 1970. */
+/** The name under which the peers know a cluster, and the time at which a node created it, in ms since 1970. */
 export interface BridgeIdentity {
   readonly name: string
   readonly madeAt: number
@@ -93,7 +93,7 @@ export class BridgeRegister {
 
   // --- connections -------------------------------------------------------------------------------------------------
 
-  /** Decides which session of a bridge takes a message. `zone` is that of the sessions. */
+  /** Decides which session of a bridge takes a message. `zone` is the zone of the sessions. */
   spreadOf(zone: string): BridgeSpread {
     let spread = this.spreads.get(zone)
     if (spread === undefined) {

@@ -12,7 +12,7 @@ import type { BridgeSpread } from "./BridgeSpread.ts"
 /** Packet identifiers above the ranges are for SUBSCRIBE. */
 const ranges = 15
 const rangeSize = 4_095
-/** Limit of retained messages for other connections that are passed over at a time. */
+/** At most this many retained messages for other connections are skipped at a time. */
 const passedAtOnce = 1_000
 
 export class BridgeSession extends Session {
@@ -40,8 +40,8 @@ export class BridgeSession extends Session {
 
   /**
    * The peer keeps its session while the bridge moves from node to node. If a node has died, the peer may still know
-   * packet identifiers of QoS 2 that this node does not know, and it would treat a new message with such an identifier
-   * as a duplicate. So each life of this session has a range of its own.
+   * packet identifiers of QoS 2 that this node does not know. The peer would treat a new message with such an
+   * identifier as a duplicate. So each life of this session has a range of its own.
    */
   protected override prepare({ inflight }: Outgoing): void {
     const first = this.register.nextRange(this.clientId, ranges) * rangeSize + 1

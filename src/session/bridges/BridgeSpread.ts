@@ -6,8 +6,8 @@
 import { fnv1a, mixed } from "../../router/textHash.ts"
 
 /**
- * "Jump" hashing: returns a number below `count`. If `count` grows, keys move only to the new numbers, and if it
- * shrinks, only the keys of the numbers that are gone move.
+ * "Jump" hashing: returns a number below `count`. If `count` grows, keys move only to the new numbers. If it shrinks,
+ * only the keys of the removed numbers move.
  */
 export const jumpHash = (key: string, count: number): number => {
   let seed = mixed(fnv1a(key))

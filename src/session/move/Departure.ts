@@ -1,7 +1,7 @@
 // Reads a session out, page by page, so that the cluster can move it to another node. The client has gone, but the
 // session still takes messages. A durable session is read from the store, others from memory. Made by the Session in
 // its turn. Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
-// stay after all.
+// still stay on this node.
 import { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"

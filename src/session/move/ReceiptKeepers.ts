@@ -34,7 +34,7 @@ export class ReceiptKeepers {
     this.keepers.delete(keeper)
   }
 
-  /** Returns true, and counts it, if a record of this size has to drop a block before it gets another one. */
+  /** Returns true if a record of this size has to drop a block before it gets another one. The drop is counted. */
   demandsDrop(blocks: number): boolean {
     if (blocks === 0 || (blocks < mostBlocksOfOne && this.blocks < this.mostBlocks)) return false
     this.counts.cluster_receipts_dropped_total++

@@ -1,6 +1,6 @@
-// Records which messages a durable session has received, while they can reach it on several ways: from the publisher's
-// node, from a former node of the session, or in an older session. A message is known by its place, and one block has a
-// bit for each of 256 places. The record moves with its session.
+// Records which messages a durable session has received, while messages can reach it by several paths: from the
+// publisher's node, from a former node of the session, or in an older session. A message is known by its place, and one
+// block has a bit for each of 256 places. The record moves with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"

@@ -21,7 +21,9 @@ export interface WillCopy {
   readonly token: number
   readonly packet: Uint8Array
   readonly by: string
-  /** True if the connection has ended. Then the delay counts from now, and otherwise from the loss of the node. */
+  /**
+   * True if the connection has ended. Then the delay counts from now. Otherwise it counts from the loss of the node.
+   */
   readonly isArmed: boolean
   readonly delayMillis: number
 }

@@ -20,13 +20,13 @@ export interface SessionHead {
    * start.
    */
   readonly restored: number
-  /** How far the session has got the messages of each node. */
+  /** The session has received the messages of each node up to these positions. */
   readonly seen: ReadonlyArray<Place>
-  /** The deliveries that it has taken from sessions that other nodes may still have. */
+  /** The deliveries that this session has taken from other sessions. Those sessions may still exist on other nodes. */
   readonly taken: ReadonlyArray<TakenRange>
   /**
-   * Exactly which messages it has got. This replaces the three estimates above. Sessions in memory
-   * and those from a node of protocol 1 do not have it.
+   * Records exactly which messages the session has received. This replaces the three estimates above. Sessions in
+   * memory and those from a node of protocol 1 do not have it.
    */
   readonly received?: ReceiptsState | undefined
 }
@@ -53,8 +53,8 @@ export interface SessionDeparture {
   /** The move is complete, but this copy stays to relay messages. */
   lingers(): void
   /**
-   * The other node has the session. From now on this one takes only messages of nodes that do not know that. The origin
-   * "" is this node.
+   * The other node has the session. From now on this copy takes messages only from nodes that do not know of the move.
+   * The origin "" is this node.
    */
   accepts(origin: (name: string) => boolean): void
   /** The session takes no more messages, not even those of its shared groups. */

@@ -21,7 +21,7 @@ export class SameMessages {
     else times.push(message.receivedAt)
   }
 
-  /** Returns true if the message was found, and removes it once. */
+  /** Returns true if the message was found, and removes one entry for it. */
   take(message: Message): boolean {
     const times = this.times.get(bytesOf(message)) ?? []
     const apart = times.map((time) => Math.abs(time - message.receivedAt))

@@ -27,7 +27,7 @@ export interface MovingSession extends Subscriber {
   readonly inbox: Inbox
   readonly subscriptions: Subscriptions | null
   readonly isFinished: boolean
-  /** A client is attached that has not got its CONNACK yet. */
+  /** The attached client has not got its CONNACK yet. */
   readonly awaitsConnack: boolean
   /** The session began with a clean start, so it takes nothing of an older session. */
   readonly startedClean: boolean
@@ -39,7 +39,7 @@ export interface MovingSession extends Subscriber {
 }
 
 export class SessionMove {
-  /** True from the order to leave until the session is on the other node, or stays after all. */
+  /** True after the order to leave. It ends when the session is on the other node or stays here after all. */
   isLeaving = false
   /** True while the session is on the other node, and this copy only relays messages. */
   isLingering = false
@@ -49,11 +49,11 @@ export class SessionMove {
   awaitsSubscriptions = false
   /** Null: the session does not record which messages it gets. */
   receipts: Receipts | null = null
-  /** The places of the messages that wait in the inbox while the session is holding. */
+  /** The places of the messages that wait in the inbox while the session holds messages back. */
   private held: Set<string> | null = null
   /** True while deliveries of another node are on their way: messages of the router wait in the inbox. */
   isHolding = false
-  /** True if the session holds for another node, and not only for a merge on this one. */
+  /** True if the session holds messages back for another node, and not only for a merge on this one. */
   awaitsNode = false
   /**
    * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
@@ -123,7 +123,10 @@ export class SessionMove {
     return this.taken?.all ?? []
   }
 
-  /** The session records its messages from now on, if it does not do so already. `state` has those that it has had. */
+  /**
+   * The session records its messages from now on, if it does not do so already. `state` has the messages that it has
+   * received before.
+   */
   keepReceipts(state?: ReceiptsState): void {
     const { durable, isOfClient, keepsExchanges } = this.session
     if (durable === null || !(isOfClient || keepsExchanges)) return
@@ -162,7 +165,7 @@ export class SessionMove {
 
   // --- what comes from another node --------------------------------------------------------------------------------
 
-  /** Begins this session as it was on another node. It holds until `release`. */
+  /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
   install({ deliveries, from, received, seen, taken }: SessionState): void {
     this.keepReceipts(received ?? { before: seen, blocks: [] })
     for (const delivery of deliveries) {
@@ -178,7 +181,7 @@ export class SessionMove {
 
   /**
    * Takes the messages that reached the other node after the client had left it. `done` gets the batch of the store
-   * that has it.
+   * that has these messages.
    */
   arrive(from: TakenFrom, rows: ReadonlyArray<StoredDelivery>, done: (batch: number) => void): void {
     if (this.defers(() => this.arrive(from, rows, done))) return
@@ -247,8 +250,9 @@ export class SessionMove {
   }
 
   /**
-   * Passes the rows that the session has not had to `take`. `isSure` is false if the receipts cannot tell that. A
-   * message that also waits in the inbox is taken here and removed there, because the rows have the right order.
+   * Calls `take` for each row that is new to the session. `isSure` is false if the receipts cannot tell whether it is
+   * new. A message that also waits in the inbox is taken from the rows and removed from the inbox, because the rows
+   * have the right order.
    */
   private takeUnknown(
     { deliveries: rows, from, received }: Pick<SessionState, "deliveries" | "from" | "received">,
@@ -277,7 +281,7 @@ export class SessionMove {
     })
   }
 
-  /** The session takes the messages that it holds with it, even if others are still missing. */
+  /** The messages that were held back move with the session, even if other messages are still missing. */
   stopHolding(): void {
     this.isHolding = this.awaitsNode = false
     this.held = null
@@ -342,7 +346,7 @@ export class SessionMove {
 
   // --- which deliveries were taken, for the store ------------------------------------------------------------------
 
-  /** Reads back, before the broker listens, what the session had taken. */
+  /** Restores the ranges that the session had taken. Called before the broker listens. */
   restoreTaken(ranges: ReadonlyArray<TakenRange>): void {
     this.taken = new TakenDeliveries(ranges)
   }

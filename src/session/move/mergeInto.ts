@@ -1,6 +1,6 @@
 // Merges an older session of a client into its present one, in the turn of the present one. That session takes the
 // messages. If it has never subscribed, it also takes the subscriptions: the client has asked to resume them, and may
-// have missed the CONNACK that denied it.
+// have missed the CONNACK that said there was no session.
 // Invariant: a connected client gets only subscriptions that the access rules allow at once. A client that connects
 // later is checked then.
 import { Permissions } from "../../access/rules/Permissions.ts"

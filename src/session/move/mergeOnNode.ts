@@ -1,6 +1,6 @@
 // Merges two sessions of one client that are both on this node, page by page. The registry uses it.
-// Invariant: the older session ends only when the store has all its deliveries with the newer one. If the newer one
-// leaves or ends before that, the older one goes back to the registry.
+// Invariant: the older session ends only after all its deliveries are stored for the newer one. If the newer one leaves
+// or ends before that, the older one goes back to the registry.
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Session } from "../Session.ts"
 import type { SessionDeparture, SessionState } from "./RemoteSessions.ts"

@@ -45,7 +45,7 @@ export interface SessionMessages {
   readonly kept: number
 }
 
-/** The sequences between these two. */
+/** The sequences between `after` and `before`, without these two. */
 interface Range {
   readonly after: number
   readonly before: number
@@ -55,11 +55,13 @@ const isIn = ({ after, before }: Range, sequence: number): boolean => after < se
 
 export class Backlog {
   /**
-   * Number of the oldest deliveries that are dropped when they are read, because the queue reached its limit while they
-   * were on disk.
+   * This number of the oldest deliveries are dropped when they are read. The queue reached its limit while they were on
+   * disk.
    */
   excess = 0
-  /** True while the oldest deliveries have to be read and dropped, because all together have too many bytes. */
+  /**
+   * True while the oldest deliveries have to be read and dropped, because the deliveries together have too many bytes.
+   */
   isTooLarge = false
   /** True while exchanges that were under way may be unread. Until then no packet identifier is free. */
   exchangesUnread = true
@@ -96,7 +98,10 @@ export class Backlog {
   private readonly memory: QueuedMemory
   private freshBytes = 0
   private unreadBytes: number
-  /** Deliveries in this range count with `deliveryBytes`, as the store has summed them up. Others count with their packet. */
+  /**
+   * The size of a delivery in this range is `deliveryBytes`, as in the store's sum. For other deliveries it is the size
+   * of the packet.
+   */
   private restored: Range
 
   /**
@@ -170,7 +175,7 @@ export class Backlog {
     next.excess = backlog?.excess ?? 0
     next.isTooLarge = backlog?.isTooLarge ?? false
     next.exchangesUnread = exchanges.length > 0 || backlog?.exchangesUnread === true
-    // The journal has all of them by now. Nothing is read before they are committed.
+    // The journal has all these deliveries by now. Nothing is read before they are committed.
     next.batch = next.notBefore = services.journal.barrier()
     for (const entry of exchanges) inflight.close(entry)
     backlog?.release()
@@ -197,7 +202,7 @@ export class Backlog {
       this.unread += this.fresh.length
       this.batch = Math.max(this.batch, last.record.batch)
       this.last = last.record.sequence
-      // A page that was requested earlier may not have them.
+      // A page that was requested earlier may not have these deliveries.
       this.askedWhole = false
       this.unreadBytes += this.freshBytes
       this.release()

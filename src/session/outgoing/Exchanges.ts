@@ -70,8 +70,8 @@ export class Exchanges {
   }
 
   /**
-   * Takes an exchange from the store that was open before a restart. Returns false if its identifier is in use. Then
-   * the exchange has to start again.
+   * Takes a stored exchange that was open before a restart. Returns false if its identifier is in use. Then the
+   * exchange has to start again.
    */
   restore(message: Message, route: Route, record: DurableDelivery): boolean {
     const entry = this.inflight.restore(message, route, record)
@@ -92,7 +92,7 @@ export class Exchanges {
     return this.outstanding < window && this.connection?.outlet.congested === false
   }
 
-  /** Sends a message with a new identifier. The caller has looked at `canBegin`. */
+  /** Sends a message with a new identifier. The caller must first check `canBegin`. */
   begin(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
     const { connection } = this
     if (connection === null || this.isWithdrawn(record)) return
@@ -114,7 +114,7 @@ export class Exchanges {
     if (record !== null) {
       entry.record = record
       const batch = this.journal.exchange(record, entry.state, entry.packetIdentifier)
-      // A crash must not forget the identifier of a QoS 2 PUBLISH that went out. Later messages stay behind it.
+      // The identifier of a QoS 2 PUBLISH that was sent must survive a crash. Later messages stay behind this PUBLISH.
       if (qos === 2) entry.batch = batch
       if (qos === 2 || this.held !== null) return this.hold().publish(entry)
     }
@@ -157,7 +157,7 @@ export class Exchanges {
       entry.state = ExchangeState.AwaitingPubcomp
       this.inflight.forgetMessage(entry) // [MQTT-4.3.3-1] after PUBREC only the identifier is kept
       entry.sentAt = this.services.scheduler.now
-      // If a crash forgot the PUBREC after the PUBREL went out, the message would go a second time.
+      // If a crash lost the PUBREC after the PUBREL was sent, the message would be sent a second time.
       if (entry.record !== null) {
         entry.batch = this.journal.exchange(entry.record, entry.state, packetIdentifier)
         if (this.connection !== null) this.hold().release(entry)
@@ -246,9 +246,7 @@ export class Exchanges {
     return waiting.length === 0
   }
 
-  /**
-   * Sends packets again that went out before `sentBefore`. Only 3.1 and 3.1.1 clients get this on a live connection.
-   */
+  /** Resends packets that were sent before `sentBefore`. Only 3.1 and 3.1.1 clients get this on a live connection. */
   retry(sentBefore: number, judge: ReadJudge | null): void {
     const { connection } = this
     if (connection === null || this.inflight.size === 0 || connection.outlet.congested) return

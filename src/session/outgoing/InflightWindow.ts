@@ -79,8 +79,8 @@ export class InflightWindow {
   }
 
   /**
-   * Opens an exchange under an identifier that is not in use [MQTT-2.3.1-4] [MQTT5-2.2.1-4]. The caller has looked at
-   * `isFull`.
+   * Opens an exchange under an identifier that is not in use [MQTT-2.3.1-4] [MQTT5-2.2.1-4]. The caller must first
+   * check `isFull`.
    */
   open(message: Message, route: Route | null, qos: 1 | 2, retain: boolean, now: number): InflightEntry {
     if (this.size >= this.slots.length >> 1) this.grow()

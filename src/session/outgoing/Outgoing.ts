@@ -156,7 +156,7 @@ export class Outgoing implements MemoryHolder {
     if (backlog.excess > 0 || backlog.isTooLarge) this.readBack()
   }
 
-  /** If the messages in memory are not enough, this goes on after the next page. */
+  /** If dropping the messages in memory is not enough, more are dropped after the next page is read. */
   private dropOldestBytes(backlog: Backlog): void {
     const room = this.queue.maxBytes - backlog.bytes
     this.shorten(room, 0, "queue.max_bytes")
@@ -195,7 +195,7 @@ export class Outgoing implements MemoryHolder {
     this.retained?.stop(topicFilter)
   }
 
-  /** Goes on with an exchange of another node. Returns false if its packet identifier is in use. */
+  /** Continues an exchange from another node. Returns false if its packet identifier is in use. */
   resume(message: Message, route: Route, record: DurableDelivery | null, row: StoredDelivery): boolean {
     if (!this.exchanges.restore(message, route, record ?? DurableDelivery.stored(row))) return false
     const entry = this.inflight.get(row.packetIdentifier)
@@ -256,12 +256,12 @@ export class Outgoing implements MemoryHolder {
     else if (this.connection !== null) this.writer.writeQos0(this.connection, message, route, retain)
   }
 
-  /** Sends packets again that went out before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
+  /** Resends packets that were sent before `sentBefore` and are not acknowledged (3.1 and 3.1.1 only). */
   retry(sentBefore: number): void {
     this.exchanges.retry(sentBefore, this.judge)
   }
 
-  /** Gives messages of shared subscriptions that this client has not acknowledged to another member. */
+  /** Passes the unacknowledged messages of shared subscriptions to another member. */
   handOver(sessionEnds: boolean): void {
     handOver(this, this.services, this.session, sessionEnds)
   }

@@ -9,7 +9,7 @@ export class OutgoingAliases {
   private readonly maximum: number
   private readonly aliases = new Map<string, number>()
 
-  /** `maximum` is the smaller of the client's limit and the broker's. 0 sets none. */
+  /** `maximum` is the smaller of the client's limit and the broker's. With 0 the broker sets no aliases. */
   constructor(maximum: number) {
     this.maximum = maximum
   }
@@ -19,7 +19,7 @@ export class OutgoingAliases {
     return theirs === 0 || ours === 0 ? undefined : new OutgoingAliases(Math.min(theirs, ours))
   }
 
-  /** For a live trace. It takes time for each alias. */
+  /** For a live trace. It searches the aliases one by one. */
   topicOf(alias: number): string | undefined {
     for (const [topic, known] of this.aliases) if (known === alias) return topic
     return undefined

@@ -1,6 +1,6 @@
 // The messages that a session cannot send yet, in a bounded queue with a named policy for when it is full. Owned by one
-// session. Invariant: it never holds more than `capacity` messages, nor more than `maxBytes` unless it is one message.
-// It returns every message that it drops, and the caller counts it.
+// session. Invariant: it never holds more than `capacity` messages. It exceeds `maxBytes` only if it holds a single
+// message. It returns every message that it drops, and the caller counts it.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -168,7 +168,9 @@ export class OutgoingQueue {
     return undefined
   }
 
-  /** Closes gaps and removes the used start in one go, so that a queue that is always half full does not grow. */
+  /**
+   * Closes gaps and removes the used slots at the start in one pass. So a queue that is always half full does not grow.
+   */
   private compact(): void {
     if (this.items.length < 64 || this.live * 2 > this.items.length) return
     const kept: Array<Delivery | undefined> = []

@@ -20,8 +20,8 @@ export interface OutletSocket {
 const earlyFlushBytes = 256 * 1024
 
 /**
- * The buffer in which the packets of a turn are encoded. All outlets of a broker share it. It starts again at 0 when
- * every outlet that has ranges in it was flushed, because sockets take or copy all bytes of a write.
+ * The buffer in which the packets of a turn are encoded. All outlets of a broker share it. It starts again at 0 after
+ * all outlets with ranges in it were flushed. That is safe, because sockets take or copy all bytes of a write.
  */
 export class Arena {
   readonly output: Output

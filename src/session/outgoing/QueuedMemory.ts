@@ -48,7 +48,7 @@ export class QueuedMemory {
   /** Sessions with a large message that waits until other clients have read theirs. */
   private readonly postponed = new Set<Waiter>()
 
-  /** `collect` is called when much memory was given back, which stays garbage until the runtime collects it. */
+  /** `collect` is called when much memory was given back. That memory stays garbage until the runtime collects it. */
   constructor(limit: number, collect: () => void = () => {}) {
     this.limit = limit
     this.collect = collect
@@ -85,12 +85,15 @@ export class QueuedMemory {
     if (this.asked.delete(holder) && this.asked.size === 0) this.collect()
   }
 
-  /** The size of all packets whose end has not come yet has changed by this number of bytes. */
+  /** The total size of incomplete packets has changed by this number of bytes. */
   begunChanged(difference: number): void {
     this.begun += difference
   }
 
-  /** Returns true if a client may keep this number of bytes of an unfinished packet here. Small packets always may. */
+  /**
+   * Returns true if a client may keep this number of bytes of an unfinished packet here. Small packets are always
+   * allowed.
+   */
   mayBegin(bytes: number): boolean {
     return this.begun <= this.limit / 2 || bytes < largeMessage
   }

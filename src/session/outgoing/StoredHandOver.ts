@@ -1,7 +1,8 @@
 // Gives the stored messages of shared subscriptions to other connected members after the end of a session. It reads
-// them page by page; `handOver.ts` does the same with messages in memory. Only then does the session end in the store.
-// Invariants: a delivery leaves this session in the batch that has it for the other one, so a crash neither loses nor
-// doubles it. A QoS 2 exchange that has begun goes to no other member.
+// them page by page; `handOver.ts` does the same with messages in memory. The session ends in the store only after
+// that.
+// Invariants: one batch removes a delivery from this session and adds it to the other one. So a crash neither loses nor
+// duplicates it. A QoS 2 exchange that has begun goes to no other member.
 import type { Router } from "../../router/Router.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { DurableDelivery } from "../../store/DurableDelivery.ts"
@@ -12,7 +13,7 @@ import type { DurableState } from "../DurableState.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 import type { SessionServices } from "../SessionServices.ts"
 
-/** Members take a page in one turn each, so it is smaller than any mailbox. */
+/** Each member takes a page in one turn, so a page is smaller than any mailbox. */
 const pageSize = 16
 
 export class StoredHandOver {

@@ -1,4 +1,4 @@
-// The subscriptions of one session by topic filter, as the client wrote it. Most sessions have a handful. Those stand
+// The subscriptions of one session by topic filter, as the client wrote it. Most sessions have a handful. They are kept
 // in a short array, which takes a fifth of a Map's memory. Invariant: a topic filter is in here at most once.
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"

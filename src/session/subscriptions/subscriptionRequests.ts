@@ -1,6 +1,6 @@
-// Carries out SUBSCRIBE and UNSUBSCRIBE for a session, whether the client sends them or an administrator. The session
-// calls this in its turn. Invariant: SUBACK and UNSUBACK follow once the router has the change, and the store too if the
-// session is durable.
+// Carries out SUBSCRIBE and UNSUBSCRIBE for a session, whether the client or an administrator sends them. The session
+// calls this in its turn. Invariant: SUBACK and UNSUBACK follow once the router has the change, and the store too if
+// the session is durable.
 import type { Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Place } from "../../router/RemoteRoutes.ts"

@@ -118,8 +118,8 @@ export class LastWill {
   }
 
   /**
-   * The broker has crashed, and the client may connect again soon. Returns the time until which its session has to stay
-   * for that.
+   * The broker has crashed, and the client may connect again soon. Returns the time until which its session has to wait
+   * for the client.
    */
   awaitReturn(now: number): number {
     this.dueAt = Math.max(this.dueAt, now + returnMillis)
@@ -142,7 +142,8 @@ export class LastWill {
     if (will === undefined) return
     this.will = undefined
     this.dueAt = Infinity
-    // The present access rules decide, and not those at the CONNECT. The same applies to the rights of a superuser.
+    // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
+    // superuser.
     const before = this.subject ?? nobodyKnown(clientId)
     const subject = before.superuser && !services.isStillSuperuser(before) ? { ...before, superuser: false } : before
     const source: Source = {

@@ -208,7 +208,7 @@ class PostgresEngine implements Engine {
         if (last === undefined || first.length < rowsToBegin || limit <= rowsToBegin) {
           return pageOf(first, first.length >= Math.min(limit, rowsToBegin))
         }
-        // Reads as many more rows as fit into the page if they have the same average size.
+        // Estimates from the average size so far how many more rows fit into the page, and reads them.
         const each = first.reduce((sum, { stored }) => sum + stored.packet.length + 1, 0) / first.length
         const count = Math.min(limit - rowsToBegin, Math.floor(deliveryPageBytes / each) - rowsToBegin)
         if (count <= 0) return pageOf(first, true)

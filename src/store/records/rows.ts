@@ -116,7 +116,10 @@ export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
 /** Size in bytes of the fields that `writeDelivery` and `writeMessage` write for every delivery. */
 export const fixedDeliveryBytes = 15 + 28
 
-/** Size of the other fields. An engine gets this from the length of its rows, so it does not have to decode them. */
+/**
+ * Size of the fields whose length varies. An engine gets this from the length of its rows, so it does not have to
+ * decode them.
+ */
 export const deliveryBytes = ({ stored, subscriptionIdentifiers, topicFilter }: StoredDelivery): number =>
   stored.packet.length + Buffer.byteLength(stored.publisher) + Buffer.byteLength(topicFilter) +
   4 * subscriptionIdentifiers.length

@@ -75,8 +75,8 @@ class Writer {
   }
 
   /**
-   * Starts a thread again that ended before its first answer, with the same requests. Deno sometimes cannot read a
-   * module while another thread ends. Returns false if there were too many attempts, or if a request cannot be
+   * If a thread ended before its first answer, this starts it again with the same requests. Deno sometimes cannot read
+   * a module while another thread ends. Returns false if there were too many attempts, or if a request cannot be
    * repeated.
    */
   private startedAgain(): boolean {

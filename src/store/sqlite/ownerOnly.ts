@@ -1,5 +1,5 @@
 // Creates database files before SQLite does. SQLite would create them readable for everybody and follow a link at the
-// path. It gives its log the owner and permissions of the database.
+// path. SQLite gives its log the owner and permissions of the database.
 import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 
 /**

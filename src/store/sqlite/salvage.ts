@@ -292,7 +292,7 @@ const copyHighest = (from: DatabaseSync, statements: Statements): void => {
       row["committed_at"] ?? 0
     )
   }
-  // If that row was lost, new numbers start above all existing ones.
+  // If the row with the highest numbers was lost, new numbers start above all existing ones.
   const above = ["session", "subscription", "delivery", "awaiting_pubrel"]
     .map((table) => `(SELECT coalesce(max(session), 0) FROM ${table})`).join(", ")
   statements.run(

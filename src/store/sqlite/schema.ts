@@ -45,7 +45,7 @@ const requireVersion = (version: number, name: string): void => {
   }
 }
 
-/** Throws if the database is not a store, or one of a newer version. */
+/** Throws if the database is not a store, or if it has a newer version. */
 export const requireStore = (database: DatabaseSync, name: string): void => {
   if (numberOf(database, "application_id") !== applicationId) {
     throw new StoreTrouble("other", `store ${name}: not a store of emqttd`)

@@ -14,7 +14,7 @@ import {
 
 const pageSize = 500
 
-/** Called with the lines of each page. */
+/** Calls `write` with the lines of each page. */
 export const exportStore = <E>(
   reader: StoreReader,
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>

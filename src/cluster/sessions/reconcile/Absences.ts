@@ -1,6 +1,6 @@
-// Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. Only then can a client
-// have sessions on two nodes. So only then do nodes pay for facts about clients and for records of received messages.
-// Invariant: each peer knows whether this node has trouble, also if the peer itself sees all members.
+// Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. A client can have
+// sessions on two nodes only in this state. So nodes record facts about clients and received messages only then.
+// Invariant: each peer knows whether this node has trouble, even if the peer itself sees all members.
 import { type Bus, type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
 
 /** The cluster stays unsettled for this long after the last sign of trouble, in ms. */

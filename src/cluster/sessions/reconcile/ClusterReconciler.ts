@@ -1,5 +1,5 @@
 // Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
-// Invariant: while the cluster is settled, a CONNECT costs nothing here but the copy of its will.
+// Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
 import { ReceiptKeepers } from "../../../session/move/ReceiptKeepers.ts"
@@ -151,8 +151,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const wasPublished = fact.willsBefore > token
     const status = will.retain ? retainer.get(will.topic) : undefined
     if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return wasPublished
-    // The client's own retained message is still in force. An executor may have missed it. It may also be from a later
-    // connection on an unreachable node, because third nodes pass retained messages on.
+    // The client's own retained message is still in force. An executor may have missed it. The message may also be from
+    // a later connection on an unreachable node, because third nodes pass retained messages on.
     const change = retained()?.stamps.get(will.topic)
     return change !== undefined && node !== "" && change.node !== node &&
       change.stamp > token + stampsIn(takeoverMillis)

@@ -1,6 +1,7 @@
 // Keeps the wills that peers have copied to this node (WillCopies.ts), and publishes them if their node is lost. The
-// copies are in memory only, and the limits of their nodes bound them.
-// Invariant: a node that sees less than half of the members publishes none, because it may be the one that is cut off.
+// copies are in memory only, and the limits of their nodes keep their number bounded.
+// Invariant: a node that sees less than half of the members publishes no wills, because it may be the one that is cut
+// off.
 import type { WillCopy } from "../../../session/move/Reconciler.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "../../Bus.ts"
@@ -34,7 +35,7 @@ interface Estate {
 
 /** The clients of a dead node have this long to connect to another one, in ms. */
 const graceMillis = 10_000
-/** If a node is still alive this long after its link broke, it has chosen another executor. In ms. */
+/** If a node is still alive this long after its link broke, that node has chosen another executor. In ms. */
 const replacedMillis = 30_000
 const willsPerTick = 500
 
@@ -48,7 +49,10 @@ export class WillExecutor implements BusPart {
     this.options = options
   }
 
-  /** After a restart the copies stay, because the node may have lost its store. If not, it publishes the wills first. */
+  /**
+   * After a restart the copies stay, because the node may have lost its store. If it still has its store, it publishes
+   * the wills first.
+   */
   linkUp({ epoch, name }: Peer): void {
     for (const estate of this.estates) {
       if (estate.peer.name !== name) continue

@@ -4,7 +4,10 @@ import type { WillCopy } from "../../../session/move/Reconciler.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import type { BodyWriter } from "../../BodyWriter.ts"
 
-/** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties lead to this. */
+/**
+ * A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties can exceed this
+ * limit.
+ */
 const mostWillBytes = 128 * 1024
 
 export const writeWill = (to: BodyWriter, clientId: string, copy: WillCopy | undefined): void => {
