@@ -5,8 +5,8 @@ export const isLoopback = (address: string): boolean =>
   address === "::1" || address.startsWith("127.") || address.startsWith("::ffff:127.")
 
 /**
- * Returns true if the server with this host name of a URL is on this machine or in a local network. Such a server is
- * reached without the proxy to the internet.
+ * Returns true if the host of a URL is on this machine or in a local network. Such a server is reached without the
+ * proxy to the internet.
  */
 export const isNearby = (host: string): boolean => {
   const name = host.toLowerCase().replace(/^\[|\]$/g, "")

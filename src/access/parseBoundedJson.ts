@@ -2,7 +2,7 @@
 // thousand levels deep, so the depth is counted first.
 // Invariant: the cost is proportional to the length of the text.
 
-/** More than answers, tokens and key sets need. */
+/** No answer, token or key set needs this many levels. */
 export const deepestJson = 32
 
 /** True if the text has at most `deepestJson` levels. It does not check that the text is JSON. */

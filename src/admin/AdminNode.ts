@@ -68,8 +68,8 @@ export interface AdminRules {
   readonly list: () => ReadonlyArray<KeptRule>
   readonly add: (rule: NewRule) => Effect.Effect<RuleAdded, Refused>
   /**
-   * Adds rules in their order and removes others, as one change: no packet is judged by a part of it. If one of the
-   * rules has a fault, nothing changes.
+   * Adds rules in their order and removes others, as one change. No packet is checked against a half-changed list. If
+   * one of the rules has a fault, nothing changes.
    */
   readonly replace: (removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) => Effect.Effect<void, Refused>
   /** False if authorization.sources has no "built_in". Then these rules have no effect. */
@@ -134,8 +134,8 @@ export interface AdminMessages {
   /** The limit of messages in one request. */
   readonly maxList: number
   /**
-   * Publishes the messages in their order, and completes when a client would have the acknowledgements of all. If one of
-   * them is not valid, none is published, and `index` says which one it is.
+   * Publishes the messages in their order. Completes when an MQTT client would have received all acknowledgements. If
+   * one of them is not valid, none is published, and `index` says which one it is.
    */
   readonly publish: (
     messages: ReadonlyArray<GivenMessage>,
@@ -153,7 +153,7 @@ export interface AdminMessages {
 /** The part for nodes in a cluster. */
 export interface AdminCluster {
   readonly status: () => ClusterStatus
-  /** Completes when the link is up. Fails with the reason if there can be none. */
+  /** Completes when the link is up. Fails with the reason if no link can be made. */
   readonly join: (address: string) => Effect.Effect<ClusterJoined, Refused>
   /** `notTo` names members that leave at the same time, so no session moves to them. */
   readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void, Refused>

@@ -50,7 +50,7 @@ export const withoutPayloads = "The role viewer may read payloads only with the 
 export const rolesOfMethod = (method: string): ReadonlyArray<CallerRole> =>
   method === "GET" ? ["administrator", "viewer"] : ["administrator"]
 
-/** The roles that may use the endpoint whatever the settings are. */
+/** Returns the roles that may always use the endpoint, regardless of the settings. */
 export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<CallerRole> =>
   Context.get(endpoint.annotations, AllowedRoles) ??
     (Context.get(endpoint.annotations, ShowsPayloads) ? ["administrator"] : rolesOfMethod(endpoint.method))

@@ -29,7 +29,7 @@ export interface WorkerAnswers<A> {
 }
 
 /**
- * Sends a GET request to the other workers of this node and returns their JSON answers, but not that of this worker.
+ * Sends a GET request to the other workers of this node and returns their JSON answers. This worker is not included.
  * `nodes` is `cluster?.nodes` of AdminNode. `path` is that of an endpoint, such as "/api/v1/counters". Without workers
  * there are no answers, and nothing is missing.
  */

@@ -44,7 +44,7 @@ export const PublishedMessage = Schema.Struct({
   receivers: Schema.Int
 })
 
-/** The result of a list. The answer to a list that was refused in part has it too. */
+/** The result of a list. The answer also contains it if a part of the list was refused. */
 export const PublishedList = Schema.Struct({ receivers: Schema.Int, results: Schema.Array(PublishedMessage) })
 
 const refusal = {
@@ -72,7 +72,7 @@ export type NewMessage = typeof NewMessage.Type
 export type PublishedMessage = typeof PublishedMessage.Type
 export type PublishedList = typeof PublishedList.Type
 
-/** The roles that may publish. The rules of each caller say where. */
+/** The roles that may publish. The rules of each caller decide which topics it may use. */
 export const publishers: ReadonlyArray<CallerRole> = ["administrator", "publisher", "user"]
 
 export const subscribers: ReadonlyArray<CallerRole> = ["administrator", "user"]

@@ -1,6 +1,7 @@
 // The format of all long lists in the management API, and the query parameters that they share. An answer has the
 // entries of one page, the number of all entries that match, and `next`: the value of `after` for the next page.
-// Invariant: an entry that is there all the time is on exactly one page, whatever comes and goes in between.
+// Invariant: an entry that exists throughout is on exactly one page, even if other entries come and go between
+// requests.
 import { Schema } from "effect"
 import { missing } from "./allNodes/missing.ts"
 
@@ -11,7 +12,7 @@ export const maximumLimit = 10_000
 export const pageQuery = {
   /** The default is 1,000 and the maximum is 10,000. */
   limit: Schema.optional(Schema.FiniteFromString),
-  /** `next` of the page before. It is only valid with the same `sort` and `order`. */
+  /** The `next` value of the previous page. It is only valid with the same `sort` and `order`. */
   after: Schema.optional(Schema.String),
   order: Schema.optional(Schema.Literals(["asc", "desc"])),
   /** These select entries whose name begins with the text, or contains it. Capital letters matter. */

@@ -1,6 +1,6 @@
 // The broker. `Broker.start` goes through the phases of a start in their order. Each phase is a function in a file of
-// its own. When the scope of the start ends, all parts end, the last one first. A crash of one part disturbs no
-// connected client of the others.
+// its own. When the scope of the start ends, all parts end, the last one first. If one part crashes, the clients of the
+// other parts are not disturbed.
 import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import type { AdminCluster } from "../admin/AdminNode.ts"
@@ -79,7 +79,7 @@ interface BrokerParts {
   readonly shutdown: Shutdown
 }
 
-/** A node of a cluster that has no name gets one made of its address. */
+/** If a cluster node has no name, its name is made from its address. */
 const withNodeName = (given: Settings): Settings => ({ ...given, node: { ...given.node, name: nodeNameOf(given) } })
 
 /** Failures without an exit code are failures of files in the data directory. */
@@ -125,7 +125,7 @@ export class Broker {
     new Refused({ message: "this broker cannot reload its settings" })
   )
 
-  /** The program that started the broker sets this too. */
+  /** The program that started the broker also sets this field. */
   program: HostProgram = noProgram
 
   private constructor(
@@ -193,7 +193,8 @@ export class Broker {
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)
 
-      // 5. Plugins, message rules and bridges. A bridge brings messages in at once, and these must pass the other two.
+      // 5. Plugins, message rules and bridges. A bridge brings messages in at once, and these must pass the plugins and
+      // rules.
       const plugins = yield* preparePlugins(core, store)
       for (const fault of yield* plugins.apply(settings)) {
         // If a plugin cannot be loaded, its topics are unknown. So the broker can start without it only if its policy
@@ -366,9 +367,9 @@ export class Broker {
   }
 
   /**
-   * Fails the check /readyz, and goes on after `node.shutdown_delay`, so that a balancer can notice it. Then it lets no
-   * new client in and disconnects the others, MQTT 5 clients with 0x8B. Waits until they have received what was
-   * sent to them, for `node.shutdown_timeout` at most.
+   * Makes /readyz fail and waits for `node.shutdown_delay`, so that a load balancer can notice. Then it lets no new
+   * client in and disconnects the others, MQTT 5 clients with 0x8B. Waits until they have received what was sent to
+   * them, for `node.shutdown_timeout` at most.
    */
   get shutdown(): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {

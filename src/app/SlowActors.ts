@@ -8,8 +8,8 @@ import type { Task } from "../otp/Scheduler.ts"
 import { Session } from "../session/Session.ts"
 
 /**
- * Runs of one actor above this time are reported, in ms. A shorter one may only mean that other programs had the
- * processor.
+ * An actor's run is reported if it takes longer than this, in ms. A shorter delay may only mean that other programs had
+ * the processor.
  */
 export const slowMillis = 100
 const pauseMillis = 10_000

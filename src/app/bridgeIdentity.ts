@@ -7,7 +7,7 @@ import type { Settings } from "../config/Settings.ts"
 import { readDataFile, replaceDataFile } from "../platform/dataFiles.ts"
 import type { BridgeIdentity, BridgeRegister } from "../session/bridges/BridgeRegister.ts"
 
-/** Has the name even if the broker stores nothing else. */
+/** This file keeps the name, even if the broker stores nothing else. */
 const fileName = "bridge-identity"
 
 const inFile = (file: string): BridgeIdentity | undefined => {

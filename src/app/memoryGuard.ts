@@ -26,7 +26,7 @@ export const memoryGuard = (
       readAt = now
       const wasHigh = isHigh
       isHigh = rss() > limit * share
-      // The excess may be garbage alone, so it is collected first, and the next reading decides.
+      // The excess may be only garbage. So the guard collects garbage first, and the next reading decides.
       if (isHigh && !wasHigh) collect()
       over = isHigh && wasHigh
     }
@@ -35,8 +35,8 @@ export const memoryGuard = (
 }
 
 /**
- * Returns the limit in bytes for messages that wait in sessions. By default it leaves room for everything else below
- * the mark at which the broker refuses new clients.
+ * Returns the limit in bytes for messages that wait in sessions. The default leaves room for other data, so memory
+ * stays below the mark at which the broker refuses new clients.
  */
 export const queueMemory = ({ node, queue }: Settings, limit = ownMemory(node)): number =>
   queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : limit * (node.memoryHighWatermark || 1) / 3

@@ -1,6 +1,6 @@
-// The clock of a node ticks ten times a second, and each tick wakes what waits for a deadline that has passed. After a
-// pause of the whole process (a snapshot, a migration, a slow disk) the sockets are read first, because the clients
-// were not silent. One pause is not an overload.
+// The clock of a node ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a pause of
+// the whole process (a snapshot, a migration, a slow disk) the sockets are read first, because the clients were not
+// silent. One pause is not an overload.
 import { Effect } from "effect"
 import type { Overload } from "../listener/Overload.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
@@ -15,7 +15,7 @@ const pauseMillis = 500
 const roundMillis = 20
 /** After this many rounds without data from a socket, all sockets have been read. */
 const quietRounds = 5
-/** Under steady load there is always new data. Deadlines wait for no more rounds than this. */
+/** Under steady load there is always new data. So deadlines wait for at most this many rounds. */
 const mostRounds = 50
 
 export const runClock = (

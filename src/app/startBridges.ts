@@ -23,7 +23,7 @@ export interface RunningBridges {
   readonly renew: Effect.Effect<void>
 }
 
-/** A connection that crashes ends, and its bridge connects again. */
+/** If a connection crashes, it ends and its bridge connects again. */
 const crashes = { times: 100_000, withinMillis: 10_000 }
 
 export const startBridges = Effect.fn("startBridges")(function* (

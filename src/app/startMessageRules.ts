@@ -1,6 +1,5 @@
-// Starts the message rules. It has two steps: before sessions are restored, the rules say which kind of session they
-// have; after that they attach to their sessions, before clients can publish. The code of the rules is loaded only if
-// the settings have one.
+// Starts the message rules. Before sessions are restored, the rules declare their kind of session. Afterwards they
+// attach to their sessions, before clients can publish. The code of the rules is loaded only if the settings have one.
 import { Effect, type Scope } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { MessageRules } from "../messageRules/MessageRules.ts"
@@ -19,7 +18,7 @@ export interface RunningMessageRules {
   readonly apply: (settings: Settings) => Effect.Effect<ReadonlyArray<string>>
 }
 
-/** A reader that crashes ends, and its rule attaches anew. */
+/** If a reader crashes, it ends and its rule attaches again. */
 const crashes = { times: 100_000, withinMillis: 10_000 }
 
 export const prepareMessageRules = Effect.fn("prepareMessageRules")(function* (

@@ -3,16 +3,16 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import { Histogram } from "../metrics/Histogram.ts"
 import type { BridgeDrop } from "./BridgeStatus.ts"
 
-/** Limit of logged pairs of reason and topic that are remembered. Later ones get a line for each message. */
+/** The limit of remembered pairs of reason and topic. A pair above the limit gets a log line for each message. */
 const loggedTopics = 1_000
-/** At most one answer in this time is measured, in ms, so that the cost does not grow with the load. */
+/** The shortest time between two measured answers, in ms. It keeps the cost from growing with the load. */
 const measurePauseMillis = 10
 
 export class BridgeTally {
   messagesOut = 0
   messagesIn = 0
   reconnects = 0
-  /** The sessions of the bridge count here too. */
+  /** The sessions of the bridge also count their drops here. */
   readonly dropped: { [Reason in BridgeDrop]?: number }
   /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first answer of the peer. */
   readonly answers = new Histogram()

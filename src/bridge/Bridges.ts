@@ -68,7 +68,7 @@ export class Bridges {
   private readonly parts: BridgesParts
   private readonly byName = new Map<string, Bridge>()
   private settings: Settings
-  /** The name of the cluster under which bridges have connected. Undefined: none has. */
+  /** The cluster name under which bridges have connected. Undefined until the first bridge connects. */
   private identity: string | undefined
 
   private readonly placeAgain = () => this.place()
@@ -95,7 +95,7 @@ export class Bridges {
     return [...this.byName.values()].map((bridge) => bridge.status(placement.nodeOf(bridge.settings.name)))
   }
 
-  /** The order holds for the whole cluster. Returns false if the settings have no such bridge. */
+  /** Starts or stops a bridge in the whole cluster. Returns false if the settings have no such bridge. */
   order(name: string, ordered: "started" | "stopped"): boolean {
     if (!this.byName.has(name)) return false
     this.parts.sessions.bridges.order(name, ordered)
@@ -199,8 +199,8 @@ export class Bridges {
   }
 
   /**
-   * The settings do not have the bridge any more. If no other node has it, its sessions take no new messages, and keep
-   * theirs for some days in case the bridge comes back.
+   * The settings do not have the bridge any more. If no other node has it, its sessions take no new messages. They keep
+   * their queued messages for some days, in case the bridge comes back.
    */
   private retire(name: string): void {
     const { placement, services, sessions, supervisor } = this.parts

@@ -60,11 +60,11 @@ export interface LaneParts extends ConsumerParts {
 
 /** After this time without a failure a connection counts as good, and the next pause is short again. */
 const goodAfterMillis = 10_000
-/** How often a lazy bridge looks whether messages wait. */
+/** The interval at which a lazy bridge checks for waiting messages. */
 const lookMillis = 1_000
 /**
- * After this number of connections in a row have ended without an acknowledgement, the lane sends one message at a
- * time. If that message ends the same number of connections, it is dropped.
+ * If this many connections in a row end without an acknowledgement, the lane sends one message at a time. If that
+ * message ends the same number of connections, it is dropped.
  */
 const barrenAllowed = 2
 const strikesAllowed = 3
@@ -113,7 +113,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private serial = 0
   private timer: Timer<Timed> | undefined
   private usedAt = 0
-  /** When the first address was tried last, while another one is in use. */
+  /** The time of the last attempt to reach the first address while another one is in use. */
   private lookedAt = 0
   private tls: PeerAccess["tls"] | undefined
   /** By address: the filters to which the bridge has subscribed there. */
@@ -261,8 +261,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   /**
-   * While another address is in use, looks now and then whether the first one answers again. The bridge then goes back
-   * to it.
+   * While another address is in use, this checks now and then whether the first address answers again. If so, the
+   * bridge returns to it.
    */
   private lookForFirst(connection: PeerConnection, now: number): void {
     const { addresses: [first], connectTimeoutMillis, retryMaxMillis, roundRobin } = this.parts.settings
@@ -467,9 +467,9 @@ export class Lane extends Actor implements PeerOwner, Timed {
   // --- messages that the peer does not take ------------------------------------------------------------------------
 
   /**
-   * A peer with MQTT 3 cannot refuse a message, so some services close the connection whenever they get it. A bad link
-   * looks similar. So the lane blames a message only if it was alone in flight, and the peer had just answered a
-   * PINGREQ. This has to happen several times.
+   * A peer with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a message that
+   * they do not accept. A bad link looks similar. So the lane blames a message only if it was alone in flight, and the
+   * peer had just answered a PINGREQ. This has to happen several times.
    */
   private judgeBarren(connection: PeerConnection, { mayBlameMessage, step }: PeerEnding): void {
     if (connection.acknowledged > 0) {

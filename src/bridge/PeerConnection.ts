@@ -304,7 +304,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.parts.tally.count("denied")
   }
 
-  /** The peer may refuse a message for good. It is dropped, so that the others go on. */
+  /** The peer may refuse a message for good. The bridge drops it, so that it does not block the others. */
   private onAcknowledgement(type: number, packed: number): void {
     const reasonCode = packed >>> 16
     if (reasonCode >= 0x80 && type !== PacketType.Pubcomp) {

@@ -1,5 +1,5 @@
 // Warns before a bridge loses messages: when its queue has reached 80 % of a limit in the settings. The log gets one
-// line at the beginning and one at the end. The alarm ends at 70 %, so that it does not come and go.
+// line at the beginning and one at the end. The alarm ends at 70 %, so that it does not keep switching on and off.
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { WaitingSize } from "../consumer/WaitingMessages.ts"

@@ -1,5 +1,5 @@
 // Finds faults in the files that bridges name, without connecting or running a program. `emqttd check` uses it. The
-// broker starts in spite of them, because it reads the files before each attempt.
+// broker starts despite such faults, because it reads the files before each attempt.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import type { BridgeSettings } from "../config/Settings.ts"

@@ -20,7 +20,7 @@ export interface PeerLogin {
 
 export type PeerWay = Pick<PeerLogin, "version" | "asBridge">
 
-/** The versions in which a peer is asked, in this order. 3.1.1 is tried as a bridge first. */
+/** The bridge tries these MQTT versions in this order. With 3.1.1 it first sets the bridge bit. */
 const ways = [
   { version: 5, asBridge: false },
   { version: 4, asBridge: true },
@@ -57,7 +57,7 @@ export const loginOf = (
   cleanStart: settings.cleanStart,
   keepAliveSeconds: Math.round(settings.keepAliveMillis / 1000),
   sessionExpirySeconds: Math.min(Math.round(settings.sessionExpiryMillis / 1000), 0xffff_ffff),
-  // A client of the peer that looks at this topic learns that the bridge is away, also after a crash.
+  // The will tells subscribers at the peer that the bridge is disconnected, even after a crash.
   will: hasStatus(settings)
     ? { topic: settings.remoteStatusTopic, payload: statusPayload(false), qos: 1, retain: true, properties: [] }
     : undefined

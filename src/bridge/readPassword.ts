@@ -1,7 +1,7 @@
 // Gets the password of a bridge for one connection: from the settings, from a file, or from the program in
 // `password_command`, which can print a fresh token. The bridge and `emqttd bridge test` use it.
-// Invariants: no error contains the password or the arguments of the program; a program that takes too long ends with
-// all processes that it has started.
+// Invariants: no error contains the password or the arguments of the program. If the program takes too long, it is
+// ended together with all processes that it has started.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect, Redacted } from "effect"
 import { type ChildProcess, spawn } from "node:child_process"

@@ -162,7 +162,7 @@ const config = Command.make("config").pipe(
 )
 
 /**
- * Reads the settings for `ctl`, which needs only the path of the node's socket. Faults in other settings print one
+ * Reads the settings for `ctl`, which needs only the path of the node's socket. Faults in other settings cause one
  * warning on stderr.
  */
 const placeOfNode = Effect.fnUntraced(function* (flags: Flags) {

@@ -4,8 +4,8 @@ import { CliOutput, type HelpDoc } from "effect/cli"
 import { noColour } from "../config/environment.ts"
 
 /**
- * The library's help with two corrections: `emqttd` itself needs no subcommand, and a blank line before EXAMPLES is
- * missing.
+ * The library's help with two corrections: `emqttd` itself needs no subcommand, and EXAMPLES gets a blank line before
+ * it.
  */
 export const helpText = (doc: HelpDoc.HelpDoc): string => {
   const usage = doc.commandPath?.length === 1 ? doc.usage.replace("<subcommand>", "[subcommand]") : doc.usage

@@ -1,7 +1,7 @@
 // `emqttd` without a subcommand: starts the broker, reloads its settings on SIGHUP, and stops it on a signal. The
 // command line loads this file only to start a broker, so `--help` and `check` stay fast.
-// Invariant: SIGINT and SIGTERM always end the process: in order within node.shutdown_timeout, and at once on a second
-// SIGINT.
+// Invariant: SIGINT and SIGTERM always end the process. An orderly shutdown takes at most node.shutdown_timeout. A
+// second SIGINT ends the process at once.
 import { Console, Effect, Queue, type Scope } from "effect"
 import type { Reloaded } from "../admin/Api.ts"
 import type { Refused } from "../admin/faults.ts"

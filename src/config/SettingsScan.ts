@@ -6,7 +6,10 @@ import { backslashAdvice } from "./syntaxAdvice.ts"
 /** Limit of nested tables and lists. The deepest setting has four levels. */
 export const maxDepth = 32
 
-/** No key of the settings is a tenth as long. Longer paths get no line, so that each key below them stays cheap. */
+/**
+ * This is over ten times the length of the longest settings key. Longer paths get no line, so that each key below them
+ * stays cheap.
+ */
 const longestPath = 1_024
 
 /** The reason to reject a text before it is parsed, or an error of the parser. */

@@ -150,7 +150,8 @@ const checkTopics = (
   if (filters > limits.maxFilters) {
     found.push({ paths: [list, table], message: `${limits.service} accepts at most ${limits.maxFilters} filters` })
   }
-  // With MQTT 5, the peer does not send a connection its own messages, and a property marks those of other connections.
+  // With MQTT 5, the peer does not return messages to the connection that sent them. A property marks the messages of
+  // other connections.
   const isMarked = protocol !== "3.1.1" || (limits.knowsBridgeBit && connections === 1)
   if (isMarked || bridge.peer === "azure-iot-hub") return
   for (const index of loopsBetween(topics, topics)) {
@@ -216,8 +217,8 @@ const checkTopicOfService = (
 }
 
 /**
- * Two bridges to one peer are two clients there, so the peer sends each the messages of the other. With MQTT 5, a
- * property marks messages that have been here.
+ * The peer sees two bridges as two clients, so it sends each bridge the messages of the other. With MQTT 5, a property
+ * marks messages that have been here.
  */
 const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<FaultAcross>): void => {
   if (a.protocol !== "3.1.1" && b.protocol !== "3.1.1") return

@@ -5,7 +5,9 @@ import type { BridgeTopic } from "./sections/bridges.ts"
 const isIncoming = ({ direction }: BridgeTopic): boolean => direction !== "out"
 const isOutgoing = ({ direction }: BridgeTopic): boolean => direction !== "in"
 
-/** The topics that result if a mapping is applied to those that match `topics`. Undefined if it applies to none. */
+/**
+ * Applies a mapping to the topics that match `topics`, and returns the result. Returns undefined if it applies to none.
+ */
 const carried = (topics: string | undefined, filter: string, from: string, to: string): string | undefined => {
   const own = topics === undefined ? undefined : intersection(topics, from + filter)
   // "a/#" also matches "a", which does not begin with the prefix "a/".
@@ -15,7 +17,7 @@ const carried = (topics: string | undefined, filter: string, from: string, to: s
 /** A message that still returns after this number of rounds would return for ever. */
 const rounds = 4
 
-/** Says whether messages of the peer that come in by one mapping go out by the other and come in again, for ever. */
+/** Returns true if the peer's messages would loop for ever: in through one mapping and out through the other. */
 const returns = (incoming: BridgeTopic, outgoing: BridgeTopic): boolean => {
   let remote: string | undefined = incoming.remotePrefix + incoming.filter
   for (let round = 0; round < rounds && remote !== undefined; round++) {

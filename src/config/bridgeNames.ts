@@ -1,6 +1,6 @@
 // The names under which the sessions of a bridge are known within the broker. Pure.
 
-/** Each bridge has a zone of its own, whose name no [zones.<name>] can have. */
+/** Each bridge has its own zone. Its name cannot clash with any [zones.<name>]. */
 export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
 
 export const isBridgeZone = (zone: string): boolean => zone.startsWith("bridge:")

@@ -22,7 +22,7 @@ export const azureDevice = (userName: string): string | undefined =>
 
 const azureUserName = (host: string, device: string): string => `${host}/${device}/?api-version=2021-04-12`
 
-/** In the environment and in flags, topics are JSON. Another text stays and becomes a fault. */
+/** In the environment and in flags, topics are JSON. Any other text stays unchanged and is reported as a fault. */
 const readTopics = (topics: unknown): unknown => {
   if (typeof topics !== "string") return topics
   try {

@@ -9,7 +9,7 @@ import type { Settings } from "./Settings.ts"
 const aroundMessage = 256 * 1024
 
 /**
- * The default of the packet size: the largest that other nodes also accept. A frame between nodes has less room than
+ * Lowers the default packet size to the largest that other nodes also accept. A frame between nodes has less room than
  * the default for a single node.
  */
 export const fitPacketSize = (settings: Settings): Settings => {

@@ -15,7 +15,7 @@ export const doubtfulVariables = (environment: Environment): ReadonlyArray<strin
       : [`${name} is not a setting and has no effect. Did you mean ${prefix}${path.join("__").toUpperCase()}?`]
   })
 
-/** The setting that has this name if all its underscores are single. */
+/** Finds the setting whose variable would have this name if each `__` were written as `_`. */
 const pathOf = (name: string): ReadonlyArray<string> | undefined => {
   let found: ReadonlyArray<string> | undefined
   for (const [table, keys] of knownKeys) {

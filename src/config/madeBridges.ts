@@ -10,7 +10,7 @@ export interface MadeBridge {
   readonly address: string
   readonly topic: string
   readonly qos: 0 | 1 | 2
-  /** Put before and behind the topic at the peer. */
+  /** The prefix goes before the topic at the peer, and the suffix after it. */
   readonly prefix: string
   readonly suffix: string
   /** How many messages may wait for the peer. */

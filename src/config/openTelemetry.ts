@@ -1,4 +1,4 @@
-// Reads the variables of OpenTelemetry (OTEL_*), with which a collector is named. The names and values are those of its
+// Reads the variables of OpenTelemetry (OTEL_*), which name a collector. The names and values are those of its
 // specification. Two defaults differ: without a sampler, only messages whose publisher wants a trace get one; and the
 // service is called "emqttd".
 import type { Environment } from "./environment.ts"

@@ -9,7 +9,7 @@ import { describeValue } from "./settingCodecs.ts"
 import type { SyntaxFault } from "./SettingsScan.ts"
 import { fileSource, isTree, type SettingsSource, type Tree } from "./SettingsSource.ts"
 
-/** Number of characters. The manual with all settings has a twentieth of it. */
+/** The limit in characters. It is twenty times the length of the manual with all settings. */
 export const maxSettingsLength = 1_048_576
 
 export const parseSettings = (file: string, text: string): Result.Result<SettingsSource, SettingFault> => {

@@ -1,11 +1,11 @@
 // The names under which the sessions of message rules are known within the broker. Pure.
 
-/** Each message rule has a zone of its own, whose name no [zones.<name>] can have. */
+/** Each message rule has its own zone. Its name cannot clash with any [zones.<name>]. */
 export const ruleZone = (rule: string): string => `rule:${rule}`
 
 export const isRuleZone = (zone: string): boolean => zone.startsWith("rule:")
 
-/** `node`: each node has a session of its own. */
+/** The client id contains `node`, because each node has its own session. */
 export const ruleClientId = (rule: string, isKept: boolean, node: string): string =>
   `rule:${rule}:${isKept ? "" : "unkept:"}${node}`
 

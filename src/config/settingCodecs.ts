@@ -106,7 +106,7 @@ export const text = (
 
 const choices = new Set<string>()
 
-/** True for a word among which some setting chooses, such as "drop_oldest". */
+/** True if the word is one of the fixed choices of some setting, such as "drop_oldest". */
 export const isChoice = (text: string): boolean => choices.has(text)
 
 /** One of a few values. A number may be given as text. */

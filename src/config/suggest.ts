@@ -1,4 +1,4 @@
-// Finds the known key that an unknown one was probably meant to be, for "did you mean …". Pure.
+// Finds the known key that the user probably meant by an unknown one, for "did you mean …". Pure.
 
 /** The number of edits between two words: insert, delete, replace, or swap two neighbours. */
 const distance = (a: string, b: string): number => {

@@ -48,7 +48,10 @@ export interface DifferentSetting {
   readonly values: ReadonlyArray<{ readonly value: string; readonly nodes: ReadonlyArray<string> }>
 }
 
-/** Compares the uniform settings of nodes. A node of a release that does not know a key is left out for this key. */
+/**
+ * Compares the uniform settings of nodes. If the release of a node does not know a key, that node is left out for this
+ * key.
+ */
 export const differentSettings = (
   byNode: ReadonlyMap<string, ReadonlyMap<string, string>>
 ): ReadonlyArray<DifferentSetting> => {

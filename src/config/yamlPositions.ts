@@ -7,8 +7,8 @@ import { joinPath, SettingsScan } from "./SettingsScan.ts"
 const maxAliases = 500
 
 /**
- * Limit of blanks, backslashes or digits in a row. The parser compares each character of such a row with the rest of
- * it.
+ * Limit of blanks, backslashes or digits in a row. The parser compares each character of such a run with the rest of
+ * the run.
  */
 const longestRow = 200
 
@@ -62,14 +62,14 @@ class YamlScan extends SettingsScan {
   }
 
   /**
-   * The text for the parser, with the same line numbers. Collections in brackets are on one line, because the parser
-   * copies what it has read of a collection at each of its lines. That makes long ones slow.
+   * The text for the parser, with the same line numbers. Collections in brackets are on one line. Otherwise long ones
+   * would be slow, because at each line the parser copies all that it has read of the collection.
    */
   get joined(): string {
     return this.#joined + this.text.slice(this.#copied)
   }
 
-  /** Adds empty lines at the end of a line, as many as its brackets had, to keep the line numbers. */
+  /** Adds an empty line for each line that was lost by joining a collection, so the line numbers stay the same. */
   #padLines(): void {
     if (this.#missing === 0 || this.done) return
     this.#joined += this.text.slice(this.#copied, this.at) + "\n".repeat(this.#missing)

@@ -12,7 +12,7 @@ const tooLarge = (maximum: number): RequestFault => ({
   limit: "http.max_body"
 })
 
-/** The longest line before a chunk, and the most bytes of lines after the last chunk. */
+/** The size limits for the line before a chunk, and for all lines after the last chunk. */
 const maximumLine = 1024
 
 export class BodyReader {
@@ -20,7 +20,7 @@ export class BodyReader {
   private readonly isChunked: boolean
   /** Bytes that are missing in the body, or in the present chunk. */
   private missing: number
-  /** The position in a chunked body: before a chunk, in one, at the line break behind one, or behind the last one. */
+  /** The position in a chunked body: before a chunk, in one, at the line break after one, or after the last one. */
   private place: "size" | "data" | "end" | "trailers"
   private trailerBytes = 0
   private readonly received = new GrowingBytes()

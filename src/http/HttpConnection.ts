@@ -34,7 +34,7 @@ type State = "waiting" | "answering" | "ending"
 const nothing = Buffer.alloc(0)
 const goOn = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
 
-/** A slow client has the time limit for each part of an answer, not for all of it. */
+/** The time limit applies to each part of an answer, not to the whole answer, so a slow client can finish. */
 const partBytes = 256 * 1024
 
 const hasNoBody = ({ status }: Response): boolean => status === 204 || status === 304

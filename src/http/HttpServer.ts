@@ -53,7 +53,7 @@ export interface HttpServerOptions {
   readonly onDefect: (defect: unknown, path: string) => void
 }
 
-/** Connections above the limit that get an answer at the same time. Others are closed without one. */
+/** This many connections above the limit can get a refusal at the same time. Others are closed without an answer. */
 const maximumRefusals = 100
 
 /** Streams end after this time when the server has been replaced, in ms. */
@@ -133,7 +133,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     connection.onSocketClosed()
   }
 
-  /** Closes the connections without a request now, and the others after their answers, within some seconds. */
+  /** Closes idle connections now. The others close after their answers, within a few seconds. */
   retire(): void {
     this.isClosing = true
     for (const connection of this.connections) if (!connection.isAnswering) connection.socket.destroy()

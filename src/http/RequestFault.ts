@@ -1,4 +1,4 @@
-// Describes a request that is refused before it reaches its handler. The client gets the reason, and the log too.
+// Describes a request that is refused before it reaches its handler. The reason goes to the client and to the log.
 export interface RequestFault {
   readonly status: number
   readonly reason: string

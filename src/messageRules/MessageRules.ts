@@ -78,7 +78,7 @@ const comparable = (sink: SinkSettings | undefined) =>
     ? undefined
     : { ...sink, password: Redacted.value(sink.password), headers: sink.headers.map(Redacted.value) }
 
-/** The files for TLS may have changed, so a sink that has some is opened again. */
+/** A sink with TLS files is opened again, because the files may have changed. */
 const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | undefined): boolean =>
   active.fault === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))
@@ -263,7 +263,7 @@ export class MessageRules {
         take: (taken) => active.writer?.push(taken)
       }, present?.readers)
       this.active.set(one.name, active)
-      // The new reader takes the session over. If the old one left it before, results in memory would be lost.
+      // The new reader takes the session over. If the old reader left first, results in memory would be lost.
       present?.readers?.retire()
       yield* active.readers.start
       present?.readers?.stop()

@@ -34,8 +34,8 @@ const events: Subscription = {
 export class RuleSession extends Session {
   readonly ruleName: string
   /**
-   * The batch that stores the results of the last QoS 2 message. If a crash comes before it, the publisher sends the
-   * message again, and its results get new ids. So the sink must not have them earlier.
+   * The batch that stores the results of the last QoS 2 message. If the broker crashes before this batch is stored, the
+   * publisher resends the message, and its results get new ids. So the sink must not get the results earlier.
    */
   qos2Batch = 0
   private readonly resultsOf: ResultsOf
@@ -47,7 +47,7 @@ export class RuleSession extends Session {
   }
 
   override deliver(message: Message, route: Route): void {
-    // A message of another node comes here if a client of this node wants it. That node has run the rule already.
+    // A message of another node comes here if a client of this node wants it. The other node has run the rule already.
     if (this.services.router.remote.origin !== null) return
     for (const result of this.resultsOf(this, message)) {
       super.deliver(result, route)

@@ -19,7 +19,7 @@ export class RuleSessions {
     })
   }
 
-  /** Undefined also while the session moves to another node. */
+  /** Also returns undefined while the session moves to another node. */
   get(clientId: string): RuleSession | undefined {
     const session = this.sessions.get(clientId)
     return session instanceof RuleSession ? session : undefined

@@ -5,9 +5,9 @@ import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
 
 /**
- * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that it will
- * never accept at least one of them. "setting" means that an operator has to change the settings or the target, for
- * example add a missing table. The writer then tries again after its longest pause.
+ * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that the
+ * target refuses at least one result for good. "setting" means that an operator has to change the settings or the
+ * target, for example add a missing table. The writer then tries again after its longest pause.
  */
 export type SinkTrouble = "passing" | "data" | "setting"
 

@@ -9,7 +9,7 @@ import type { SinkHost } from "./Sink.ts"
 import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
 import { bridgeFault } from "./topicSources.ts"
 
-/** Returns a text with the fault, which begins with the key of the setting. */
+/** Returns an error text if the rule has a fault. The text begins with the key of the setting. */
 export const readRule = ({ sink, sql }: MessageRuleSettings, { bridges, sinks }: Settings): ParsedRule | string => {
   const parsed = parseRule(sql)
   if ("message" in parsed) return `sql:${parsed.line}:${parsed.column}: ${parsed.message}`

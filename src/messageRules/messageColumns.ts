@@ -11,7 +11,7 @@ export interface PublisherFacts {
 }
 
 export interface MessageFacts {
-  /** The same for every rule, and no other message has it. */
+  /** All rules see the same id for a message. No other message has this id. */
   readonly id: string
   readonly node: string
   /** In ms since 1970. */

@@ -28,7 +28,7 @@ const inTopic = (value: Value): string => {
   return textOf(value)
 }
 
-/** Returns a text with the fault of the settings. */
+/** Returns an error text if the settings have a fault. */
 export const republishing = (settings: MessageRuleSettings, parts: RepublishParts): Writer | string => {
   const { name, publishQoS: qos, publishRetain: retain, template } = settings
   const templates = republishTemplates(settings)

@@ -2,7 +2,7 @@
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { parseTemplate, type Template } from "./template.ts"
 
-/** Returns a text with the fault, which begins with the key of the setting. */
+/** Returns an error text if a template has a fault. The text begins with the key of the setting. */
 export const republishTemplates = (
   { publishTopic, template }: MessageRuleSettings
 ): { readonly topic: Template; readonly payload: Template } | string => {

@@ -23,7 +23,7 @@ const stepsOf = (path: string): ReadonlyArray<Step> | undefined => {
   return steps
 }
 
-/** Returns a text with the fault. */
+/** Returns an error text if the template has a fault. */
 export const parseTemplate = (text: string): Template | string => {
   const texts: Array<string> = []
   const paths: Array<ReadonlyArray<Step>> = []
@@ -41,7 +41,7 @@ export const parseTemplate = (text: string): Template | string => {
 
 const json = new JsonMemo()
 
-/** Null if the result has no such part. A text on the way, such as the payload, is read as JSON. */
+/** Null if the result has no such part. A text along the path, such as the payload, is read as JSON. */
 export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value =>
   path.reduce<Value>((value, step) => partOf(typeof value === "string" ? json.read(value) : value, step), result)
 
@@ -61,8 +61,8 @@ export const isJsonTemplate = ({ texts: [first = ""] }: Template): boolean => /^
 const quotesIn = (text: string): number => text.match(/\\.|"/g)?.filter((found) => found === `"`).length ?? 0
 
 /**
- * For lines, bodies and payloads. A template that begins as JSON stays JSON: a value is written as JSON, and within
- * quotes, as in `"at ${place}"`, as a part of this text.
+ * Fills a template for a line, a body or a payload. If the template begins as JSON, each value is written as JSON.
+ * Within quotes, as in `"at ${place}"`, the value becomes a part of that string.
  */
 export const filledText = (template: Template, result: ValueMap): string => {
   if (!isJsonTemplate(template)) return filled(template, result, textOf)

@@ -31,7 +31,10 @@ export const bridgeFault = (
   return wrong === undefined ? undefined : `there is no table [bridges.${bridgeOf(wrong)}] with incoming topics`
 }
 
-/** Judges messages that match `topicFiltersOf`, because local clients can publish to the topics of a bridge too. */
+/**
+ * Returns a further test for messages that match `topicFiltersOf`. It is needed because local clients can also publish
+ * to the topics of a bridge.
+ */
 export const sourceTest = (sources: ReadonlyArray<string>): (message: Message) => boolean => {
   const bridges = sources.flatMap((source) => bridgeOf(source) ?? [])
   const filters = topicFiltersOf(sources, [])

@@ -49,7 +49,7 @@ export class HostedPlugin {
     return this.facts.hooks.includes(hook)
   }
 
-  /** Calls `done` once, at once or later. */
+  /** Calls `done` exactly once, either immediately or later. */
   ask(question: Question, done: (verdict: Verdict) => void): void {
     if (this.offBecause !== undefined) return done(this.instead(this.parts.policies.onFailure, question.hook))
     this.host.ask(question, (outcome) => done(this.judge(outcome, question.hook)))

@@ -120,7 +120,7 @@ export class MessageJudge implements MessageHooks {
     })
   }
 
-  /** Returns the message as it goes on, or the reason code for its publisher. */
+  /** Returns the message to pass on, or the reason code for its publisher. */
   private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): Message | number {
     switch (verdict._tag) {
       case "Pass":
@@ -141,7 +141,7 @@ export class MessageJudge implements MessageHooks {
     }
   }
 
-  /** Throws ProtocolError if no packet can have the message. */
+  /** Throws ProtocolError if the message cannot be written as a packet. */
   private changed(message: Message, change: Change): Message {
     const { payload, properties, qos, retain, topic } = change
     const made = Message.make({

@@ -3,7 +3,7 @@ import type { Deed, Outcome, PluginFacts, Question } from "./calls.ts"
 
 export interface PluginHost {
   readonly facts: PluginFacts
-  /** Calls `done` once, at once or later. */
+  /** Calls `done` exactly once, either immediately or later. */
   ask(question: Question, done: (outcome: Outcome) => void): void
   /** Ends the plugin after its last answer. */
   retire(): void
@@ -13,7 +13,7 @@ export interface PluginHost {
 
 export interface HostEvents {
   readonly deed: (deed: Deed) => void
-  /** The plugin has ended while it had nothing to do. It runs again. */
+  /** The plugin has ended while it was idle. The host starts it again. */
   readonly crashed: (reason: string) => void
   /** The plugin has ended and cannot be started again. */
   readonly gone: (reason: string) => void

@@ -135,7 +135,7 @@ export class Plugins {
     }
   }
 
-  /** Returns the fault of the file. Then the former version goes on. */
+  /** Returns the fault of the file, if it has one. In that case the former version keeps running. */
   private async renew(name: string, file: string): Promise<string | undefined> {
     let entry = this.entries.get(name)
     if (entry === undefined) {

@@ -11,7 +11,10 @@ import type { FromThread, ThreadData } from "./pluginThread.ts"
 
 /** A plugin may open connections while it is loaded. */
 const loadMillis = 10_000
-/** A hook that awaits something ends its own calls in time. The broker waits a little longer for their answers. */
+/**
+ * If a hook awaits something, the thread itself ends its calls at the time limit. The broker waits a little longer for
+ * their answers.
+ */
 const patienceMillis = 250
 
 interface Asked extends Call {
@@ -27,7 +30,9 @@ export class ThreadHost implements PluginHost {
   private thread: Worker | undefined
   private progress = new Int32Array(new SharedArrayBuffer(8))
   private isReady = false
-  /** The thread has a batch. Meanwhile the next one grows, which is cheaper than many small ones. */
+  /**
+   * True while the thread works on a batch. Meanwhile the next batch grows, which is cheaper than many small batches.
+   */
   private isBusy = false
   private isOver = false
   private isRetiring = false
@@ -192,7 +197,7 @@ export class ThreadHost implements PluginHost {
     if (!this.isReady) return
     const now = performance.now()
     const running = Atomics.load(this.progress, 0)
-    // If messages of the thread have not been read here yet, the broker is late and not the plugin.
+    // If the broker has unread messages from the thread, the delay is the broker's and not the plugin's.
     if (running !== this.running || Atomics.load(this.progress, 1) !== this.received) {
       this.running = running
       this.movedAt = now

@@ -61,7 +61,7 @@ const changeable: ReadonlySet<string> = new Set(["topic", "payload", "qos", "ret
 /** A result may have these fields, because `{ ...message, topic: "…" }` copies them. */
 const fixed = ["clientId", "userName", "receivedAt"] as const
 
-/** Returns a text with the fault. */
+/** Returns an error text if the change has a fault. */
 const readChange = (given: Fields, message: MessageInput | undefined): Change | string => {
   const isSame = (name: string): boolean => fixed.some((one) => one === name && given[one] === message?.[one])
   const unknown = Object.keys(given).find((name) => !changeable.has(name) && !isSame(name))

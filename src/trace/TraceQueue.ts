@@ -23,7 +23,7 @@ export class TraceQueue {
   private lines: Array<TraceLine> = []
   private missing = 0
 
-  /** True if the next line would be lost. It is counted. The caller can save the work of making it. */
+  /** True if the next line would be lost, so the caller need not make it. This getter counts that line as lost. */
   get refuses(): boolean {
     if (this.lines.length < capacity) return false
     this.missing++

@@ -53,7 +53,8 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     }
     const now = Date.now()
     const key = keys.check(name, secret, now)
-    // Nobody can guess a secret that the broker has made. So wrong guesses of others do not keep out its owner.
+    // Nobody can guess a secret that the broker has made. So wrong guesses by others do not lock out the owner of the
+    // key.
     if (key !== undefined && keys.isStored(name)) return callerWithKey(key, peer)
     const credentials: Credentials = {
       // A client may have one connection, but a program may send several requests at the same time.

@@ -53,7 +53,7 @@ class Secrets {
 export const hashOf = (secret: string): string => createHash("sha256").update(secret).digest("base64")
 
 export class LoginLinks {
-  /** Browsers send the cookies of all ports of a machine to each of them, so each broker has a name of its own. */
+  /** Browsers send a cookie to all ports of a machine, so each broker uses its own cookie name. */
   readonly cookieName = `emqttd_${randomBytes(4).toString("hex")}`
   private readonly links: Secrets
   private readonly sessions: Secrets

@@ -34,8 +34,8 @@ export const refuseCookie = (secret: string, request: Request): Response | undef
 }
 
 /**
- * Returns the header Set-Cookie. An undefined secret removes the cookie. It names no path, so the browser takes the one
- * above /login, which works with any proxy prefix.
+ * Returns the header Set-Cookie. An undefined secret removes the cookie. It names no path, so the browser uses the
+ * parent path of /login. That works with any proxy prefix.
  */
 export const cookieHeader = (links: LoginLinks, secret: string | undefined, { peer, request }: SiteRequest): string =>
   [

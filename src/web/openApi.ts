@@ -173,8 +173,8 @@ const isNumeric = (ast: SchemaAST.AST | undefined): boolean =>
   ast !== undefined && (SchemaAST.isNumber(ast) || (SchemaAST.isUnion(ast) && ast.types.some(isNumeric)))
 
 /**
- * Makes the schemas shorter, and right for later versions: an answer may get more fields. The limits of safe integers
- * say nothing to a reader.
+ * Shortens the schemas. Also allows extra fields in answers, because later versions may add some. The limits of safe
+ * integers say nothing to a reader.
  */
 const tidy = (value: unknown, isRequest = false): unknown => {
   if (Array.isArray(value)) return value.map((one) => tidy(one, isRequest))

@@ -18,7 +18,8 @@ export const refusePage = (request: Request, rules: PageRules): Response | undef
     return embeds(request) ? forbidden("Pages of other sites may not embed answers of the API.") : undefined
   }
   if (isOwnPage(origin, request)) {
-    // A page with an https origin has shown the certificate of its host. Any other name can be a trick.
+    // A page with an https origin has shown the certificate of its host. Any other host name may come from DNS
+    // rebinding.
     if (origin.toLowerCase().startsWith("https:") || isKnownHost(request, rules)) return undefined
     return forbidden("Browsers may not use the API by this host name. The setting http.hosts lists the names for them.")
   }

@@ -1,7 +1,7 @@
 // Answers the requests to the HTTP listener. Each part of the site answers the paths that it knows. This file is loaded
 // at the first request, so a broker without requests spends no memory on it.
-// Invariant: only the description of the API, the files of the dashboard, and metrics as `http.open_metrics` says, are
-// answered without credentials. Health checks do not come here.
+// Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
+// metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { AdminNode } from "../admin/AdminNode.ts"
 import { allNodes } from "../admin/allNodes/allNodes.ts"
 import type { CallerRole } from "../admin/Caller.ts"

@@ -3,7 +3,7 @@
 /** The interval between two checks of the credentials, in ms. */
 export const checkMillis = 5_000
 
-/** Returns answers that are not streamed as they are. */
+/** An answer that is not streamed is returned unchanged. */
 export const whileAllowed = (
   response: Response,
   isAllowed: () => Promise<boolean>,

@@ -1,5 +1,5 @@
-// The authentication chain: asks its authenticators in their order who a client is, until one allows or denies. A
-// reload makes a new chain that replaces this one.
+// The authentication chain finds out who a client is. It asks its authenticators in order, until one allows or denies.
+// A reload makes a new chain that replaces this one.
 // Invariants: if no authenticator needs time, the answer is returned at once. A client that no authenticator allows is
 // refused. A failure, an exception or a time-out never counts as an allow.
 import { Effect } from "effect"
@@ -79,7 +79,7 @@ export class Authentication {
   private readonly cache: VerifiedCache | undefined
   private readonly refusals: RefusalMemory
   private readonly cacheable: ReadonlySet<string>
-  /** Counts the calls of `forget`. An answer to a question asked before such a call is not remembered. */
+  /** Counts the calls of `forget`. An answer is not cached if `forget` was called while the chain waited for it. */
   private forgotten = 0
 
   constructor(authenticators: ReadonlyArray<Authenticator>, options: AuthenticationOptions) {

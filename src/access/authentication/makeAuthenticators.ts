@@ -73,7 +73,7 @@ export interface NodeAuthenticators {
 }
 
 /**
- * All listeners share one authenticator of each type, so a file is read once and a database has one pool of
+ * The listeners share one authenticator for each type, so a file is read once and a database has one pool of
  * connections.
  */
 export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(

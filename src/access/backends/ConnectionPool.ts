@@ -1,5 +1,5 @@
-// The connections to one database, with limits for their number, for the requests that wait and for the time of an
-// answer, and with a breaker.
+// Holds the connections to one database, and a breaker. It limits the connections, the waiting requests and the time
+// for an answer.
 // Invariants: a connection that failed is never used again. Requests change nothing in the database, so a request that
 // met a closed connection is repeated once on a new one. The log gets one line when a database becomes unreachable, and
 // one when it is back.

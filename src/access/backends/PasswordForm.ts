@@ -22,7 +22,7 @@ export type PasswordForm =
   | { readonly _tag: "Pbkdf2"; readonly digest: PasswordDigest; readonly iterations: number; readonly length: number }
   /** The hash contains its salt, as `emqttd passwd` writes it. This includes bcrypt. */
   | { readonly _tag: "Whole" }
-  /** The query compares the password, so it finds nobody if it is wrong. */
+  /** The query itself compares the password. It finds no user if the password is wrong. */
   | { readonly _tag: "InQuery" }
 
 export const passwordForms =

@@ -33,7 +33,9 @@ export interface LdapConnection extends DatabaseConnection {
   readonly search: (asked: LdapSearch) => Effect.Effect<ReadonlyArray<LdapEntry>, BackendFailure>
 }
 
-/** ldap://host:389, with `tls` StartTLS; ldaps://host:636; ldapi://%2Frun%2Fslapd%2Fldapi */
+/**
+ * Accepts ldap://host:389, ldaps://host:636 or ldapi://%2Frun%2Fslapd%2Fldapi. With ldap://, `tls` turns on StartTLS.
+ */
 export const openLdap = (
   name: string,
   settings: Omit<ReachSettings, "password">
@@ -71,7 +73,7 @@ export const openLdap = (
               socketPath === undefined ? net.connect(port, host) : net.connect(socketPath)
             )) as typeof net.connect,
           createSecureConnection: ((...given: Parameters<typeof connectTls>) => {
-            // With StartTLS, the bytes of the plain socket are no longer the answer.
+            // After StartTLS, the answer comes from the TLS socket, so the bytes of the plain socket no longer count.
             const [options] = given
             if (typeof options === "object") options.socket?.removeAllListeners("data")
             return bounded(connectTls(...given))

@@ -84,9 +84,9 @@ const needsType: ReadonlySet<string> = new Set(["42P18", "42725", "42804"])
 const badValue: ReadonlySet<string> = new Set(["22P02", "22003", "22007", "22008", "22021"])
 
 /**
- * The classes for connection, authorization (of the broker itself), insufficient resources (too many clients), operator
- * intervention (shutting down, starting up, connection terminated) and system error. A cancelled statement says nothing
- * about the connection.
+ * These SQLSTATE classes concern the connection: connection error, authorization (of the broker itself), insufficient
+ * resources (too many clients), operator intervention (shutting down, starting up, connection terminated) and system
+ * error. A cancelled statement says nothing about the connection.
  */
 const kindOf = (error: SqlError): BackendFailure["kind"] => {
   const state = stateOf(error)

@@ -90,10 +90,7 @@ const topicOf = (value: unknown, placeholders: TopicSpec["placeholders"]): Topic
   return value !== "" && validateTopicFilter(value) ? { filter: value, exact: false, placeholders } : undefined
 }
 
-/**
- * Columns that the query does not return set no condition. At least one of the columns that it returns has to be
- * filled.
- */
+/** A column that the query does not return sets no condition. At least one returned column must have a value. */
 const whoOf = (row: AclRow): Who | string => {
   const { clientid, ipaddr, username } = row
   if (username === "$all") return { _tag: "All" }

@@ -8,7 +8,7 @@ export const userNameColumn = "emqttd_user_name"
 export const clientIdColumn = "emqttd_client_id"
 
 const identifier = '(?:[`"]?[A-Za-z_][\\w$]*[`"]?\\.)?[`"]?[A-Za-z_][\\w$]*[`"]?'
-/** A list of columns, each with or without an alias, and everything from "from" on. */
+/** Matches a list of columns with optional aliases, followed by the rest of the query starting at "from". */
 const plainQuery = new RegExp(
   `^\\s*select\\s+((?:\\*|${identifier}(?:\\s+as\\s+${identifier})?)(?:\\s*,\\s*${identifier}(?:\\s+as\\s+${identifier})?)*)(\\s+from\\s[^]*)$`,
   "i"

@@ -15,7 +15,7 @@ export interface Banned {
 export class BanList {
   private readonly bans = new Map<string, Ban>()
   /**
-   * The first key combines the length of the address in bytes and of the prefix in bits. The second is the bytes of the
+   * The outer key combines the address length in bytes and the prefix length in bits. The inner key is the bytes of the
    * network.
    */
   private readonly networks = new Map<number, Map<string, Ban>>()

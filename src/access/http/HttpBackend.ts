@@ -1,6 +1,6 @@
-// One HTTP service that is asked about clients, with limits for the number of requests, the time and size of an answer,
-// and a breaker. Invariants: redirects are not followed. The text of an answer is never logged. A failed request counts
-// as no answer.
+// Asks one HTTP service about clients, through a breaker. It limits the number of requests, and the time and size of an
+// answer. Invariants: redirects are not followed. The text of an answer is never logged. A failed request counts as no
+// answer.
 import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { Counters } from "../../metrics/Counters.ts"

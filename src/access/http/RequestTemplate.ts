@@ -1,7 +1,7 @@
 // The request to an HTTP service: URL, method, parameters and headers. It has placeholders for facts about a client,
 // such as %u, %c, %P, %a, %t and %A, as in the original emqttd.
-// Invariant: a value stays a value, even if it contains special characters. It cannot end its place in a URL, form,
-// JSON text or header, or lead to another host or path, and a `%` in it is not a placeholder.
+// Invariant: a value stays a value, even if it contains special characters. It cannot break out of its place in a URL,
+// form, JSON text or header. It cannot lead to another host or path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
 
 /** All values that a template may use. "" stands for a missing one. */
@@ -109,7 +109,7 @@ export class RequestTemplate {
       this.headers.some(([, text]) => inText(text))
   }
 
-  /** Returns undefined if a value would be "." or ".." in the path, which no escaping prevents. */
+  /** Returns undefined if a value would be "." or ".." in the path. Escaping cannot make these harmless. */
   fill(values: RequestValues): HttpClientRequest.HttpClientRequest | undefined {
     const path = put(this.path, values, inUrl)
     if (isStep(path)) return undefined

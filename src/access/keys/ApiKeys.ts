@@ -1,6 +1,6 @@
 // The keys for the HTTP API: those in the store, which `emqttd ctl keys` changes, and those of `http.keys_file`.
-// Invariant: a change counts at once, before it is on disk. Each change returns the batch of the journal that says when
-// it is on disk.
+// Invariant: a change counts at once, before it is on disk. Each change returns its journal batch, so the caller can
+// wait until it is on disk.
 import type { Journal } from "../../store/Journal.ts"
 import { type ApiKey, hashSecret, hasSecret, keyKind, keyOf, storedKey } from "./ApiKey.ts"
 

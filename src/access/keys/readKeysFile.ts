@@ -15,7 +15,7 @@ export interface KeysInFile {
 const roleOf = (text: string | undefined): KeyRole | undefined =>
   text === undefined || text === "" ? "administrator" : keyRoles.find((role) => role === text)
 
-/** `now` is the time since which the keys exist, in ms since 1970. */
+/** `now` becomes the creation time of the keys, in ms since 1970. */
 export const readKeysFile = (text: string, now: number): KeysInFile => {
   const keys: Array<ApiKey> = []
   const faults: Array<KeysFileFault> = []

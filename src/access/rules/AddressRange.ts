@@ -1,10 +1,10 @@
 // An IP address, or a range of them in CIDR notation.
-// Invariant: an IPv4 address is the same in its own form and mapped into IPv6 (`::ffff:10.0.0.1`), as a socket for both
-// families reports it.
+// Invariant: an IPv4 address equals its IPv6-mapped form (`::ffff:10.0.0.1`). A socket for both families reports that
+// form.
 import { isIPv4, isIPv6 } from "node:net"
 
 export class AddressRange {
-  /** 4 or 16 bytes. Those behind the prefix stay as they were written. */
+  /** 4 or 16 bytes. The bytes after the prefix stay as they were written. */
   readonly bytes: ReadonlyArray<number>
   /** The length of the prefix. */
   readonly bits: number

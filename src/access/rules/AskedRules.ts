@@ -1,5 +1,5 @@
-// The rules of one client that a service decides. The service is asked for each action and topic, and its answers are
-// kept for a while. It belongs to the Permissions object of a connection.
+// Lets a service decide what one client may do. The service is asked for each action and topic, and its answers are
+// kept for a while. This object belongs to the Permissions object of a connection.
 // Invariants: an expired answer is never used. The number of kept answers is bounded. An answer that the connection
 // waits for is kept until it was used, whatever the limit.
 import type { Action, Decision, Subject } from "./Rule.ts"

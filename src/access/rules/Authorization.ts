@@ -11,9 +11,7 @@ import { RuleSet } from "./RuleSet.ts"
 
 export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 
-/**
- * Marks the place in the order where the rules of the client's own token are asked. Without it they are asked first.
- */
+/** Marks the position of the rules from the client's own token among the sources. Without this mark they come first. */
 export const ownRules = { file: "jwt", isOwn: true } as const
 
 /** A source is a set of rules, a service that decides, or a database from which rules are fetched. */

@@ -1,6 +1,6 @@
-// The rights of one connection. It asks the current access rules and remembers a few answers. The connection makes it
-// when it first publishes or subscribes. Invariants: an answer is never older than the rules in force. The number of
-// remembered answers is bounded.
+// The rights of one connection. It asks the current access rules and remembers a few answers. The connection creates
+// this object when the client first publishes or subscribes. Invariants: an answer is never older than the rules in
+// force. The number of remembered answers is bounded.
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
 import type { Decision, Subject } from "./Rule.ts"
@@ -68,7 +68,7 @@ export class Permissions {
 
   /**
    * Fetches the answers that were `awaited`, and calls `done` when they are there, never within this call. Then the
-   * caller asks again, which may lead to a fetch from another source. Returns a function that stops it.
+   * caller asks again, which may lead to a fetch from another source. Returns a function that cancels the fetch.
    */
   fetch(done: () => void): () => void {
     let left = 1
@@ -100,7 +100,7 @@ export class Permissions {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()
   }
 
-  /** The number of remembered answers without the last one. */
+  /** The number of remembered answers. The latest answer is kept apart and does not count. */
   get remembered(): number {
     return this.cache?.size ?? 0
   }
@@ -115,7 +115,7 @@ export class Permissions {
   }
 
   private remember(topic: string, decision: Decision): void {
-    // The first answers stay, because to replace one costs more than most decisions do.
+    // A full cache keeps its first answers, because replacing one costs more than most decisions do.
     if (this.remembered >= this.cacheSize) return
     this.cache ??= new Map()
     this.cache.set(topic, decision)

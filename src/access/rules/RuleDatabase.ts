@@ -1,5 +1,5 @@
-// The access rules that the node keeps itself: an ordered list in memory, and a record in the store for each rule,
-// whose key is its place. They are read at the start, and the management API changes them.
+// The access rules that the node keeps itself. They are an ordered list in memory. Each rule also has a record in the
+// store, with its place as the key. The rules are read at the start, and the management API changes them.
 // Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
 // added.
 import { Result, Schema } from "effect"
@@ -20,7 +20,7 @@ export interface KeptRule {
 
 /** The kind of these records in the store. */
 export const ruleKind = "rule"
-/** The name of the source, which decisions name in place of a file. */
+/** The name of this source. Decisions show it in place of a file name. */
 export const builtIn = "built_in"
 
 const Stored = Schema.fromJsonString(

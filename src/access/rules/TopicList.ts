@@ -1,5 +1,5 @@
 // Finds rules by topic in a short list, by checking each rule in turn.
-// Invariant: it finds the same as TopicIndex among the same entries.
+// Invariant: with the same entries, it finds the same rule as TopicIndex.
 import type { ClientFacts } from "./ClientFacts.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"
@@ -12,7 +12,7 @@ export interface RuleTable {
   readonly differs: boolean
   readonly size: number
   add(entry: Entry): void
-  /** Removes the entry with this order, which has this topic. */
+  /** Removes the entry with this order. `topic` must be the topic of that entry. */
   remove(topic: TopicSpec | undefined, order: number): void
   /** Returns the first matching entry, or `best` if that comes earlier. For `packet` see Entry.packets. */
   publish(topic: string, packet: number, facts: ClientFacts, best: Entry | undefined): Entry | undefined
@@ -99,8 +99,8 @@ export class TopicList implements RuleTable {
 
 /**
  * An allowing rule has to cover the whole filter. With `denyCovers`, a denying rule applies to every filter that could
- * match a denied topic. Without it, the rule's filter is compared with the requested one as if that were a name, as in
- * the original emqttd.
+ * match a denied topic. Without `denyCovers`, the requested filter is treated as a topic name and matched against the
+ * rule, as in the original emqttd.
  */
 export const concernsFilter = (entry: Entry, own: string, filter: string, denyCovers: boolean): boolean => {
   const exact = entry.topic?.exact === true

@@ -60,7 +60,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
   }
   for (const { path, type } of authorization.sources) {
     if (type === "built_in") {
-      // `Authorization.replacing` fills in the rules in the node's own store.
+      // `Authorization.replacing` later puts the rules from the node's own store here.
       files.push(noRules)
       continue
     }

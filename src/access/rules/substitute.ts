@@ -1,6 +1,6 @@
 // Replaces %u and %c in a rule's topic with the names of a client.
-// Invariant: a name becomes one level without a wildcard, and never opens a topic that begins with "$". If that is
-// impossible, the rule has no such topic for the client.
+// Invariant: a name becomes one level without a wildcard, and never grants access to a topic that begins with "$". If
+// that is impossible, the rule has no such topic for the client.
 import type { Subject, TopicSpec } from "./Rule.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 
@@ -24,7 +24,7 @@ export const substitute = ({ filter, placeholders }: TopicSpec, subject: Subject
     ? putLevels(filter, subject)
     // Mosquitto treats a name with a slash as several levels. The broker does so only for denials.
     : putNames(filter, subject, allows)
-  // A name at the beginning must not open hidden topics: %c/# for a client called $SYS.
+  // A name at the start of a filter must not grant hidden topics, as %c/# would for a client called $SYS.
   return put !== null && allows && put.startsWith("$") && !filter.startsWith("$") ? null : put
 }
 

@@ -1,7 +1,7 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
-// Invariant: a change counts at once, before it is on disk. Each change returns the batch of the journal that says when
-// it is on disk.
+// Invariant: a change counts at once, before it is on disk. Each change returns its journal batch, so the caller can
+// wait until it is on disk.
 import type { Journal } from "../../store/Journal.ts"
 import { storedUser, type User, userKind, userOf } from "./User.ts"
 

@@ -8,7 +8,7 @@ import { makeScramKeys } from "../scram/ScramKeys.ts"
 import type { User } from "./User.ts"
 
 /**
- * OWASP recommends more iterations for PBKDF2-SHA256. This number still lets thousands of clients reconnect at once.
+ * OWASP recommends more iterations for PBKDF2-SHA256. This lower number lets thousands of clients reconnect at once.
  */
 export const iterations = 100_000
 

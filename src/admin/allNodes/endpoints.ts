@@ -1,6 +1,6 @@
-// Says for each endpoint of the HTTP API how nodes and workers answer it together. The asked node alone answers an
-// endpoint that is not in this table. That is right for everything that all nodes have, such as users, rules, bans,
-// keys and retained messages.
+// Says for each endpoint of the HTTP API how nodes and workers answer it together. If an endpoint is not in this table,
+// the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
+// bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
 import type { PluginsList } from "../pluginsApi.ts"

@@ -1,5 +1,5 @@
-// Makes one page of a long list from the pages of several nodes. Each node sends the same page of its own entries in
-// lines (pageAnswer.ts): the first one describes the page, and each further one has the cursor of a row and the row.
+// Makes one page of a long list from the pages of several nodes. Each node sends a page of its own entries as lines
+// (pageAnswer.ts). The first line describes the page. Each further line has a cursor and its row.
 // Invariant: the page never goes past the last row of a node that has further rows. So the cursor of the page is right
 // for all nodes.
 import { Buffer } from "node:buffer"
@@ -38,7 +38,7 @@ export interface WantedPage {
 /** Reads the page of one node row by row. */
 class NodePage {
   readonly head: PageHead
-  /** The position of the present row. Undefined behind the last one. */
+  /** The position of the current row. Undefined after the last row. */
   position: Position | undefined
   cursor = ""
   private readonly bytes: Buffer
@@ -59,7 +59,7 @@ class NodePage {
     return { lines: this.bytes.length, name: this.prefix.length }
   }
 
-  /** Writes the JSON of the present row and returns the place behind it. */
+  /** Writes the JSON of the current row and returns the offset after it. */
   copyRow(target: Buffer, at: number): number {
     const behind = at + this.prefix.copy(target, at)
     return behind + this.bytes.copy(target, behind, this.rowStart + 1, this.rowEnd)
@@ -92,7 +92,7 @@ export function* mergePages(
   const total = all.reduce((sum, { head }) => sum + head.total, 0)
   const more = JSON.stringify({ total, ...all[0]?.head.more, ...further }).slice(1)
   // The page uses one buffer, because joining thousands of rows at the end would block the event loop. The lines also
-  // contain the cursors of all rows, so there is space for that of the page.
+  // contain the cursors of all rows, so the buffer has room for the cursor of the page.
   const longestName = Math.max(...all.map(({ lengths }) => lengths.name))
   const lines = all.reduce((sum, { lengths }) => sum + lengths.lines, 0)
   const answer = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)

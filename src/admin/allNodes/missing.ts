@@ -1,4 +1,4 @@
-// The fields that an answer of several nodes has beside those of one node.
+// The extra fields of an answer that comes from several nodes.
 import { Schema } from "effect"
 
 export const Missing = Schema.Struct({

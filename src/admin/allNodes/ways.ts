@@ -87,7 +87,7 @@ export const readAll = async (
 }
 
 /**
- * All nodes answer, and `combine` makes one answer of theirs. If that is a table with fixed keys, `missing` is added to
+ * All nodes answer, and `combine` merges their answers. If the result is a table with fixed keys, `missing` is added to
  * it. The header names the missing nodes in any case.
  */
 export const combined = <A>(
@@ -134,7 +134,10 @@ export const whoHasIt: Way = {
   }
 }
 
-/** Every node carries out the request. The answer is that of the first one, or of the first that refuses. */
+/**
+ * Every node carries out the request. If a node refuses, the first refusal is the answer. Otherwise the first node's
+ * answer is used.
+ */
 export const everyone = (among: Way["among"], when?: Way["when"]): Way => ({
   among,
   ...(when === undefined ? {} : { when }),
@@ -148,7 +151,7 @@ export const everyone = (among: Way["among"], when?: Way["when"]): Way => ({
   }
 })
 
-/** Every node carries out the request. It succeeds if one of them does, because the change reaches the others. */
+/** Every node carries out the request. Success on one node is enough, because the change reaches the others. */
 export const anyone = (when: NonNullable<Way["when"]>): Way => ({
   among: "members",
   when,

@@ -1,5 +1,5 @@
-// Reads the users and access rules that the node keeps itself (the rule source "built_in") from the store when the
-// broker starts. A record that cannot be read stays in the store, and the log names it.
+// Reads the node's own users and access rules (the rule source "built_in") from the store at the start. A record that
+// cannot be read stays in the store, and the log names it.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
 import type { InForce } from "../../access/rules/Authorization.ts"
@@ -23,7 +23,7 @@ export interface BuiltInAccess {
   readonly keys: ApiKeys
   /** Returns the settings in force. */
   readonly settings: () => Settings
-  /** Called at each reload, and at the start once everything that listens for changes is there. */
+  /** Called at each reload. It is also called at the start, once all parts that listen for changes exist. */
   readonly change: (settings: Settings) => void
 }
 

@@ -1,5 +1,5 @@
-// Keeps the permissions of callers of the HTTP API between their requests, because each holds answers of the access
-// rules that would otherwise be fetched again for every request.
+// Keeps the permissions of callers of the HTTP API between their requests. Permissions hold answers of the access
+// rules, which would otherwise be fetched for every request.
 // Invariants: two requests at the same time never share permissions. The number of kept ones is limited.
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"

@@ -1,5 +1,5 @@
-// Limits how fast callers publish over HTTP. An MQTT user has the rates of `[limits]`, for all its requests together as
-// for one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have none.
+// Limits how fast callers publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together count
+// as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
 // Invariant: the number of callers whose rate is remembered is limited.
 import type { CallerFacts } from "../../admin/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -47,7 +47,7 @@ export class CallerRates {
     this.parts = parts
   }
 
-  /** Returns undefined if the caller may publish these messages. Then they count. */
+  /** Returns undefined if the caller may publish these messages. They then count towards its rate. */
   excessOf(
     caller: CallerFacts,
     settings: Pick<Settings, "http" | "limits">,

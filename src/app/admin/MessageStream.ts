@@ -1,8 +1,8 @@
-// A subscriber of the router without a session: the messages of one event stream of the HTTP API. They wait here until
-// the reader has room.
+// Subscribes at the router, without a session, for one event stream of the HTTP API. The messages wait here until the
+// reader has room.
 // Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
-// are missing and where. After a change of the access rules no message leaves before the subscriptions were checked
-// again.
+// are missing and where. After a change of the access rules the subscriptions are checked again before the next message
+// is sent.
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
@@ -12,13 +12,13 @@ type Entry =
   | { readonly _tag: "Message"; readonly message: Message; readonly isRetained: boolean }
   | { readonly _tag: "Dropped"; readonly count: number }
   | { readonly _tag: "End"; readonly reason: string }
-  /** No message was found among many retained ones. Go on in another turn. */
+  /** The search went through many retained messages without a match. It continues in another turn. */
   | { readonly _tag: "Pause" }
 
 /** The memory of a waiting message besides its packet. */
 const bytesPerMessage = 100
 
-/** Nodes of the retained messages that are visited at a time, about 0.1 ms. */
+/** One search step visits this many nodes of the retained tree, which takes about 0.1 ms. */
 const cursorSteps = 2_000
 
 /** Taken entries stay in the array until there are this many, because moving the others costs time. */

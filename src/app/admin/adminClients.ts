@@ -1,6 +1,6 @@
 // Answers the requests of the management API about clients. It reads plain values of the sessions and their
 // connections.
-// Invariant: reading changes nothing, not even parts of a session that are made when they are first needed.
+// Invariant: reading changes nothing. It does not even create the parts of a session that are made on first use.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
 import type { AdminClients } from "../../admin/AdminNode.ts"

@@ -218,7 +218,7 @@ const explain = (reasonCode: number): string => {
   }
 }
 
-/** A packet has room for 65,535 bytes of each text, and no place for characters that are not Unicode. */
+/** A text in a packet has at most 65,535 bytes and must be valid Unicode. */
 const checkTexts = (properties: PublishProperties | null): void => {
   if (properties === null) return
   const { contentType = "", correlationData, responseTopic = "", userProperties = [] } = properties

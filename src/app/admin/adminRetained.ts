@@ -142,7 +142,7 @@ export const adminRetained = (services: ConnectionServices, inSlices: InSlices):
         let deleted = 0
         while (!deleting.done) {
           const found = yield* inSlices(() => nextMessages(deleting, matches))
-          // A message that has replaced a counted one stays.
+          // If a new message has replaced a counted one, the new message is not deleted.
           const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
           if (topics.length > 0) yield* remove(topics)
           deleted += topics.length

@@ -1,6 +1,6 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
 // caller and the limits of the caller's zone.
-// Invariant: after each change of the rules they are asked again before another message leaves.
+// Invariant: after each change of the rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
@@ -188,7 +188,7 @@ class StreamReader implements OpenStream {
     stream.mayRead = this.judgeOf(decisions)
   }
 
-  /** Asks the rules about all filters, if necessary several times, because a service may answer. */
+  /** Asks the rules about all filters. If an answer has to come from a service, it waits and asks again. */
   private async decisions(): Promise<ReadonlyArray<Decision>> {
     const { counters, rules } = this.broker.services
     for (;;) {

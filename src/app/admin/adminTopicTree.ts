@@ -51,7 +51,7 @@ export const adminTopicTree = (
   const find = (topic: string | undefined): Place =>
     (topic?.split("/") ?? []).reduce(childOf, { topic: undefined, counted: watch.look().root, retained: retainer.root })
 
-  /** Undefined is a step that found nothing new. */
+  /** Yields undefined for a step that found nothing new. */
   function* childrenOf(place: Place): Generator<Place | undefined, void> {
     const counted = place.counted?.children
     for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(place, level)

@@ -1,6 +1,6 @@
 // Passes the event streams of the management API between nodes, such as that of `emqttd ctl trace`. The node that wants
-// a stream asks for one part after the other, so a slow reader never makes the link full.
-// Invariant: a stream ends at the latest `idleMillis` after the other node has last asked for a part.
+// a stream asks for one part after the other, so a slow reader never fills the link.
+// Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import type { JointNodeAnswer, OtherNodes } from "../../admin/OtherNodes.ts"

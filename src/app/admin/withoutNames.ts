@@ -43,7 +43,7 @@ export const withoutNames = (value: Schema.Json, field = ""): Schema.Json => {
 
 const isWord = (text: string): boolean => isChoice(text) || authenticatorTypes.some((type) => type === text)
 
-/** "10s", "16MiB", "30%", "never" and the words among which a setting chooses. */
+/** True for "10s", "16MiB", "30%", "never" and the fixed choices of a setting. */
 const isOpenValue = (value: Schema.Json): boolean =>
   typeof value !== "string" || value === "" || isWord(value) || /^(?:[\d.]+ ?[a-zA-Z%]*|never|auto)$/.test(value) &&
     !/\d\.\d+\.\d/.test(value)
@@ -52,7 +52,7 @@ const isOpenValue = (value: Schema.Json): boolean =>
 const mayBeOpen = (key: string, value: Schema.Json): boolean =>
   key.startsWith("plugin_settings.") ? typeof value === "boolean" || typeof value === "number" : isOpenValue(value)
 
-/** Shows the values of settings that are texts only if they are defaults, numbers, or one of a few words. */
+/** Hides the text of a setting unless it is a default, a number, or one of a few known words. */
 export const settingWithoutNames = ({ key, origin, value }: ListedSetting): ListedSetting => {
   const values = Array.isArray(value) ? value : [value]
   return {

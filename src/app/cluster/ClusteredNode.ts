@@ -45,8 +45,8 @@ export interface ClusteredNode {
   /** `notTo` names members that leave too. They get none of the sessions. */
   readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void>
   /**
-   * Called before the broker disconnects its clients to stop. The returned effect ends when their sessions have moved
-   * to the nodes where the clients connected again, or when the time for it is over.
+   * Called before the broker disconnects its clients to stop. The returned effect waits until the sessions have
+   * followed their clients to other nodes, or until the time limit.
    */
   prepareStop: () => Effect.Effect<void>
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */

@@ -79,7 +79,9 @@ export const makeClusterRoutes = (
   return routes
 }
 
-/** Restores the messages that other nodes still have to get, and how far this node had read their streams. */
+/**
+ * Restores the messages that wait for other nodes. Also restores how far this node had read the streams of those nodes.
+ */
 export const restoreClusterRoutes = Effect.fnUntraced(function* (
   engine: Engine,
   routes: ClusterRoutes,

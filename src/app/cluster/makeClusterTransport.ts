@@ -43,7 +43,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
       clientCertificate: "required",
       versions: ["1.2", "1.3"],
       handshakeTimeoutMillis: settings.connectTimeoutMillis,
-      // `handshakeLimit` closes the oldest handshake before there are so many.
+      // `handshakeLimit` closes the oldest handshake before this limit is reached.
       maxHandshakes: 2 * mostNewcomers,
       onFailed: (reason, address) => {
         counters.cluster_links_refused_total++

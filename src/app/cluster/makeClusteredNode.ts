@@ -65,7 +65,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     },
     onFull: (name) =>
       log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
-    // When the node comes back, the parts have to do again what they do for a new link.
+    // When the node comes back, the parts must repeat their setup for a new link.
     onDeadLink: (name) => links.drop(name, "it did not answer in time"),
     onSameName: () => log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
   })

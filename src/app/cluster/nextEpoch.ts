@@ -5,8 +5,8 @@ import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 
 /**
- * Returns a number for this start: the time, but greater than at any earlier start with this data directory, even if
- * the clock was set back. Other nodes tell by it whether the node has restarted.
+ * Returns a number for this start. It is based on the time, but always exceeds that of earlier starts with this data
+ * directory, even if the clock was set back. Other nodes use it to detect a restart.
  */
 export const nextEpoch = (dataDir: string, now: number): Effect.Effect<number, ClusterFailed> =>
   Effect.try({

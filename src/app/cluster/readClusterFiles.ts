@@ -1,5 +1,5 @@
-// Reads the files that `[cluster]` names, the secret and the certificates for TLS between nodes, and the local secret
-// in the data directory. A reload takes all the named files or, if one has a fault, none.
+// Reads the files that `[cluster]` names: the secret and the certificates for TLS between nodes. Also reads the local
+// secret in the data directory. If one named file has a fault, a reload takes none of them.
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodePem, decodeText } from "../../config/decodeText.ts"

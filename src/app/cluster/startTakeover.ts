@@ -39,8 +39,7 @@ export const startTakeover = (
   membership.listen(reconciler.absences)
   const takeover: Takeover = new Takeover(
     {
-      // The other node has to get the session's subscriptions, and the messages that wait for it, before anything that
-      // is sent next.
+      // The session's subscriptions and waiting messages must reach the other node before anything else is sent.
       flushRoutes: () => {
         routes.routes.flush()
         return routes.routes.ownVersion

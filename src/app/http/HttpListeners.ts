@@ -91,7 +91,7 @@ export class HttpListeners {
     }))
   }
 
-  /** The whole site answers until the scope ends, when the parts of the broker behind it end too. */
+  /** Serves the whole site until the scope ends. The parts of the broker that the site uses end with the same scope. */
   serve(site: HttpHandler): Effect.Effect<void, never, Scope.Scope> {
     return Effect.acquireRelease(
       Effect.sync(() => void (this.site = site)),

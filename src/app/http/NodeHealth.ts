@@ -18,7 +18,7 @@ export class NodeHealth implements HealthChecks {
   private readonly done = new Set<Phase>()
   private readonly now: () => number
   private hasClusterState: () => boolean = () => false
-  /** Returns why the node takes no clients although it has started. Undefined means that it does. */
+  /** Returns why the node takes no clients although it has started. Undefined means that it takes clients. */
   closedBecause: () => string | undefined = () => undefined
 
   /** `now` is a monotonic clock in ms. */
@@ -30,7 +30,7 @@ export class NodeHealth implements HealthChecks {
     this.done.add(phase)
   }
 
-  /** The cluster check passes when all linked nodes have sent their subscriptions. After that, it stays positive. */
+  /** The cluster check passes when all linked nodes have sent their subscriptions. After that, it always passes. */
   joined(node: ClusteredNode | undefined): void {
     const since = this.now()
     let isIn = node === undefined

@@ -23,7 +23,7 @@ export interface OpenHttpListener {
   readonly boundScope: Scope.Closeable
 }
 
-/** A client that does not read its answer, or does not close the connection, has this time, in ms. */
+/** The time limit for a client to read its answer or to close the connection, in ms. */
 const sendMillis = 60_000
 const closeMillis = 5_000
 

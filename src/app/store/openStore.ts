@@ -16,7 +16,7 @@ export interface DurableStore {
   readonly reads: StoreReads
   readonly clock: StoredClock
   /**
-   * The last time at which the former process was surely running, although its store took no changes, in ms. 0 means
+   * The last time at which the former process is known to have run while its store accepted no changes, in ms. 0 means
    * unknown.
    */
   readonly aliveAt: number

@@ -1,7 +1,7 @@
-// Makes a span for some of the messages: from the moment at which the broker handles the PUBLISH until its subscribers
-// on this node have been written to. A publisher names its own span in the MQTT 5 user property `traceparent` (W3C Trace
-// Context). Subscribers get this property unchanged, so their spans belong to the same trace.
-// Invariant: no more spans than the limit, however many messages ask for one.
+// Makes a span for some of the messages. The span begins when the broker handles the PUBLISH. It ends when the broker
+// has written to the subscribers on this node. A publisher names its own span in the MQTT 5 user property `traceparent`
+// (W3C Trace Context). Subscribers get this property unchanged, so their spans belong to the same trace.
+// Invariant: the number of spans stays within the limit, however many messages ask for one.
 import { Context, Exit, Option, Tracer } from "effect"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import type { Counters } from "../../metrics/Counters.ts"

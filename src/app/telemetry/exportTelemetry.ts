@@ -12,7 +12,7 @@ import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.t
 import { LiveRegistry } from "./LiveRegistry.ts"
 import { MessageTracer } from "./MessageTracer.ts"
 
-/** Exports until the scope ends, and sends the rest then. */
+/** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   broker: MeasuredBroker,
   settings: OpenTelemetrySettings
@@ -53,8 +53,8 @@ const fetchWith = ({ direct, init: usual }: ReturnType<typeof fetchTrusting>): t
   )
 
 /**
- * Sets the units by the names. Effect's exporter gives every metric the unit "1", with which Prometheus changes the
- * names.
+ * Derives each unit from the metric's name. Effect's exporter gives every metric the unit "1", which makes Prometheus
+ * rename it.
  */
 const withUnits = (layer: typeof OtlpSerialization.layerJson): typeof OtlpSerialization.layerJson =>
   Layer.effect(OtlpSerialization.OtlpSerialization)(

@@ -22,7 +22,7 @@ const report = (): void => {
       "node.watchdog"
     ]]
   })
-  // A log that nobody reads may be the cause of the hang, so the end does not depend on this write.
+  // The hang may come from a log that nobody reads. So the process is killed even if this write never finishes.
   setTimeout(kill, 2_000)
   write(2, `${line}\n`, kill)
 }

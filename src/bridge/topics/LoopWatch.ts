@@ -1,8 +1,8 @@
 // Detects message loops over one bridge that the settings do not show. Older brokers on the way may remove the marks by
 // which copies are recognised (publish/BridgeMarks.ts). The entry of `topics` that carries such a loop is stopped for a
 // while.
-// Invariants: its memory is small and does not grow. An entry is stopped only if messages with one topic and payload
-// come again and again in a short time, each time after they have gone to the peer.
+// Invariants: its memory is small and does not grow. An entry is stopped only if the same topic and payload keep
+// returning from the peer within a short time, each time after they were sent there.
 import type { BridgeTopic } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 
@@ -105,7 +105,7 @@ export class LoopWatch {
     return known?.hash === hash && known.topic === topic && now - known.since <= windowMillis ? known : undefined
   }
 
-  /** Takes the place of an older content. */
+  /** Starts to follow this content. It replaces an older one. */
   private follow(content: Pick<Content, "hash" | "isOurs" | "since" | "topic">): void {
     const place = content.hash & (places - 1)
     const known = this.contents[place]

@@ -1,5 +1,5 @@
 // A short conversation with the peer of a bridge: one packet goes out, and the next answer of its type comes back.
-// `emqttd bridge test` uses it. Messages of the peer are not acknowledged, so it sends them to the bridge again.
+// `emqttd bridge test` uses it. Messages of the peer are not acknowledged, so the peer sends them to the bridge again.
 // Invariant: each question gets one answer or fails, at the latest after the time limit.
 import { Data, Effect, type Scope } from "effect"
 import { encodeDisconnect } from "../../mqtt/encodeClient.ts"

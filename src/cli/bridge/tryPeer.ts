@@ -40,7 +40,7 @@ export interface PeerTrial {
   readonly access: PeerAccess
   readonly address: string
   readonly clientId: string
-  /** The client id is that of the bridge, whose session at the peer must stay as it is. */
+  /** True if the test uses the client id of the bridge. Then the session at the peer must stay unchanged. */
   readonly isBridgesOwn: boolean
   /** The topic at the peer for one message. */
   readonly publish: string | undefined

@@ -140,7 +140,7 @@ export class BrokerClient {
     }
     if (session.keepAliveSeconds > 0) {
       client.keepAlive = setInterval(() => {
-        // The connection is lost if there is no answer, and `onLost` says so.
+        // Without an answer the connection counts as lost, and `onLost` reports that.
         client.ping().catch(() => {})
       }, session.keepAliveSeconds * 1000)
     }
@@ -176,8 +176,8 @@ export class BrokerClient {
   }
 
   /**
-   * Returns the reason code. With QoS 0 there is no answer, and it is 0. `topicAlias` takes the place of the topic if
-   * `omitTopic` is true.
+   * Returns the reason code. With QoS 0 there is no answer, so the code is 0. `topicAlias` takes the place of the topic
+   * if `omitTopic` is true.
    */
   async publish(message: Message, now: number, topicAlias = 0, omitTopic = false): Promise<number> {
     const { qos } = message
@@ -204,7 +204,7 @@ export class BrokerClient {
     return code
   }
 
-  /** True while the socket has more bytes than it should. Then `publish` waits. */
+  /** True while the socket has too many unsent bytes. Then `publish` waits. */
   get isBehind(): boolean {
     return this.writer.isFull
   }

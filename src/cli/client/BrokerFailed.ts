@@ -2,7 +2,7 @@
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 
 export type Failure =
-  /** There was no connection. `code` is the one of the system or of TLS, such as ECONNREFUSED. */
+  /** There was no connection. `code` is the system or TLS error code, such as ECONNREFUSED. */
   | { readonly _tag: "Unreachable"; readonly code: string }
   /** The reason code of CONNACK. A value below 128 is a return code of MQTT 3. */
   | { readonly _tag: "Refused"; readonly reasonCode: number }

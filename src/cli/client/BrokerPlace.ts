@@ -22,7 +22,7 @@ export interface BrokerPlace {
   readonly password: string | undefined
 }
 
-/** The connection is not there yet: await `connect`, with TLS `secureConnect`. */
+/** The socket is not connected yet. Wait for `connect`, or for `secureConnect` with TLS. */
 export const socketTo = ({ host, port, tls }: BrokerPlace): Socket => {
   const path = unixPath(host)
   if (path !== undefined) return connectTcp({ path })

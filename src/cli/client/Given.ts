@@ -77,7 +77,7 @@ export class Given<Name extends string> {
     return (this.found.get(name) ?? []).map(([value = ""]) => value)
   }
 
-  /** The values of each use of an option that has several. */
+  /** For an option with several values, returns one group of values for each use. */
   groups(name: Name): ReadonlyArray<ReadonlyArray<string>> {
     return this.found.get(name) ?? []
   }

@@ -3,7 +3,7 @@ import type { Socket } from "node:net"
 import { Output } from "../../mqtt/Output.ts"
 
 export class PacketWriter {
-  /** True while the socket has more bytes than it should: `drained` says when to continue. */
+  /** True while the socket has too many unsent bytes. `drained` says when to continue. */
   isFull = false
   private readonly socket: Socket
   private readonly out = new Output()

@@ -1,4 +1,4 @@
-// Writes bytes to standard output, with one write for everything of one turn of the event loop.
+// Writes bytes to standard output. All bytes from one turn of the event loop go out in one write.
 // Invariant: after `flush` the system has received everything.
 export class StandardOutput {
   /** True while the reader is slower than the messages. `onDrain` follows. */

@@ -22,7 +22,7 @@ export type MessageFormat = (message: PrintedMessage, time: Time, warn: (line: s
 
 const bytesOf = (text: string): string => Buffer.from(text).toString("latin1")
 
-/** Like mosquitto_sub: nothing at all for an empty payload. */
+/** Prints nothing for an empty payload, like mosquitto_sub. */
 export const payloadFormat = (end: string): MessageFormat => ({ payload }) =>
   payload.length === 0 ? undefined : payload.toString("latin1") + end
 
@@ -53,7 +53,7 @@ const valueOf = ({ properties }: PrintedMessage, identifier: number): PropertyVa
 const stringOf = (value: PropertyValue | undefined): string =>
   typeof value === "string" ? bytesOf(value) : value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : ""
 
-/** A width also limits the payload, to whole bytes. */
+/** A field width also cuts the payload, but never within a byte. */
 const payloadField = (text: string, field: Field, charactersPerByte: number): string => {
   const most = field.width === 0 ? Infinity : field.width - field.width % charactersPerByte
   return padded(text.slice(0, most), field, field.isZero ? "0" : " ")

@@ -59,7 +59,7 @@ const orFailed = async (command: () => Promise<number>, warn: (line: string) => 
   }
 }
 
-/** Undefined: the help was wanted and printed. */
+/** Returns undefined if the user asked for the help, which is then printed. */
 const givenFor = async <Name extends string>(
   command: ClientCommandName,
   options: { readonly [K in Name | "help"]: ClientOption },

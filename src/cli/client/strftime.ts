@@ -25,7 +25,7 @@ const dayOfYear = (date: Date): number =>
     (Date.UTC(date.getFullYear(), date.getMonth(), date.getDate()) - Date.UTC(date.getFullYear(), 0, 1)) / 86_400_000
   )
 
-/** The week of ISO 8601 and the year that it belongs to: the one of its Thursday. */
+/** Returns the ISO 8601 week and its year. A week belongs to the year of its Thursday. */
 const isoWeek = (date: Date): { readonly year: number; readonly week: number } => {
   const thursday = new Date(date.getFullYear(), date.getMonth(), date.getDate() + 3 - (date.getDay() + 6) % 7)
   return { year: thursday.getFullYear(), week: Math.floor(dayOfYear(thursday) / 7) + 1 }
@@ -95,5 +95,5 @@ const letters: ReadonlyMap<string, (date: Date) => string> = new Map<string, (da
 
 const all = (pattern: string, date: Date): string => pattern.replace(/[a-zA-Z]/g, (letter) => strftime(letter, date))
 
-/** The text for `%` and this letter. An unknown letter gives itself, as in the C library. */
+/** The text for `%` and this letter. An unknown letter stays unchanged, as in the C library. */
 export const strftime = (letter: string, date: Date): string => letters.get(letter)?.(date) ?? `%${letter}`

@@ -42,7 +42,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     closed().then(() => end(code), fail)
   }
 
-  /** Also ends while there is no connection. */
+  /** Ends the command, even while there is no connection. */
   const interrupt = (code: number, reasonCode = 0): void => {
     if (client === undefined) {
       isOver = true
@@ -107,7 +107,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
   const start = async (connection: Promise<BrokerClient>): Promise<void> => {
     connecting = connection
     const connected = await connection
-    // After a lost connection, `onLost` has started again.
+    // If this connection was lost meanwhile, `onLost` has already started a new one.
     if (connecting !== connection) return
     client = connected
     if (!isOver) await subscribe(connected).catch(() => {})

@@ -125,8 +125,8 @@ export const aclCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   }, ({ before, everyTopic, ...rule }) =>
     Effect.gen(function* () {
       const { address, client, listener, user } = rule
-      // `deny publish` with a forgotten topic would stop all publishers at once, so all topics need a flag of their
-      // own.
+      // `deny publish` with a forgotten topic would stop all publishers at once. So a rule for all topics needs an
+      // explicit flag.
       if (everyTopic === rule.topics.length > 0) {
         return yield* exitWith(ExitCode.Usage, [
           everyTopic

@@ -94,7 +94,7 @@ export const userAdd = (target: Target, name: string, superuser: boolean): Told 
     yield* tellUnasked(target)
   })
 
-/** Without this line, people would look for the fault in the password. */
+/** Warns if no listener checks the built-in users. Otherwise people would look for the fault in the password. */
 const tellUnasked = (target: Target) =>
   Effect.gen(function* () {
     const settings = yield* ask(target, (node) => node.support.settings())

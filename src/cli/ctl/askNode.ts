@@ -1,6 +1,6 @@
-// Sends requests of `emqttd ctl` to a node or its workers, over the socket file of the management API, or over HTTP to
-// the node of --url, which answers for its workers and its cluster. Three functions send: `ask` to the first worker that
-// answers, `askThere` to all that answer, `askEach` to all, and all have to answer.
+// Sends requests of `emqttd ctl` to a node or its workers. They go over the socket file of the management API, or over
+// HTTP to the node of --url. That node answers for its workers and its cluster. `ask` needs the answer of one worker.
+// `askThere` asks all workers and accepts missing answers. `askEach` needs an answer from every worker.
 // Invariant: if the node cannot be reached, the command prints one line and exits with 69.
 import { Context, Data, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"

@@ -1,4 +1,4 @@
-// Makes one page of the pages that the workers of a node have sent. Plain function without I/O.
+// Merges the pages from the workers of a node into one page. Plain function without I/O.
 // Invariant: the page never goes past the last row of a worker that has further rows. So the cursor is right for all
 // workers.
 import type { Missing } from "../../admin/allNodes/missing.ts"
@@ -12,7 +12,7 @@ export interface WorkerPage<Row> {
   readonly missing?: ReadonlyArray<Missing> | undefined
 }
 
-/** `join` makes one row of the rows that several workers have at the same position. */
+/** `join` merges rows from several workers that have the same position. */
 export const mergeLists = <Row>(
   pages: ReadonlyArray<WorkerPage<Row>>,
   positionOf: (row: Row) => Position,

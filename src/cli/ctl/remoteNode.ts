@@ -21,7 +21,7 @@ export interface RemoteFlags {
 export interface RemoteNode {
   readonly url: string
   readonly key: { readonly name: string; readonly secret: string } | undefined
-  /** The PEM of the authority that has signed the node's certificate. By default those of the system count. */
+  /** The PEM of the authority that has signed the node's certificate. By default the system's authorities are used. */
   readonly authority: string | undefined
 }
 
@@ -112,7 +112,9 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
   })
 }
 
-/** Passes on what the client of the API understands. Names the nodes that have not answered on stderr. */
+/**
+ * Passes on the answers that the API client understands. If nodes have not answered, it prints their names on stderr.
+ */
 const checked = (
   url: string,
   response: HttpClientResponse.HttpClientResponse

@@ -50,7 +50,7 @@ export class Conversion {
     }
   }
 
-  /** Returns a valid name for a new bridge, as similar as possible. */
+  /** Returns a valid name for a new bridge that is as close as possible to the given name. */
   bridgeName(given: string): string {
     const valid = given.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, 60) || "bridge"
     for (let number = 1;; number++) {
@@ -106,8 +106,8 @@ export class Conversion {
   }
 
   /**
-   * Removes topics that emqttd refuses, and bridges without an address or topics. A bridge that loses another setting
-   * does not connect by itself.
+   * Removes topics that emqttd refuses, and bridges without an address or topics. If another setting of a bridge is
+   * removed, that bridge does not connect automatically.
    */
   #removeFromBridges(paths: ReadonlyArray<Path>): void {
     const removed: Array<Path> = []
@@ -123,7 +123,7 @@ export class Conversion {
         const given = valueAt(this.#tree, [table, name, key])
         const topics = lists.get(name) ?? (Array.isArray(given) ? [...given] : [])
         const topic = topics[Number(index)]
-        // Without its QoS, a topic has the default, which every peer accepts.
+        // A topic without a QoS gets the default QoS, which every peer accepts.
         topics[Number(index)] = field === "qos" && isTree(topic) ? withoutPaths(topic, [["qos"]]) : undefined
         lists.set(name, topics)
       }

@@ -1,5 +1,5 @@
 // Converts a `connection` section of Mosquitto's settings for `emqttd import`. Plain code without I/O.
-// Invariant: a bridge that used TLS, in whatever way, does not become one without it.
+// Invariant: a bridge that used any form of TLS never becomes a bridge without TLS.
 import type { Conversion, ForeignLine } from "./Conversion.ts"
 
 /** A line of the form `option value`. */
@@ -37,7 +37,7 @@ const settings: ReadonlyMap<string, readonly [key: string, convert: Convert]> = 
   ["bridge_session_expiry_interval", ["session_expiry", sessionExpiry]]
 ])
 
-/** These options need no conversion with these values, because emqttd behaves like this anyway. */
+/** With these values the options need no conversion, because emqttd already behaves that way. */
 const needless: ReadonlyMap<string, RegExp> = new Map([
   ["start_type", /^automatic$/],
   ["notifications", /^(?:false|0)$/],

@@ -42,7 +42,7 @@ const settings: ReadonlyMap<string, readonly [path: string, convert: Convert]> =
 
 const atLeastOne = (value: string): boolean => Number(value) > 0
 
-/** Options of a listener that need no other option for their meaning. */
+/** Listener options whose meaning does not depend on another option. */
 const ofListener: ReadonlyMap<string, readonly [key: string, convert: Convert]> = new Map([
   ["mount_point", ["mountpoint", String]],
   ["certfile", ["certificate", String]],

@@ -8,7 +8,7 @@ import { selfCommand } from "../../platform/selfCommand.ts"
 
 /** The message that a worker sends when it listens. */
 export const readyMessage = "emqttd: ready"
-/** The answer of the parent once all workers have sent that. */
+/** The parent sends this answer once all workers are ready. */
 const allReadyMessage = "emqttd: all workers are ready"
 
 export interface WorkerEvents {

@@ -38,7 +38,7 @@ export interface AuthJwtSettings {
   readonly jwksRefreshMillis: number
   /** Shortest time between two downloads, even if a token has an unknown key. 1 s to 1 h. */
   readonly jwksCooldownMillis: number
-  /** Keys that could not be downloaded again for this time are no longer trusted. 1 min to 30 d, or never. */
+  /** The broker stops trusting keys if it cannot download them again within this time. 1 min to 30 d, or never. */
   readonly jwksMaxAgeMillis: number
   /** Time limit of a download, 100 ms to 1 min. */
   readonly jwksTimeoutMillis: number

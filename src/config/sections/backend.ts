@@ -92,7 +92,8 @@ export interface ClientRulesSettings {
   /** Limit of rules for one client, 1 to 100,000. If a client has more, `aclOnFailure` applies. */
   readonly maxRules: number
   /**
-   * If a client's rules cannot be read, "deny" rejects the client, and "ignore" continues without rules of this source.
+   * If a client's rules cannot be read, "deny" denies all its actions, and "ignore" continues without rules of this
+   * source.
    */
   readonly aclOnFailure: "deny" | "ignore"
   /** Time between two reads of the rules of connected clients, 1 s to 30 d. Infinity = only after a reload. */

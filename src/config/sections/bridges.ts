@@ -12,7 +12,10 @@ export type BridgeDirection = (typeof bridgeDirections)[number]
 export const bridgePeers = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
 export type BridgePeer = (typeof bridgePeers)[number]
 
-/** One entry of `[[bridges.<name>.topics]]`. The local topic is `localPrefix` and the topic that `filter` matches. */
+/**
+ * One entry of `[[bridges.<name>.topics]]`. The local topic is `localPrefix` followed by the topic that `filter`
+ * matches.
+ */
 export interface BridgeTopic {
   /** A topic filter without the prefixes. "" = the prefixes are whole topics, and one topic gets another name. */
   readonly filter: string
@@ -31,7 +34,10 @@ export interface BridgeSettings {
   readonly name: string
   /** "automatic" = connected all the time, "lazy" = only while messages wait, "manual" = after `ctl bridges start`. */
   readonly start: "automatic" | "lazy" | "manual"
-  /** `mqtt://`, `mqtts://`, `ws://` or `wss://`, a host, and a port if it is not the usual one. The first one is preferred. */
+  /**
+   * `mqtt://`, `mqtts://`, `ws://` or `wss://`, a host, and a port if it is not the usual one. The first address is
+   * preferred.
+   */
   readonly addresses: ReadonlyArray<string>
   /** True = stay with an address that works, instead of going back to the first one. */
   readonly roundRobin: boolean
@@ -57,7 +63,7 @@ export interface BridgeSettings {
   readonly keepAliveMillis: number
   /** Time limit for each step of connecting. */
   readonly connectTimeoutMillis: number
-  /** The peer has this time to acknowledge a message. After that, the bridge connects again and sends it again. */
+  /** The peer has this time to acknowledge a message. After that, the bridge reconnects and resends the message. */
   readonly answerTimeoutMillis: number
   /** The first and the longest pause between two attempts. */
   readonly retryMinMillis: number
@@ -78,7 +84,8 @@ export interface BridgeSettings {
   /** False = messages go to the peer without RETAIN. */
   readonly outgoingRetain: boolean
   /**
-   * Topics here and at the peer with a retained "1" while the bridge is connected, and "0" when it is not. "" = none.
+   * The status topics, here and at the peer. They retain "1" while the bridge is connected and "0" otherwise. "" =
+   * none.
    */
   readonly localStatusTopic: string
   readonly remoteStatusTopic: string

@@ -27,7 +27,7 @@ export const isDatabaseType = (type: string): type is DatabaseType => Object.has
 export const forEachDatabase = <A>(make: (type: DatabaseType) => A) =>
   Object.fromEntries(databaseTypes.map((type) => [type, make(type)])) as { readonly [Type in DatabaseType]: A }
 
-/** The values of all entries under `key`, as the tables `auth_postgres` and so on. */
+/** Collects the field `key` of each entry, by table name, such as `auth_postgres`. */
 const tables = <Key extends "defaults" | "table">(key: Key) =>
   Object.fromEntries(databaseTypes.map((type) => [`auth_${type}`, databases[type][key]])) as {
     readonly [Type in DatabaseType as `auth_${Type}`]: (typeof databases)[Type][Key]

@@ -3,7 +3,10 @@ import type { Fields } from "../table.ts"
 import { integer, size } from "../settingCodecs.ts"
 
 export interface HistorySettings {
-  /** Clients whose events are kept, and as many addresses. 0 to 10,000,000. 0 = no events are kept. */
+  /**
+   * The number of clients whose events are kept. The same limit applies to addresses. 0 to 10,000,000. 0 = no events
+   * are kept.
+   */
   readonly clients: number
   /** Events of one client, 1 to 1,000. */
   readonly events: number

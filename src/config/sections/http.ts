@@ -29,9 +29,9 @@ export interface NamedHttpListener extends HttpListenerSettings {
 export interface HttpSettings extends HttpListenerSettings {
   /** Origins of web pages that may use the API (CORS), such as "https://example.com"; "*" = all. */
   readonly origins: ReadonlyArray<string>
-  /** The API's own pages may use it over plain HTTP under these host names, besides IP addresses and localhost. */
+  /** The API's own pages may use plain HTTP under these host names. IP addresses and localhost are always allowed. */
   readonly hosts: ReadonlyArray<string>
-  /** A file with API keys, a line each: key:secret[:role]. Read at the start; "" = none. */
+  /** A file with API keys, a line each: key:secret[:role]. Read at the start and at each reload; "" = none. */
   readonly keysFile: string
   /**
    * MQTT users may publish and receive over HTTP as if they were clients of this MQTT listener: with its

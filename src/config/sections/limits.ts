@@ -7,11 +7,14 @@ const GIB = 1024 * 1024 * 1024
 export interface LimitsSettings {
   /** PUBLISH packets per second of one connection, 0 to 10,000,000; 0 = no limit. */
   readonly messageRate: number
-  /** Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = those of one second. */
+  /**
+   * Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = as many as the rate allows in one
+   * second.
+   */
   readonly messageBurst: number
   /** Bytes of PUBLISH packets per second of one connection, 0 to 1 GiB; 0 = no limit. */
   readonly byteRate: number
-  /** Bytes that a client may send at once after a pause, 0 to 1 GiB. 0 = those of one second. */
+  /** Bytes that a client may send at once after a pause, 0 to 1 GiB. 0 = as many as the rate allows in one second. */
   readonly byteBurst: number
   /**
    * The reaction to a client above a limit: the broker reads it more slowly, rejects its messages (0x97), or
@@ -23,7 +26,10 @@ export interface LimitsSettings {
    * CONNACK 0x9F (3.x: 3).
    */
   readonly connectionRatePerAddress: number
-  /** Connections that an address may open at once after a pause, 0 to 1,000,000. 0 = those of one second. */
+  /**
+   * Connections that an address may open at once after a pause, 0 to 1,000,000. 0 = as many as the rate allows in one
+   * second.
+   */
   readonly connectionBurstPerAddress: number
   /**
    * Addresses whose rate is remembered, 16 to 10,000,000. Above it the address that was inactive longest is forgotten.

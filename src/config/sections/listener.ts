@@ -35,7 +35,9 @@ export interface ListenerSettings extends WebSocketSettings {
    * New connections per second, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3).
    */
   readonly maxConnectionRate: number
-  /** Connections that may arrive at once after a pause, 0 to 1,000,000. 0 = those of one second. */
+  /**
+   * Connections that may arrive at once after a pause, 0 to 1,000,000. 0 = as many as the rate allows in one second.
+   */
   readonly maxConnectionBurst: number
   /** Connections that the kernel holds until they are accepted, 1 to 65535. The system has its own maximum. */
   readonly backlog: number

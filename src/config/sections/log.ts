@@ -12,8 +12,8 @@ export interface LogSettings {
   /** `auto` = pretty on a terminal, otherwise logfmt. The log always goes to stderr. */
   readonly format: LogFormat
   /**
-   * The log has at most one line about the same reached limit in this time, with the number of events since the last
-   * one. 0 s to 1 h.
+   * The shortest time between two log lines about the same limit, 0 s to 1 h. Each line has the number of events since
+   * the previous one.
    */
   readonly repeatIntervalMillis: number
 }

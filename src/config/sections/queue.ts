@@ -17,8 +17,8 @@ export interface QueueSettings {
   readonly maxBytes: number
   /**
    * Memory for the waiting messages of all sessions, 0 to 1 TiB. 0 = a third of what node.memory_high_watermark allows.
-   * At this limit, the sessions with the most messages leave them on disk, or drop some by `whenFull`, which is
-   * counted.
+   * At this limit, the sessions with the most messages leave them on disk, or drop some as `whenFull` says. Dropped
+   * messages are counted.
    */
   readonly maxMemoryBytes: number
   readonly whenFull: WhenQueueFull

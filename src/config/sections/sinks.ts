@@ -30,7 +30,7 @@ export interface SinkSettings {
   readonly key: string
   /** For a file: its path. Relative to the data directory. */
   readonly path: string
-  /** The file gets a new name at this size, or when a new day begins. */
+  /** The file is renamed when it reaches this size, or when a new day begins. */
   readonly maxFileBytes: number
   readonly maxFiles: number
   /** Results in one request, and the time that the first of them waits for others. */

@@ -25,13 +25,13 @@ export interface StoreSettings {
    */
   readonly maxBytes: number
   /**
-   * Changes that may wait while the previous batch is written, 1 MiB to 1 GiB. etc/emqttd.toml says what happens when
-   * it is reached.
+   * Changes that may wait while the previous batch is written, 1 MiB to 1 GiB. etc/emqttd.toml says what happens at
+   * this limit.
    */
   readonly maxPendingBytes: number
   /**
-   * Answers of one connection that may wait for the store, and acknowledgements of its client, 1 to 65,535. When it is
-   * reached, the connection is not read.
+   * Limit of answers to one client, and of acknowledgements from it, that may wait for the store. 1 to 65,535. At this
+   * limit the broker stops reading from the connection.
    */
   readonly maxHeldAnswers: number
 }

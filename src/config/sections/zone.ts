@@ -1,6 +1,6 @@
 // `[zones.<name>]`: other limits for the clients of listeners that use this zone. It has the keys of [limits],
 // [connection], [session] and [queue] in tables of the same names.
-// Invariant: a missing key has the value of those tables.
+// Invariant: a missing key takes its value from the node's table of the same name.
 import { connection, type ConnectionSettings } from "./connection.ts"
 import { clientLimits, type LimitsSettings } from "./limits.ts"
 import { type QueueSettings, sessionQueue } from "./queue.ts"

@@ -32,7 +32,7 @@ export const isFault = ({ kind }: Concern): boolean =>
 
 export const openConcern = ({ client_id, kind, subject }: Concern): void => {
   go(places[kind], places[kind] === "log" ? kind : client_id ?? subject)
-  // On a phone the part is below the screen.
+  // On a phone the opened part is below the visible area.
   const parts = document.querySelector("nav")
   if (parts !== null && parts.getBoundingClientRect().top > innerHeight * 0.6) parts.scrollIntoView()
 }

@@ -1,4 +1,4 @@
-// Shows how to connect while the broker has had no client, and turns green with the first one.
+// Shows how to connect until the broker gets its first client. Then it turns green.
 import { useState } from "preact/hooks"
 import type { JointStatus, ListenerStatus } from "../../admin/Api.ts"
 import type { CurrentLoad } from "../../admin/overviewApi.ts"

@@ -33,7 +33,7 @@ export const StateLine = () => {
   const dark = useShared(isDark)
   const [tone, words] = stateOf(status, fault !== undefined)
   useEffect(() => {
-    // A hidden tab gets no news, so the title has no state.
+    // A hidden tab gets no updates, so the title does not show the state.
     document.title = withMarks(status?.node ?? "emqttd")
   }, [status?.node])
   return (

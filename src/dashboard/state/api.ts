@@ -27,7 +27,7 @@ export const request = async (method: string, path: string, options: Options = {
     method,
     signal,
     cache: "no-store",
-    // With the policy of the page, some browsers would hide its origin.
+    // Under the page's own referrer policy, some browsers would hide its origin.
     referrerPolicy: "same-origin",
     headers: { "emqttd-token": login.value?.token ?? "none", "content-type": "application/json", ...headers },
     ...(body === undefined ? {} : { body: JSON.stringify(body) })
@@ -37,7 +37,7 @@ export const request = async (method: string, path: string, options: Options = {
     login.set(null)
     throw new Error(texts.login.wrong)
   }
-  // A login in another tab replaces the cookie, and so the token.
+  // A login in another tab replaces the cookie, and with it the token.
   if (response.status === 403 && method !== "GET" && login.value) await loadLogin()
   throw new Error(await response.json().then(messageOf, () => texts.page.status(response.status)))
 }

@@ -11,7 +11,7 @@ export interface Answer<A> {
   readonly value?: A
   readonly fault?: string
   readonly status?: number
-  /** The number of the stream that brought it. Each action of the user begins a new one. */
+  /** The number of the stream that brought this answer. Each action of the user begins a new stream. */
   readonly edition?: number
 }
 
@@ -32,7 +32,7 @@ let timer: number | undefined
 let editions = 0
 let lastEventAt = performance.now()
 
-/** Begins a new stream soon, so that all changes of one render need only one. */
+/** Begins a new stream after a short delay, so that all changes of one render share one restart. */
 const restart = (millis = 10): void => {
   stream?.abort()
   clearTimeout(timer)

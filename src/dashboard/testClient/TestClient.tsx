@@ -1,4 +1,5 @@
-// A real MQTT client in the page. It has the rights of the user as whom it connects, not those of the administrator.
+// A real MQTT client in the page. It has the rights of the MQTT user that it logs in with, not those of the
+// administrator.
 import { useMemo } from "preact/hooks"
 import type { JointStatus } from "../../admin/Api.ts"
 import { mayChange } from "../state/api.ts"
@@ -37,7 +38,7 @@ const messageOf = (field: Fields): Outgoing => {
 
 export const TestClient = () => {
   const { connection, filters, identity, isRepeating, lines, sent } = useShared(testState)
-  // This request makes the broker count messages, so the tree has those of the test client afterwards.
+  // This request makes the broker count messages, so the topics of the test client appear in the tree.
   useLive("topics/tree")
   if (!mayChange()) {
     return (

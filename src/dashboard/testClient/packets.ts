@@ -91,7 +91,7 @@ const propertySizes = new Map([
   ...[0x02, 0x11, 0x27].map((id) => [id, 4] as const)
 ])
 
-/** Reads zeros behind the end, which is what MQTT means by a missing reason code and missing properties. */
+/** Returns zeros past the end of the packet. In MQTT, a missing reason code and missing properties mean zero. */
 class Reader {
   at = 0
   readonly bytes: Uint8Array<ArrayBuffer>
@@ -153,7 +153,7 @@ const decode = (header: number, body: Reader): Received => {
   }
 }
 
-/** Returns the complete packets, and the bytes behind them. */
+/** Returns the complete packets, and the bytes after them. */
 export const readPackets = (bytes: Uint8Array<ArrayBuffer>) => {
   const reader = new Reader(bytes)
   const packets: Array<Received> = []

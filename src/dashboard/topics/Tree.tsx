@@ -13,7 +13,7 @@ import { Text, Time } from "../widgets/Text.tsx"
 
 const t = texts.topics
 
-/** Each open branch is a request of the event stream. A further one closes the oldest. */
+/** Each open branch is a request of the event stream. Above this limit the oldest branch closes. */
 const mostOpen = 36
 
 interface TreeState {
@@ -83,7 +83,7 @@ const moveFocus = (event: KeyboardEvent): void => {
   targets[event.key]?.firstElementChild?.scrollIntoView({ block: "nearest" })
 }
 
-/** `skipped` is the length of the start that all these topics share. */
+/** `skipped` is the length of the prefix that all these topics share. */
 const Items = (
   { of, skipped, state }: { readonly of: Branches; readonly skipped: number; readonly state: TreeState }
 ) => (

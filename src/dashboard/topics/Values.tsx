@@ -48,7 +48,7 @@ const lineOf = (
 export const Values = ({ topic }: { readonly topic: string }) => {
   const [answer, setAnswer] = useState<Answer<TopicValues>>({})
   const [values, setValues] = useState<ReadonlyArray<Value>>([])
-  /** The chosen value and those before it. Undefined follows the latest one. */
+  /** The chosen value and those before it. Undefined means that the page shows the latest value. */
   const [held, setHeld] = useState<ReadonlyArray<Value>>()
   useAnswers<TopicValues>(withQuery("topics/values", { topic }), (arrived) => {
     setAnswer(arrived)

@@ -11,7 +11,7 @@ import { numberText } from "../format/numbers.ts"
 interface CardProps {
   readonly title: string
   readonly count?: number | undefined
-  /** The command that prints the same. */
+  /** The command that prints the same data as this card. */
   readonly command?: string
   readonly tools?: ComponentChildren
   readonly children: ComponentChildren
@@ -28,7 +28,7 @@ export const Card = ({ children, command, count, title, tools }: CardProps) => (
   </section>
 )
 
-/** It takes the focus, and gives it back when it closes. */
+/** This card takes the focus, and gives it back when it closes. */
 export const Details = ({ children, name }: { readonly name: string; readonly children: ComponentChildren }) => {
   const heading = useRef<HTMLHeadingElement>(null)
   const close = () => go(route.value.part)

@@ -7,7 +7,7 @@ const copy = async (text: string): Promise<void> => {
   try {
     await navigator.clipboard.writeText(text)
   } catch {
-    // Pages without HTTPS, and those in frames, have only the older way.
+    // Pages without HTTPS and pages in frames can only use the older way to copy.
     const fill = (event: ClipboardEvent) => {
       event.clipboardData?.setData("text/plain", text)
       event.preventDefault()

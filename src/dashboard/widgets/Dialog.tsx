@@ -55,7 +55,7 @@ const OpenDialog = ({ children, isDangerous = false, run, subject, words }: Ques
         run={async (field) => {
           const asked = question.value
           await run(field)
-          // The change may have a further question.
+          // The change may have opened another question, which must stay open.
           if (question.value !== asked) return
           close()
           tell(texts.page.done)

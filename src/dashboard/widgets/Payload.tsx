@@ -1,4 +1,4 @@
-// Shows a payload as what it seems to be, and says if it is cut.
+// Shows a payload in the format that it seems to have, and says if it is cut.
 // Invariant: JSON becomes elements, and only bytes with the signature of PNG, JPEG or WebP become an image.
 import { useMemo, useState } from "preact/hooks"
 import { bytesText } from "../format/numbers.ts"

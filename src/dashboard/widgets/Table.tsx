@@ -39,7 +39,7 @@ interface Props<Row> {
   readonly onSort?: (sorting: Sorting) => void
 }
 
-/** A held table grows by new rows up to this length. */
+/** While its order is frozen, a table takes new rows up to this length. */
 const mostHeld = 200
 
 const shown = (value: ComponentChildren) =>

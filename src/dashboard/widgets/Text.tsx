@@ -7,7 +7,7 @@ interface Props {
   readonly of: string
   /** A longer text is cut in the middle, and the title has all of it. */
   readonly most?: number
-  /** Line breaks and tabs stay what they are. */
+  /** True keeps line breaks and tabs unchanged. */
   readonly lines?: boolean
 }
 

@@ -43,7 +43,7 @@ class RotatingFile {
       await file.datasync()
       this.bytes += data.length
     } catch (error) {
-      // A part of the text may be there. The next attempt begins a new line.
+      // A part of the text may have been written. The next attempt begins a new line.
       await this.close()
       throw error
     }

@@ -1,5 +1,5 @@
 // Sends results to a web service: a request for each, or one request with a list of them. Placeholders may stand in the
-// address, in headers and in the body. Invariant: a value cannot leave its place, whatever it contains.
+// address, in headers and in the body. Invariant: a value cannot break out of its placeholder, whatever it contains.
 import { Effect } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
@@ -9,7 +9,7 @@ import { eachAlone } from "./eachResult.ts"
 import { needsUrl } from "./reach.ts"
 import { headersOf, openHttp } from "./sendHttp.ts"
 
-/** Line ends would begin another header, and other characters are not allowed in one. */
+/** A line end would begin another header. Some other characters are not allowed in headers either. */
 const inHeader = (value: Value): string =>
   textOf(value).replace(/[^\x20-\x7e]/g, (found) => encodeURIComponent(found.toWellFormed()))
 

@@ -1,5 +1,5 @@
-// Writes results as lines of InfluxDB's protocol, which other databases for time series read too. A line that is written
-// twice replaces itself there.
+// Writes results as lines of InfluxDB's protocol, which other databases for time series read too. If a line is written
+// twice, the second one replaces the first in the database.
 import { Effect } from "effect"
 import { templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"

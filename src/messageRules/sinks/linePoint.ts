@@ -1,6 +1,6 @@
-// The template of InfluxDB's line protocol: `temps,client=${clientid} value=${temp} ${timestamp}`. Each value is written
-// for its place, so commas, spaces, quotes and line ends of a user stay a part of the value. Numbers become floats unless
-// the template says `i`, because a series that begins with 20 refuses 20.5 later. Pure.
+// The template of InfluxDB's line protocol: `temps,client=${clientid} value=${temp} ${timestamp}`. Each value is
+// escaped for its position, so commas, spaces, quotes and line ends of a user stay a part of the value. Numbers become
+// floats unless the template says `i`, because a series that begins with 20 refuses 20.5 later. Pure.
 import type { ValueMap } from "../sql/Value.ts"
 import { numberOf, textOf, type Value } from "../sql/Value.ts"
 import { filled, parseTemplate, type Template, valueAt } from "../template.ts"
@@ -59,7 +59,7 @@ const pairOf = (text: string, isField: boolean): Pair | string => {
   return { key: parsedKey, value, form: isText ? "text" : isInteger ? "integer" : "value" }
 }
 
-/** Returns a text with the fault. */
+/** Returns an error text if the template has a fault. */
 export const parseLine = (template: string): LineTemplate | string => {
   const [head = "", fieldPart = "", time, ...more] = split(template.trim(), " ").filter((part) => part !== "")
   const [name = "", ...tagParts] = split(head, ",")

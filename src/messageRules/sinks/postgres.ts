@@ -5,8 +5,8 @@ import type { OpenSink } from "../Sink.ts"
 import { openSqlSink, type SqlDialect } from "./sqlSink.ts"
 
 /**
- * The server finds the types of parameters by their columns only if there is one row of VALUES. So it is asked for them
- * once, and statements with more rows name them.
+ * The server infers parameter types from their columns only if VALUES has one row. So the sink asks for the types once,
+ * and names them in statements with more rows.
  */
 const typesOf: SqlDialect["typesOf"] = (connection, sql) =>
   Effect.gen(function* () {

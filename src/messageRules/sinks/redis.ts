@@ -12,7 +12,7 @@ import { needsUrl, reach } from "./reach.ts"
 import { together } from "./eachResult.ts"
 
 /**
- * The code of an error is its first word, behind the name of the sink. A value can cause only these two. The others,
+ * The code of an error is its first word, after the name of the sink. A value can cause only these two. The others,
  * such as OOM, READONLY and NOAUTH, concern all results.
  */
 const aboutData = /^\S+ (?:WRONGTYPE|ERR) /
@@ -20,7 +20,7 @@ const aboutData = /^\S+ (?:WRONGTYPE|ERR) /
 const failureOf = ({ kind, message }: BackendFailure): SinkFailed =>
   new SinkFailed({ trouble: kind === "refused" && aboutData.test(message) ? "data" : "passing", message })
 
-/** Words are separated by spaces. A word in double quotes may contain some. */
+/** Words are separated by spaces. A word in double quotes may contain spaces. */
 const wordsOf = (template: string): ReadonlyArray<Template> | string => {
   const words = template.match(/"[^"]*"|[^\s"]+/g) ?? []
   if (words.length === 0) return "a command is needed, as in HSET ${clientid} temp ${temp}"

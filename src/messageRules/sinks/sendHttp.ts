@@ -18,7 +18,7 @@ export interface HttpSend {
 const settingStatus: ReadonlySet<number> = new Set([401, 403, 404, 405, 407])
 
 const troubleOf = (status: number, { url }: SinkSettings): SinkTrouble => {
-  // One client whose name the service does not know must not hold up all others.
+  // The service may not know the name of one client. That must not block the results of all others.
   if (status === 404 && url.includes("${")) return "data"
   if (status === 408 || status === 425 || status === 429 || status >= 500) return "passing"
   return status < 400 || settingStatus.has(status) ? "setting" : "data"

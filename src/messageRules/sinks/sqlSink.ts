@@ -64,7 +64,7 @@ export const openSqlSink = (
         const findTypes = (connection: SqlConnection) =>
           typesOf === undefined || types !== undefined ? Effect.void : Effect.match(
             typesOf(connection, numberedFor(statement, sign)),
-            // A fault of the statement shows when a result is written alone.
+            // If the statement has a fault, it is reported later, when a single result is written.
             { onFailure: () => {}, onSuccess: (found) => types = found }
           )
         const writeTogether = (results: ReadonlyArray<Envelope>, known: ReadonlyArray<string>) =>

@@ -10,7 +10,7 @@ export interface SqlStatement {
   readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
 }
 
-/** Returns a text with the fault. */
+/** Returns an error text if the statement has a fault. */
 export const parseStatement = (text: string): SqlStatement | string => {
   if (text.trim() === "") return "a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})"
   const template = parseTemplate(text)

@@ -246,7 +246,7 @@ export class Parser {
     }
   }
 
-  /** A value and the parts of it: `payload.list[1].id`. A text on the way is read as JSON. */
+  /** Reads a value with a path into it, such as `payload.list[1].id`. A text along the path is parsed as JSON. */
   private withSteps(): Expression {
     let found = this.primary()
     for (;;) {

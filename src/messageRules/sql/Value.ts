@@ -1,5 +1,5 @@
-// The values that the SQL of message rules works with: those of JSON, and bytes. Pure. Invariant: no function throws, and
-// no name of a user can change a prototype.
+// The values that the SQL of message rules works with: those of JSON, and bytes. Pure. Invariant: no function throws,
+// and no name that a user chooses can change a prototype.
 import { parseBoundedJson } from "../../access/parseBoundedJson.ts"
 
 export type Value = null | boolean | number | string | Uint8Array | ReadonlyArray<Value> | ValueMap
@@ -70,7 +70,7 @@ export const partOf = (value: Value, step: Step): Value => {
   return value.at(step > 0 ? step - 1 : step) ?? null
 }
 
-/** Sets a part of a map that the caller owns. Maps on the way are copied. */
+/** Sets a part of a map that the caller owns. Maps along the path are copied. */
 export const setPart = (target: { [name: string]: Value }, path: ReadonlyArray<string>, value: Value): void => {
   const [name, ...rest] = path
   if (name === undefined) return

@@ -1,4 +1,4 @@
-// The functions of the SQL of message rules. They have the names and arguments of EMQX's, so rules can move here.
+// The functions of the SQL of message rules. They have the same names and arguments as in EMQX, so its rules work here.
 // Invariant: no function throws. One that cannot answer, for example because an argument has the wrong type, returns
 // null.
 import { createHash, randomUUID } from "node:crypto"

@@ -38,8 +38,8 @@ export const parseRule = (sql: string): ParsedRule | RuleFault => {
 }
 
 /**
- * A later selection can use the names of the earlier ones. A selected part, such as `payload.a`, does not hide the other
- * parts of its field from them.
+ * A later selection can use the names of the earlier ones. Selecting one part, such as `payload.a`, does not hide the
+ * rest of that field from later selections.
  */
 const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap => {
   const result = newMap()

@@ -1,6 +1,6 @@
 // The one event stream of a dashboard. The page names the GET requests whose answers it shows. The stream repeats them
 // with the rights of the caller, and sends each answer that has changed.
-// Invariant: a request is repeated only after the page has read its answer, and an expensive one less often.
+// Invariant: a request is repeated only after the page has read its answer. Expensive requests are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { CallerFacts } from "../../admin/Caller.ts"

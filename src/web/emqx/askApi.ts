@@ -10,7 +10,7 @@ export interface ApiReply<A> {
   readonly body: A
   /** The node that has the client of the request. Undefined if the node is in no cluster. */
   readonly node: string | undefined
-  /** Names the nodes without an answer, for the headers of the own answer. */
+  /** Headers for the /api/v5 answer. They name the nodes that did not answer. */
   readonly missing: Readonly<Record<string, string>>
 }
 

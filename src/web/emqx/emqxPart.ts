@@ -100,7 +100,7 @@ const codes: Readonly<Record<number, string>> = {
   429: "TOO_MANY_REQUESTS"
 }
 
-/** Gives the refusal of the credentials the form that callers of EMQX know. */
+/** Converts a refusal of credentials into the form that callers of EMQX know. */
 const withoutCaller = async (refused: Response): Promise<Response> => {
   const { message } = await refused.json() as { readonly message: string }
   const headers = Object.fromEntries(

@@ -1,4 +1,5 @@
-// EMQX's login of dashboard users, for API keys: name and secret for a token that is valid for an hour.
+// Implements EMQX's dashboard login for API keys. The caller sends name and secret, and gets a token that is valid for
+// an hour.
 import { Effect, Schema } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"

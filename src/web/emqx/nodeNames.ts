@@ -2,7 +2,7 @@
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 
-/** Returns the name of the node for a name of the cluster. Workers of other nodes keep their own names. */
+/** Returns the node name for the name of a cluster member. Workers of other nodes keep their own names. */
 export type NodeNames = (name: string) => string
 
 export const nodeNames = ({ cluster, name: self }: Pick<AdminNode, "cluster" | "name">): NodeNames => {

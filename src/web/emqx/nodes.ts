@@ -1,4 +1,4 @@
-// EMQX's endpoints for the nodes of the cluster and for the present load, which exporters and boards read.
+// EMQX's endpoints for the nodes of the cluster and for the present load, which exporters and dashboards read.
 import { Effect } from "effect"
 import { loadavg } from "node:os"
 import { combinedStatus } from "../../admin/allNodes/combine.ts"
@@ -32,7 +32,7 @@ export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRou
       const query = name === "" ? "" : `?node=${encodeURIComponent(name)}`
       const { body: status } = yield* ask<Status>(asked.caller, "GET", `/status${query}`)
       const { body: counters } = yield* ask<Counts>(asked.caller, "GET", `/counters${query}`)
-      // Only names of nodes come here, because another name has got an error before.
+      // Only valid node names get here. Any other name has already caused an error.
       let known = rates.get(name)
       if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))
       const { families } = yield* Effect.promise(() => node.metrics())
@@ -88,7 +88,7 @@ const asEmqx = ({ connections, memory, node, sessions, uptime_seconds, version }
   node_status: "running",
   version,
   uptime: uptime_seconds * 1_000,
-  // In EMQX a connection can be offline, so it means a session.
+  // In EMQX a connection can be offline, so its "connections" are our sessions.
   connections: sessions,
   live_connections: connections,
   memory_total: sizeText(memory.limit_bytes),

@@ -1,6 +1,6 @@
-// EMQX's endpoints for the access rules of its built-in database, for the built-in rules of this broker. EMQX asks the
-// rules of the client id first, then those of the user name, then those for all. Here the order of one list decides, so
-// this file puts each rule into the place that has the same effect.
+// Serves the built-in rules of this broker through EMQX's endpoints for the access rules of its built-in database. EMQX
+// asks the rules of the client id first, then those of the user name, then those for all. Here the order of one list
+// decides, so this file puts each rule into the place that has the same effect.
 import { Effect, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { NewRule } from "../../admin/accessApi.ts"
@@ -154,7 +154,7 @@ interface Owned {
 const entriesAtATime = 50
 const rulesAtATime = 100
 
-/** Adds the rules of many users or clients. If there is no room for all, none stays. */
+/** Adds the rules of many users or clients. If they do not all fit, none is added. */
 const addAll = (
   rules: AdminRules,
   kind: RuleOwner["kind"],

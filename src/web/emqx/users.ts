@@ -1,4 +1,4 @@
-// EMQX's endpoints for the users of its built-in database, for the built-in users of this broker.
+// Serves the built-in users of this broker through EMQX's endpoints for the users of its built-in database.
 import { Effect, Schema } from "effect"
 import type { KeptUser } from "../../admin/accessApi.ts"
 import type { AdminNode, AdminUsers } from "../../admin/AdminNode.ts"

@@ -1,6 +1,6 @@
-// Shows the metrics under the names of EMQX, so that boards which were made for it work. EMQX's counters do not end
-// with `_total`. Pure, except for the highest values.
-// Invariant: boards find every name that they read. A figure that this broker does not count is 0.
+// Shows the metrics under the names of EMQX, so that dashboards made for EMQX work. EMQX's counters do not end with
+// `_total`. Pure, except for the highest values.
+// Invariant: dashboards find every name that they read. A figure that this broker does not count is 0.
 import type { Family, Labels } from "../../metrics/Family.ts"
 
 /** The sum of the samples that have these labels. */

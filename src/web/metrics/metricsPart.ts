@@ -1,6 +1,6 @@
 // Answers Prometheus: `/metrics` with the names of this broker, and the paths below `/api/v5/prometheus` with those of
 // EMQX.
-// Invariant: without credentials the metrics are for the callers that `http.open_metrics` names.
+// Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
 import { isLoopback } from "../../access/addresses.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { HttpSettings } from "../../config/sections/http.ts"
@@ -42,7 +42,7 @@ const answer = async (metrics: NodeMetrics, form: Form, asked: SiteRequest, http
 }
 
 const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Response | undefined> => {
-  // A wrong key gets its error also where none is needed, so that its owner notices.
+  // A wrong key is refused even where no key is needed, so that its owner notices.
   if (!asked.request.headers.has("authorization") && isOpenFor(asked, http)) return undefined
   const caller = await asked.caller()
   if (caller instanceof Response) return caller

@@ -1,5 +1,5 @@
-// Publishes for programs that were written for the first emqttd or for EMQX. Each path has the parameters and the answers
-// of its origin. docs/http.md lists them.
+// Publishes for programs that were written for the first emqttd or for EMQX. Each path has the parameters and the
+// answers of the broker that it comes from. docs/http.md lists them.
 // Invariant: the rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
 import { randomUUID } from "node:crypto"
 import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"

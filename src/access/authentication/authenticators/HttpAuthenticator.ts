@@ -52,7 +52,7 @@ export class HttpAuthenticator implements Authenticator {
       if (result === "deny") return Effect.succeed(denied("the service denies it"))
       const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
       if (typeof rules === "string") return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules}`))
-      // The name in the answer comes first. The client's own name counts only if auth_req has asked about it.
+      // The name in the answer takes precedence. The client's own name counts only if auth_req has asked about it.
       const checked = userName ?? (this.asksName ? credentials.userName : undefined)
       return Effect.map(
         superuser

@@ -1,6 +1,6 @@
 // The authenticators "postgres", "mysql" and "redis": the database finds the user, and this code compares the password.
-// Invariants: a user that the database does not know is left to the next authenticator, after the same time as a wrong
-// password. An empty password is never right. The superuser query runs only after the right password.
+// Invariants: an unknown user takes as long as a wrong password, and is then left to the next authenticator. An empty
+// password is never right. The superuser query runs only after the right password.
 import { Effect } from "effect"
 import type { DatabaseType } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
@@ -101,7 +101,7 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
         if (user.clientId !== undefined && user.clientId !== credentials.clientId) return otherClientId
         const claimed = backend.judgesUserName ? userName : undefined
         const checked = user.userName === undefined ? claimed : user.userName ?? undefined
-        // Asks with the user name that counts. Otherwise a client that was found by its client id could claim the name
+        // The query uses the checked user name. Otherwise a client that was found by its client id could claim the name
         // of a superuser.
         const superuser = yield* backend.isSuperuser({
           ...names,

@@ -50,8 +50,8 @@ const inRange = (text: string | undefined, minimum: number, maximum: number): nu
 }
 
 /**
- * The highest number of PBKDF2 iterations. They take a second or two, as do the highest costs of the other algorithms
- * below.
+ * The highest number of PBKDF2 iterations. Such a hash takes a second or two. The limits of the other algorithms below
+ * allow about the same time.
  */
 export const maxIterations = 10_000_000
 const maxMemoryKiB = 262_144

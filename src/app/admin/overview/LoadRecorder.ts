@@ -6,7 +6,7 @@ import type { Counters } from "../../../metrics/Counters.ts"
 
 export type DropCounter = Extract<keyof Counters, `${"deliveries" | "forward"}_dropped_${string}`>
 
-/** Messages that were dropped for one reason, without a pause of five minutes. */
+/** A series of messages that were dropped for one reason. A pause of five minutes ends the series. */
 export interface Drops {
   readonly since: number
   readonly until: number

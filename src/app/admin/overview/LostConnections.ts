@@ -1,13 +1,13 @@
 // The last connections that were refused or have ended without DISCONNECT. They show who keeps reconnecting, and which
 // addresses are not let in.
-// Invariant: the ring has a fixed size, and no long client id.
+// Invariant: the ring has a fixed size and stores no long client id.
 import type { EventFacts } from "../../../metrics/ClientEvents.ts"
 
 export interface LostConnection {
   readonly at: number
   /** "" if the client has sent none, or a very long one. */
   readonly clientId: string
-  /** "" if only `facts.peer` has it. */
+  /** This is "" if the address is only in `facts.peer`. */
   readonly address: string
   readonly facts: EventFacts
 }

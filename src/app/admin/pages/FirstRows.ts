@@ -1,5 +1,5 @@
-// Keeps the first rows of a list while it is read in any order. It is a heap with the last of them on top, so a row that
-// comes later in the list costs one comparison. Pure.
+// Keeps the first rows of a sorted list, although the rows arrive in any order. It is a heap with the last kept row on
+// top. So rejecting a later row costs one comparison. Pure.
 // Invariant: it holds at most `limit` rows.
 import { comparePositions, type Position } from "../../../admin/pages.ts"
 

@@ -1,5 +1,5 @@
-// A set of names in many small sets. One Set with ten thousand names holds the event loop for several milliseconds each
-// time when it grows.
+// Stores names in many small sets. A single Set with ten thousand names would block the event loop for several
+// milliseconds each time it grows.
 import { fnv1a } from "../../../router/textHash.ts"
 
 const parts = 256

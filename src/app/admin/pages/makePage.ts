@@ -1,4 +1,4 @@
-// Makes one page of a long list: it reads all entries once and keeps the first ones behind the cursor. It runs in slices
+// Makes one page of a long list: it reads all entries once and keeps the first ones after the cursor. It runs in slices
 // (otp/inSlices.ts), so entries may come and go in between.
 // Invariant: a page has each name once. An entry that is there all the time is counted once.
 import { Effect } from "effect"
@@ -16,7 +16,7 @@ import { FirstRows } from "./FirstRows.ts"
 import { NameSet } from "./NameSet.ts"
 
 export interface Listing<Entry, Row> {
-  /** Undefined is a step that found no entry. */
+  /** An undefined item stands for a step that found no entry. */
   readonly entries: Iterable<Entry | undefined>
   /** Each entry has a unique name, which orders entries with the same key. */
   readonly nameOf: (entry: Entry) => string

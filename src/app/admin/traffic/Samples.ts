@@ -15,7 +15,7 @@ export interface Sample {
 }
 
 export const sampleBytes = 4_096
-/** The latest message is the tenth. */
+/** Nine samples a second and the latest message make ten copies. */
 const perSecond = 9
 const kept = 19
 const longestPublisher = 256

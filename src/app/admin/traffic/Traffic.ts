@@ -13,7 +13,7 @@ export class TopicNode extends Meter {
   children: Map<string, TopicNode> | undefined = undefined
   /** Messages on exactly this topic. */
   messages = 0
-  /** The latest message, until `settle` makes `last` of it. So a busy topic copies few payloads. */
+  /** The latest message. `settle` copies it into `last` later, so a busy topic copies few payloads. */
   unsettled: Message | undefined = undefined
   last: Sample | undefined = undefined
   samples: Samples | undefined = undefined
@@ -31,7 +31,7 @@ export class Publisher extends Meter {
   next = 0
 }
 
-/** Estimates for a topic with a short value, and for a publisher. Their names are added. */
+/** The estimated sizes of a topic with a short value, and of a publisher. The size of the name comes on top. */
 const nodeBytes = 450
 const publisherBytes = 250
 /** Each topic keeps this much of its last payload. Longer values may take a quarter of the memory. */
@@ -44,8 +44,8 @@ const mostUnsettled = 128
 const mostOpened = 32
 const openedMillis = 30_000
 /**
- * A message costs little if its topic has just had one. After this many others in a second, only a random sample of the
- * messages is counted, and each of them stands for `sampleWeight`.
+ * A message costs little if its topic has just had one. This is the limit for all other messages in one second. Above
+ * it, only a random sample is counted, and each sampled message counts `sampleWeight` times.
  */
 const exactPerSecond = 20_000
 const sampleWeight = 32
@@ -122,7 +122,7 @@ export class Traffic implements MessageCounter {
     this.unsettled = []
   }
 
-  /** Keeps samples of this topic for a while. If too many topics are open, it only has its last value. */
+  /** Keeps samples of this topic for a while. If too many topics are open, this topic keeps only its last value. */
   open(node: TopicNode): void {
     if (node.samples === undefined && this.opened.size >= mostOpened) return
     node.samples ??= new Samples(node.last)

@@ -8,7 +8,7 @@ import { Traffic } from "./Traffic.ts"
 /** This is long enough to go to a terminal, publish something and come back. */
 const countMillis = 2 * 60_000
 const keepMillis = 60 * 60_000
-/** A full tree starts anew at this age, so that topics of the past do not keep the present ones out. */
+/** A full tree is cleared at this age, so that old topics do not keep new ones out. */
 const renewMillis = 10 * 60_000
 
 /** The cost of adding a topic (otp/inSlices.ts). */
@@ -51,7 +51,7 @@ export class TrafficWatch {
     return this.traffic
   }
 
-  /** Adds the topics that the router has seen while nothing was counted, as far as its cache has them. */
+  /** Adds the topics from the router's cache, which the router has seen while counting was off. */
   *addKnownNames(): Work<void> {
     const traffic = this.look()
     if (this.namedSince === this.countsSince) return

@@ -1,5 +1,5 @@
-// Finds out whether the load generator limited a measurement, and not the broker: it used its whole processor core, or
-// other programs kept it waiting.
+// Finds out whether the load generator, rather than the broker, limited a measurement. That is so if the generator used
+// its whole processor core, or other programs kept it waiting.
 import { performance } from "node:perf_hooks"
 
 const tickMillis = 20

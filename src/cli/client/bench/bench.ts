@@ -34,7 +34,7 @@ const whole = (value: number): string => Math.round(value).toLocaleString("en-US
 const rounded = (value: number): number => Number(value.toPrecision(3))
 const millis = (value: number): string => `${rounded(value)} ms`
 
-/** Messages that take longer are lost. */
+/** Messages that take longer count as lost. */
 const patienceMillis = 3_000
 
 /** Waits for the messages under way. */

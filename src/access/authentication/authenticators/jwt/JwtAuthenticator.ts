@@ -38,7 +38,7 @@ const tokenForm = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*\.[A-Za-z0-9_-]*$/
 
 export class JwtAuthenticator implements Authenticator {
   readonly name = "jwt"
-  /** A token says itself how long it is valid. */
+  /** A token carries its own expiry time. */
   readonly cacheable = false
   private readonly options: JwtOptions
   private readonly algorithms: ReadonlySet<string>
@@ -164,7 +164,10 @@ const wrong = (reason: string): Deny => ({
   reason: `jwt: ${reason}`
 })
 
-/** Messages of jose name claims and algorithms, never values of the token. Other errors are not shown. */
+/**
+ * The error messages of the jose library mention claims and algorithms, never values of the token. Other errors are not
+ * shown.
+ */
 const reasonOf = (error: unknown): string => {
   if (error instanceof errors.JWTExpired) return "expired"
   if (error instanceof errors.JWTClaimValidationFailed) {

@@ -16,7 +16,7 @@ import { JwtAuthenticator } from "./JwtAuthenticator.ts"
 import { FixedKeySet, type KeySet, keySetOfPem, parseKeySet } from "./KeySet.ts"
 import { RemoteKeySet } from "./RemoteKeySet.ts"
 
-/** RFC 7518 section 3.2, for HS256. */
+/** RFC 7518 section 3.2 requires this length for HS256. */
 const leastSecret = 32
 const maxKeySetBytes = 262_144
 
