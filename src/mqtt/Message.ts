@@ -41,6 +41,13 @@ export interface Recorded {
   withdrawn: boolean
 }
 
+/** Values that are made from the bytes on first use. Most messages need none, so they are not fields of each one. */
+class Derived {
+  properties: PublishProperties | null | undefined = undefined
+  frame3: Frame | undefined = undefined
+  frame5: Frame | undefined = undefined
+}
+
 /**
  * An application message: the bytes of its PUBLISH as received, and the values that the broker reads often. All
  * sessions share one object. Other values are decoded on first use.
@@ -55,6 +62,11 @@ export class Message implements Frame, PublishBytes {
   buffer: Buffer
   start: number
   end: number
+  /**
+   * Number of queues and inflight windows that hold the message. session/outgoing/QueuedMemory.ts counts its bytes
+   * once.
+   */
+  holders: number
   readonly payloadLength: number
   readonly shape: number
   /** In milliseconds. */
@@ -66,18 +78,11 @@ export class Message implements Frame, PublishBytes {
   /** Only the journal reads and writes this field. */
   recorded: Recorded | undefined
   /**
-   * Number of queues and inflight windows that hold the message. session/outgoing/QueuedMemory.ts counts its bytes
-   * once.
-   */
-  holders: number
-  /**
    * The id of the message and the brokers that it has crossed, for bridges only (publish/BridgeMarks.ts). Undefined: no
    * bridge has had it.
    */
   mark: Mark | undefined
-  private propertiesMemo: PublishProperties | null | undefined
-  private frame3: Frame | undefined
-  private frame5: Frame | undefined
+  private derived: Derived | undefined
 
   /** Only for PublishDecoder and `make`. The bytes must be a PUBLISH that passed all checks. */
   constructor(
@@ -96,17 +101,15 @@ export class Message implements Frame, PublishBytes {
     this.buffer = buffer
     this.start = start
     this.end = end
+    this.holders = 0
     this.payloadLength = payloadLength
     this.shape = shape
     this.receivedAt = receivedAt
     this.expiresAt = expiresAt
     this.sequence = 0
     this.recorded = undefined
-    this.holders = 0
     this.mark = undefined
-    this.propertiesMemo = undefined
-    this.frame3 = undefined
-    this.frame5 = undefined
+    this.derived = undefined
   }
 
   /** For wills, $SYS and HTTP. Copies the payload. Throws ProtocolError if the topic is not a valid topic name. */
@@ -157,10 +160,14 @@ export class Message implements Frame, PublishBytes {
 
   /** Decoded on first use. */
   get properties(): PublishProperties | null {
-    if (this.propertiesMemo === undefined) {
-      this.propertiesMemo = parsePublishProperties(this.buffer, propertiesStart(this), this.end - this.payloadLength)
+    const from = propertiesStart(this)
+    const to = this.end - this.payloadLength
+    if (from === to) return null
+    const derived = this.derived ??= new Derived()
+    if (derived.properties === undefined) {
+      derived.properties = parsePublishProperties(this.buffer, from, to)
     }
-    return this.propertiesMemo
+    return derived.properties
   }
 
   /** The value of the first user property with this name. Decodes nothing else. */
@@ -222,10 +229,10 @@ export class Message implements Frame, PublishBytes {
   frame(version: ProtocolVersion): Frame {
     if (version === 5) {
       if (this.shape === Shape.Version5) return this
-      return this.frame5 ??= this.plain(5)
+      return (this.derived ??= new Derived()).frame5 ??= this.plain(5)
     }
     if (this.shape === 0) return this
-    return this.frame3 ??= this.plain(4)
+    return (this.derived ??= new Derived()).frame3 ??= this.plain(4)
   }
 
   private plain(version: ProtocolVersion): Frame {

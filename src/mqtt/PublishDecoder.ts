@@ -31,6 +31,7 @@ export class PublishDecoder {
   dup: boolean
   private readonly topics: TopicTable
   private readonly limits: PublishLimits
+  private lastName: TopicName | undefined
   private aliases: Array<TopicName | undefined> | undefined
   // Found in the properties of the current packet; -1 = absent.
   private topicAlias: number
@@ -106,8 +107,7 @@ export class PublishDecoder {
           return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
         }
         if (this.mark !== undefined && topicEnd > topicStart) {
-          topicName = this.topics.lookup(buffer, topicStart, topicEnd)
-          this.checkLimits(topicName, topicEnd - topicStart)
+          topicName = this.named(buffer, topicStart, topicEnd)
           return this.marked(reader, at, topicName, publisher, shape, now, expiresAt)
         }
       }
@@ -116,8 +116,7 @@ export class PublishDecoder {
         throw protocolError("MQTT5-3.3.2.1", "a PUBLISH without a topic name and without a topic alias")
       }
     }
-    topicName = this.topics.lookup(buffer, topicStart, topicEnd)
-    this.checkLimits(topicName, topicEnd - topicStart)
+    topicName = this.named(buffer, topicStart, topicEnd)
     return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
   }
 
@@ -136,6 +135,14 @@ export class PublishDecoder {
     const message = new Message(topicName, publisher, copy.buffer, copy.start, copy.end, size, shape, now, expiresAt)
     message.mark = this.mark
     return message
+  }
+
+  /** Most publishers repeat their last topic. It needs no hash and no new checks. */
+  private named(buffer: Buffer, start: number, end: number): TopicName {
+    if (this.lastName?.isAt(buffer, start, end) === true) return this.lastName
+    const topicName = this.topics.lookup(buffer, start, end)
+    this.checkLimits(topicName, end - start)
+    return this.lastName = topicName
   }
 
   private checkLimits(topicName: TopicName, length: number): void {
@@ -175,8 +182,7 @@ export class PublishDecoder {
       }
       return known
     }
-    const topicName = this.topics.lookup(buffer, start, end)
-    this.checkLimits(topicName, end - start)
+    const topicName = this.named(buffer, start, end)
     this.aliases ??= []
     this.aliases[alias] = topicName
     return topicName

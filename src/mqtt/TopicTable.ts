@@ -13,7 +13,6 @@ import { isSystemTopic, levelsOf } from "./Topic.ts"
 export class TopicTable {
   private readonly maximumBytes: number
   private readonly mask: number
-  private readonly keys: Array<Buffer>
   private readonly names: Array<TopicName>
 
   /** `slots` is rounded up to a power of two. A name longer than `maximumBytes` is not cached. */
@@ -21,7 +20,6 @@ export class TopicTable {
     const slots = 2 ** Math.ceil(Math.log2(Math.max(2, options.slots ?? 65_536)))
     this.maximumBytes = options.maximumBytes ?? 256
     this.mask = slots - 1
-    this.keys = new Array<Buffer>(slots).fill(noBytes)
     this.names = new Array<TopicName>(slots).fill(noName)
   }
 
@@ -33,9 +31,8 @@ export class TopicTable {
     const length = end - start
     if (length > this.maximumBytes) return checked(buffer, start, end)
     const slot = hashOf(buffer, start, end) & this.mask
-    const key = this.keys[slot] as Buffer
-    if (key.length === length && length !== 0 && equal(buffer, start, key, length)) return this.names[slot] as TopicName
-    return this.intern(buffer, start, end, slot)
+    const name = this.names[slot] as TopicName
+    return name.isAt(buffer, start, end) ? name : this.intern(buffer, start, end, slot)
   }
 
   /** The name in each slot, for the topic tree. An empty slot has the text "". */
@@ -57,7 +54,7 @@ export class TopicTable {
     const name = checked(buffer, start, end)
     const key = Buffer.allocUnsafeSlow(end - start)
     buffer.copy(key, 0, start, end)
-    this.keys[slot] = key
+    name.bytes = key
     this.names[slot] = name
     return name
   }
@@ -76,6 +73,8 @@ export class TopicName {
   remote: { readonly table: object | undefined } | undefined
   /** The plugins cache here which of them want the topic. Only plugin/MessageJudge.ts uses this field. */
   hooked: unknown
+  /** The text in UTF-8, if the name has been in a TopicTable. Only that table sets this field. */
+  bytes: Buffer = noBytes
 
   constructor(text: string, levels: number) {
     this.text = text
@@ -84,6 +83,12 @@ export class TopicName {
     this.route = undefined
     this.remote = undefined
     this.hooked = undefined
+  }
+
+  /** True if buffer[start..end) has the `bytes` of this name. */
+  isAt(buffer: Buffer, start: number, end: number): boolean {
+    const length = end - start
+    return this.bytes.length === length && length !== 0 && equal(buffer, start, this.bytes, length)
   }
 }
 
