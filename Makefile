@@ -136,13 +136,13 @@ bench-failures: $(READY) ## measure how long clients wait when a node fails, int
 bench-connections: build ## measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
 	@$(BUN) scripts/bench/connections.ts
 
-bench-soak: build ## memory during an hour of changing load, into docs/benchmarks.md (MINUTES=60)
+bench-soak: build ## measure memory during an hour of changing load, into docs/benchmarks.md (MINUTES=60)
 	@$(BUN) scripts/bench/soak.ts
 
-bench-sizes: build ## time and memory at 1, 10 and 100 times the usual sizes, into docs/benchmarks.md
+bench-sizes: build ## measure time and memory at 1, 10 and 100 times the usual sizes, into docs/benchmarks.md
 	@$(BUN) scripts/bench/sizes.ts
 
-bench-pauses: build ## how long a client waits while another one causes much work (RUNS=5)
+bench-pauses: build ## measure how long a client waits while another one causes much work (RUNS=5)
 	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/pauses.ts
 
 bench-bridge: $(READY) ## measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
