@@ -8,7 +8,7 @@ const recorder = () => {
   return { log, logs: (text: string) => task(() => void log.push(text)) }
 }
 
-/** On a busy machine a turn can pass its 10 ms between two lines: where turns are counted, no time passes. */
+/** On a busy machine a turn can reach its time limit anywhere. Tests of order therefore stop the clock. */
 const stopped = () => 1_000
 
 describe("Scheduler", () => {
@@ -228,7 +228,10 @@ describe("Scheduler", () => {
 
   it("a task that throws does not affect the others", async () => {
     const defects: Array<[unknown, Task]> = []
-    const scheduler = new Scheduler({ onDefect: (defect, culprit) => void defects.push([defect, culprit]) })
+    const scheduler = new Scheduler({
+      clock: stopped,
+      onDefect: (defect, culprit) => void defects.push([defect, culprit])
+    })
     const { log, logs } = recorder()
     const bad = task(() => {
       throw "bad task"

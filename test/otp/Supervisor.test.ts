@@ -692,7 +692,7 @@ describe("actors as children", () => {
   it.effect("an actor handles its remaining messages after a crash, and the others notice nothing", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const scheduler = new Scheduler()
+      const scheduler = new Scheduler(() => 1_000)
       const supervisor = yield* journal.supervisor()
       const [one, two] = [new Greeter("one", scheduler, 10), new Greeter("two", scheduler, 10)]
       supervisor.startChild({ id: "one", kind: "worker", restart: "transient", start: one })
@@ -712,7 +712,7 @@ describe("actors as children", () => {
   it.effect("an actor that stops is forgotten, and a terminated one is stopped", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const scheduler = new Scheduler()
+      const scheduler = new Scheduler(() => 1_000)
       const supervisor = yield* journal.supervisor()
       const [one, two] = [new Greeter("one", scheduler, 10), new Greeter("two", scheduler, 10)]
       supervisor.startChild({ id: 1, kind: "worker", restart: "transient", start: one })
@@ -729,7 +729,7 @@ describe("actors as children", () => {
   it.effect("rest-for-one restarts the router with the children after it, and keeps its messages", () =>
     Effect.gen(function* () {
       const journal = new Journal()
-      const scheduler = new Scheduler()
+      const scheduler = new Scheduler(() => 1_000)
       const supervisor = yield* journal.supervisor({ strategy: "rest-for-one" })
       const [store, router] = [new Greeter("store", scheduler, 10), new Greeter("router", scheduler, 10)]
       supervisor.startChild({ id: "store", kind: "worker", restart: "permanent", start: store })
@@ -749,7 +749,7 @@ describe("actors as children", () => {
       class Idle extends Actor {
         protected override receive(): void {}
       }
-      const scheduler = new Scheduler()
+      const scheduler = new Scheduler(() => 1_000)
       const startAndStop = Effect.fnUntraced(function* (count: number) {
         const scope = yield* Scope.make()
         const supervisor = yield* Scope.provide(

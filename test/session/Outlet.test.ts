@@ -17,7 +17,7 @@ class RecordingSocket {
 
 const setUp = (highWatermark = 1_000_000) => {
   const socket = new RecordingSocket()
-  const scheduler = new Scheduler()
+  const scheduler = new Scheduler(() => 1_000)
   const arena = new Arena(new Output(256))
   const counters = new Counters()
   const outlet = new Outlet(socket, scheduler, arena, counters, highWatermark)
@@ -77,7 +77,7 @@ describe("Outlet", () => {
   it("the arena begins again only when every outlet of the turn has been flushed", async () => {
     const socketA = new RecordingSocket()
     const socketB = new RecordingSocket()
-    const scheduler = new Scheduler()
+    const scheduler = new Scheduler(() => 1_000)
     const arena = new Arena(new Output(256))
     const counters = new Counters()
     const a = new Outlet(socketA, scheduler, arena, counters, 1_000)
