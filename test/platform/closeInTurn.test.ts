@@ -6,8 +6,9 @@ it("many sockets are closed in their order, a limited number in each turn", asyn
   const all = Array.from({ length: 1_000 }, (_, n) => n)
   const closed = []
   for (const n of all) closeInTurn(() => closed.push(n))
-  for (let turns = 1; closed.length < all.length; turns++) {
+  for (let turns = 1;; turns++) {
     assert.isAtMost(closed.length, turns * closesPerTurn)
+    if (closed.length === all.length) break
     await nextTurn()
   }
   assert.deepStrictEqual(closed, all)
