@@ -4,6 +4,7 @@ import { connect as connectSocket } from "node:net"
 import { bytes } from "../support/bytes.ts"
 import { connectBytes, publishBytes, subscribeBytes, unsubscribeBytes } from "../support/packets.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { liveBytes } from "../support/liveBytes.ts"
 
 const packets = 204_800
 const packetsPerConnection = 16
@@ -74,14 +75,6 @@ const attack = (inner: InnerBroker, random: (below: number) => number): Promise<
     socket.end()
   })
 
-/** On Bun, other test files run in other threads of this process. So only the heap of this thread counts there. */
-const usedBytes = (): number => {
-  if (globalThis.Bun === undefined) return process.memoryUsage().rss
-  Bun.gc(true)
-  const { external, heapUsed } = process.memoryUsage()
-  return heapUsed + external
-}
-
 describe("a flood of mutated packets", () => {
   it(
     `${packets} packets (seed ${seed}): two other clients lose nothing, memory is level`,
@@ -105,7 +98,7 @@ describe("a flood of mutated packets", () => {
         const packet = await subscriber.receive("publish", { topic: "calm/1", payload: `${sent++}` })
         await subscriber.acknowledge(packet)
         await Promise.all(wave)
-        if (done % (connections / 8) === 0) memory.push(usedBytes())
+        if (done % (connections / 8) === 0) memory.push(liveBytes())
       }
       const { broker } = inner
       assert.isAbove(broker.counters.protocol_errors_total, connections / 4)
@@ -118,9 +111,9 @@ describe("a flood of mutated packets", () => {
       assert.strictEqual(broker.sessions.size, 2)
       assert.isAtMost(broker.services.retainer.count, 100)
       assert.isAtMost(broker.services.wheel.size, 4 + 16)
-      // The second half adds no more than what a lazy collector leaves lying about.
+      // Caches fill in the first half.
       const growth = (memory.at(-1) ?? 0) - (memory[4] ?? 0)
-      assert.isBelow(growth, 96 * 1024 * 1024)
+      assert.isBelow(growth, 32 * 1024 * 1024)
       await inner.stop()
     }
   )
