@@ -76,12 +76,17 @@ export class HttpConnection {
     return this.state === "waiting" && !this.hasBegun
   }
 
+  /** True if enough further requests wait. A client may send them faster than the broker answers. */
+  private get isInputFull(): boolean {
+    return this.isAnswering && this.input.length > this.server.limits.maxHeaderBytes
+  }
+
   onChunk(chunk: Buffer): void {
     if (this.state === "ending") return
     if (this.upgraded !== undefined) return this.upgraded.data(chunk)
     this.input.append(chunk)
     if (this.state === "waiting") this.read()
-    else if (this.input.length > this.server.limits.maxHeaderBytes) this.socket.pause()
+    if (this.isInputFull) this.socket.pause()
   }
 
   onDrain(): void {
@@ -113,7 +118,7 @@ export class HttpConnection {
     this.socket.destroy()
   }
 
-  /** Answers with an error and closes the connection, because the place where the next request begins is not known. */
+  /** Answers with an error and closes the connection, because the start of the next request is not known. */
   refuse(fault: RequestFault): void {
     this.server.onRefused(fault, this.socket)
     const answer = faultAnswer(fault)
@@ -296,8 +301,8 @@ export class HttpConnection {
     this.state = "waiting"
     this.setTimer(this.server.limits.idleMillis)
     this.server.waits(this)
-    this.socket.resume()
     this.read()
+    if (!this.isInputFull) this.socket.resume()
   }
 
   private close(): void {

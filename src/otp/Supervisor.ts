@@ -89,6 +89,8 @@ export class Supervisor {
   private readonly fork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
   /** In the order of their first start. */
   private readonly byId = new Map<ChildId, Child>()
+  /** A restart of their group, or of this supervisor, must not start these children again. */
+  private readonly terminated = new WeakSet<Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
   private stopping: Fiber.Fiber<void> | undefined
   /**
@@ -149,6 +151,7 @@ export class Supervisor {
     return Effect.suspend(() => {
       const child = this.byId.get(id)
       if (child === undefined) return Effect.void
+      this.terminated.add(child)
       const forget = Effect.sync(() => {
         if (this.byId.get(id) === child) this.byId.delete(id)
       })
@@ -224,6 +227,7 @@ export class Supervisor {
   }
 
   private begin(child: Child): void {
+    if (this.terminated.has(child)) return
     const { start } = child.spec
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
@@ -326,14 +330,12 @@ export class Supervisor {
     fiber.addObserver(() => {
       this.regroupFiber = undefined
       this.regrouping = false
-      for (const [id, child] of this.byId) {
-        const delay = this.crashedMeanwhile.get(child)
-        if (delay === undefined || this.phase !== "up" || this.byId.get(id) !== child) continue
-        // Takes the first crashed child in start order. Its group restart checks the others again at its end.
-        this.crashedMeanwhile.delete(child)
-        return this.regroup(child, delay)
-      }
+      const delays = [...this.crashedMeanwhile.values()]
       this.crashedMeanwhile.clear()
+      if (delays.length === 0 || this.phase !== "up") return
+      // The first child that waits for its start need not be one that crashed. Its group includes all others that wait.
+      const first = [...this.byId.values()].find(({ status }) => status === "restarting")
+      if (first !== undefined) this.regroup(first, Math.max(...delays))
     })
   }
 

@@ -1,6 +1,6 @@
 // Random histories of the small structures that limit what clients can make grow. Each test checks the invariant in the
 // first lines of the structure's file after every step.
-import { describe, it } from "vitest"
+import { describe } from "vitest"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { FairQueue } from "../../src/access/authentication/passwords/FairQueue.ts"
 import { RefusalMemory } from "../../src/access/authentication/RefusalMemory.ts"
@@ -18,17 +18,8 @@ import { RestartLimit } from "../../src/otp/RestartLimit.ts"
 import { SeenMessages } from "../../src/publish/SeenMessages.ts"
 import { TraceQueue } from "../../src/trace/TraceQueue.ts"
 import { linkMinutes, LoginLinks } from "../../src/web/loginLinks.ts"
-import { Random } from "../mqtt/generators.ts"
-import { checkAt, rule, same, sum } from "../support/invariants/rule.ts"
-
-/** `begin` makes a structure and returns its step. The step gets its own number, which also serves as the time. */
-const history = (title, begin, { seeds = 50, steps = 100 } = {}) =>
-  it(title, () => {
-    for (let seed = 0; seed < seeds; seed++) {
-      const step = begin(new Random(seed))
-      for (let now = 0; now < steps; now++) checkAt(`seed ${seed}, step ${now}`, () => step(now))
-    }
-  })
+import { rule, same, sum } from "../support/invariants/rule.ts"
+import { history } from "./histories.ts"
 
 describe("access control", () => {
   history("FailureGuard keeps its bound, and never pauses a client that repeats one password", (random) => {

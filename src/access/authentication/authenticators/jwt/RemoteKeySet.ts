@@ -56,6 +56,8 @@ export class RemoteKeySet implements KeySet {
   private refresh(now: number): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.underWay !== undefined) return Deferred.await(this.underWay)
+      // The request that the caller saw may have ended in the meantime.
+      if (now - this.triedAt < this.options.cooldownMillis) return Effect.void
       const underWay = this.underWay = Deferred.makeUnsafe<void>()
       this.triedAt = now
       const done = Effect.suspend(() => {
