@@ -10,7 +10,7 @@ export interface AdminBridges {
    * disk.
    */
   readonly add: (wanted: NewBridge) => Effect.Effect<AddedBridge, Refused>
-  /** Returns false if no bridge of this name was made in this way. */
+  /** Returns false if `add` has made no bridge of this name. */
   readonly remove: (name: string) => Effect.Effect<boolean, Refused>
   /** The change applies to the whole cluster. Returns false if there is no such bridge. */
   readonly order: (name: string, ordered: "started" | "stopped") => Effect.Effect<boolean, Refused>

@@ -53,7 +53,7 @@ export const Concern = Schema.Struct({
   message: Schema.String,
   /** Null if the node does not know when it began. */
   since: Schema.NullOr(Schema.Finite),
-  /** The client whose events say more. */
+  /** The events of this client have the details. */
   client_id: Schema.optional(Schema.String)
 })
 

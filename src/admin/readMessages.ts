@@ -25,7 +25,7 @@ const isObject = (value: unknown): value is Fields =>
 
 const fields: ReadonlySet<string> = new Set(["topic", "payload", "payload_encoding", "qos", "retain", "properties"])
 
-/** `name` is the place of the message in the request, such as "messages[3]". Throws FieldInvalid. */
+/** `name` is the location of the message in the request, such as "messages[3]". Throws FieldInvalid. */
 export const readMessage = (given: unknown, name = "the message"): GivenMessage => {
   const invalid = (field: string, expected: string) => new FieldInvalid(`${field} of ${name} has to be ${expected}`)
   if (!isObject(given)) throw new FieldInvalid(`${name} has to be an object with topic and payload`)

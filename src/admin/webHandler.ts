@@ -37,7 +37,10 @@ const defaultTreeLimit = 10
 const within = (asked: number | undefined, otherwise: number): number =>
   Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
 
-/** Building all groups at once would block the event loop. The returned function gives each layer a round of its own. */
+/**
+ * Building all groups at once would block the event loop. The returned function builds one layer in each round of the
+ * loop.
+ */
 const oneInEachRound = () => {
   let turn = Promise.resolve()
   const wait = Effect.promise(() => turn = turn.then(() => nextRound()))

@@ -165,12 +165,12 @@ const config = Command.make("config").pipe(
  * Reads the settings for `ctl`, which needs only the path of the node's socket. Faults in other settings cause one
  * warning on stderr.
  */
-const placeOfNode = Effect.fnUntraced(function* (flags: Flags) {
+const locationOfNode = Effect.fnUntraced(function* (flags: Flags) {
   return yield* Effect.catchTag(settingsOf(flags), "SettingsInvalid", (invalid) =>
     Effect.gen(function* () {
       if (invalid.faults.every((fault) => fault.startsWith("--"))) return yield* tellFaults(invalid)
-      const { nodePlace } = yield* Effect.promise(() => import("./ctl/nodePlace.ts"))
-      const settings = yield* nodePlace(Option.getOrUndefined(flags.config), yield* assignmentsOf(flags))
+      const { locateNode } = yield* Effect.promise(() => import("./ctl/locateNode.ts"))
+      const settings = yield* locateNode(Option.getOrUndefined(flags.config), yield* assignmentsOf(flags))
       if (settings === undefined) return yield* tellFaults(invalid)
       yield* Console.error(
         "emqttd: the settings have faults (run emqttd check to see them). The running node is asked nevertheless."
@@ -180,7 +180,7 @@ const placeOfNode = Effect.fnUntraced(function* (flags: Flags) {
 })
 
 const ctl = ctlCommand(
-  Effect.flatMap(base, placeOfNode),
+  Effect.flatMap(base, locationOfNode),
   Effect.map(base, ({ config, data }) => Option.isSome(config) || Option.isSome(data))
 )
 const store = storeCommand(Effect.flatMap(base, settings))

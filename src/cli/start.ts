@@ -114,8 +114,8 @@ export const start = <R>(
     }
     for (const { address, isEncrypted, port, setting } of broker.httpAddresses) {
       const scheme = isEncrypted ? "https" : "http"
-      const place = address.startsWith("unix:") ? `${scheme} ${address}` : `${scheme}://${hostPort(address, port)}`
-      yield* Effect.logInfo(`listening: ${place} (${setting})`)
+      const url = address.startsWith("unix:") ? `${scheme} ${address}` : `${scheme}://${hostPort(address, port)}`
+      yield* Effect.logInfo(`listening: ${url} (${setting})`)
     }
     if (hasSecret(settings.cluster) && !isClustered(settings.cluster)) {
       yield* Effect.logWarning(

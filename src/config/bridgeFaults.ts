@@ -44,18 +44,18 @@ export const bridgeFaults = ({ bridges }: Settings): ReadonlyArray<FaultAcross> 
     checkConnection(bridge, limits, report)
     checkTopics(bridge, limits, table, found)
     if (topics.length > mostTopics) continue
-    const places = new Set(addresses.flatMap((address) => placeOf(address) ?? []))
-    const near = new Set([...places].flatMap((place) => neighbours.get(place) ?? []))
+    const destinations = new Set(addresses.flatMap((address) => destinationOf(address) ?? []))
+    const near = new Set([...destinations].flatMap((destination) => neighbours.get(destination) ?? []))
     for (const neighbour of near) {
       checkNeighbours(bridge, neighbour, found)
       checkNeighbours(neighbour, bridge, found)
     }
-    for (const place of places) neighbours.set(place, [...neighbours.get(place) ?? [], bridge])
+    for (const destination of destinations) neighbours.set(destination, [...neighbours.get(destination) ?? [], bridge])
   }
   return found
 }
 
-const placeOf = (address: string): string | undefined => {
+const destinationOf = (address: string): string | undefined => {
   const read = dialAddress(address)
   return typeof read === "string" ? undefined : `${read.host.toLowerCase()} ${read.port}`
 }

@@ -1,4 +1,4 @@
-// Decodes the sources into `Settings`, or into a list of all faults with their places. Pure.
+// Decodes the sources into `Settings`, or into a list of all faults with their locations. Pure.
 // Invariant: no fault hides another. Faulty values are removed and the rest is decoded again, including the checks
 // across tables.
 import { Result, Schema, SchemaIssue } from "effect"
@@ -44,7 +44,7 @@ const issuesOf = SchemaIssue.makeFormatterStandardSchemaV1({
 const keyText = (key: unknown): string =>
   typeof key === "object" && key !== null && "key" in key ? String(key.key) : String(key)
 
-/** The place where an unknown key probably belongs. */
+/** The location where an unknown key probably belongs. */
 export const suggestionFor = (path: Path): string | undefined => {
   const key = path.at(-1) ?? ""
   const [first = "", name] = path

@@ -5,7 +5,7 @@ import type { HttpListenerSettings, Settings } from "./Settings.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
 import { unixPathOf } from "./sections/listener.ts"
 
-interface Place {
+interface Binding {
   /** Its table, such as ["http"] or ["listeners", "ws"]. */
   readonly table: ReadonlyArray<string>
   readonly address: string
@@ -14,7 +14,7 @@ interface Place {
 
 const everyAddress: ReadonlySet<string> = new Set(["0.0.0.0", "::"])
 
-const collides = (a: Place, b: Place): boolean => {
+const collides = (a: Binding, b: Binding): boolean => {
   if (unixPathOf(a.address) !== undefined || unixPathOf(b.address) !== undefined) return a.address === b.address
   return a.port !== 0 && a.port === b.port &&
     (a.address === b.address || everyAddress.has(a.address) || everyAddress.has(b.address))
@@ -22,7 +22,7 @@ const collides = (a: Place, b: Place): boolean => {
 
 export const httpFaults = ({ http, http_listeners: others, listeners }: Settings): ReadonlyArray<FaultAcross> => {
   const found: Array<FaultAcross> = []
-  const taken: Array<Place> = listeners.filter(({ enabled }) => enabled)
+  const taken: Array<Binding> = listeners.filter(({ enabled }) => enabled)
     .map(({ address, name, port }) => ({ table: ["listeners", name], address, port }))
   const check = (table: ReadonlyArray<string>, listener: HttpListenerSettings) => {
     if (!listener.enabled) return
@@ -33,16 +33,16 @@ export const httpFaults = ({ http, http_listeners: others, listeners }: Settings
     if (listener.certificate !== "" && listener.tlsVersions.length === 0) {
       found.push({ paths: [[...table, "tls_versions"]], message: "expected at least one version" })
     }
-    const place = { table, address: listener.address, port: listener.port }
-    const other = taken.find((one) => collides(one, place))
+    const binding = { table, address: listener.address, port: listener.port }
+    const other = taken.find((one) => collides(one, binding))
     if (other?.table[0] === "listeners" && listener === http && givesWay(http)) return
-    taken.push(place)
+    taken.push(binding)
     if (other === undefined) return
-    const where = unixPathOf(place.address) === undefined ? `port ${place.port}` : place.address
+    const where = unixPathOf(binding.address) === undefined ? `port ${binding.port}` : binding.address
     found.push({
       paths: [[...table, "port"], [...table, "address"], table, [...other.table, "port"]],
       message: `${where} is in use by ${other.table.join(".")}; give one of them another ${
-        unixPathOf(place.address) === undefined ? "port" : "path"
+        unixPathOf(binding.address) === undefined ? "port" : "path"
       }`
     })
   }

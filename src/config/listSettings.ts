@@ -1,4 +1,4 @@
-// Lists the settings in force with the place where each is set, for `emqttd ctl settings`. Pure.
+// Lists the settings in force and where each is set, for `emqttd ctl settings`. Pure.
 // Invariant: no value is a secret, as in `emqttd config dump`.
 import { Schema } from "effect"
 import type { LoadedSettings } from "./loadSettings.ts"

@@ -75,16 +75,16 @@ export const listenerFaults = (settings: Settings): ReadonlyArray<FaultAcross> =
     found.push(...faultsOfOne(listener, settings))
     const isUnix = unixPathOf(address) !== undefined
     if (port === 0 && !isUnix) continue
-    const place = isUnix ? address : `${address}:${port}`
-    const other = taken.get(place)
+    const binding = isUnix ? address : `${address}:${port}`
+    const other = taken.get(binding)
     if (other === undefined) {
-      taken.set(place, name)
+      taken.set(binding, name)
       continue
     }
     found.push({
       paths: [["listeners", name, "port"], ["listeners", name], ["listeners", other, "port"]],
       message:
-        `${place} is in use by listeners.${other}; give one of them another port, or set listeners.${other}.enabled = false`
+        `${binding} is in use by listeners.${other}; give one of them another port, or set listeners.${other}.enabled = false`
     })
   }
   return found

@@ -22,17 +22,17 @@ export interface MadeBridge {
  * settings. Undefined: the text is not an address, but it may be the name of a node.
  */
 export const addressOfNode = (node: string): string | undefined => {
-  const place = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`
+  const destination = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`
   const isAddress = /[.:@]/.test(node) || node === "localhost"
-  return isAddress && typeof dialAddress(place) !== "string" ? place : undefined
+  return isAddress && typeof dialAddress(destination) !== "string" ? destination : undefined
 }
 
 /** The name says what the bridge is for. Its suffix distinguishes names that differ only in special characters. */
 export const madeBridgeName = ({ address, topic }: Pick<MadeBridge, "address" | "topic">): string => {
-  const place = dialAddress(address)
+  const destination = dialAddress(address)
   const plain = (text: string) => text.replace(/[^A-Za-z0-9]+/g, "-").replace(/^-|-$/g, "").slice(0, 24)
   const sum = createHash("sha256").update(`${address} ${topic}`).digest("hex")
-  const host = typeof place === "string" ? "" : `${place.host} ${place.port}`
+  const host = typeof destination === "string" ? "" : `${destination.host} ${destination.port}`
   return `${plain(topic) || "all"}-to-${plain(host)}-${sum.slice(0, 6)}`
 }
 

@@ -1,5 +1,5 @@
 // Reads the variables of OpenTelemetry (OTEL_*), which name a collector. The names and values are those of its
-// specification. Two defaults differ: without a sampler, only messages whose publisher wants a trace get one; and the
+// specification. Two defaults differ. Without a sampler, a message is traced only if its publisher asks for that. The
 // service is called "emqttd".
 import type { Environment } from "./environment.ts"
 

@@ -7,9 +7,10 @@ import type { Environment } from "./environment.ts"
 /** Used by platform/directoryOwner.ts to decide whether a data directory is safe. */
 export const processFacts = (environment: Environment = process.env): ProcessFacts => {
   const sudoUser = Number(environment["SUDO_UID"] || NaN)
-  const marks = ["/.dockerenv", "/run/.containerenv"]
+  const containerFiles = ["/.dockerenv", "/run/.containerenv"]
   return {
     sudoUser: Number.isInteger(sudoUser) ? sudoUser : undefined,
-    isContainer: process.pid === 1 || environment["KUBERNETES_SERVICE_HOST"] !== undefined || marks.some(existsSync)
+    isContainer: process.pid === 1 || environment["KUBERNETES_SERVICE_HOST"] !== undefined ||
+      containerFiles.some(existsSync)
   }
 }

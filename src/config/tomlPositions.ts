@@ -11,12 +11,12 @@ export const scanToml = (text: string): SettingsScan => {
 
 export const tomlPositions = (text: string): ReadonlyMap<string, number> => scanToml(text).positions
 
-interface Place {
+interface Location {
   readonly path: string
   readonly depth: number
 }
 
-const root: Place = { path: "", depth: 0 }
+const root: Location = { path: "", depth: 0 }
 
 class TomlScanner extends SettingsScan {
   /** The number of tables in each list of tables so far. */
@@ -40,7 +40,7 @@ class TomlScanner extends SettingsScan {
     }
   }
 
-  #header(): Place {
+  #header(): Location {
     const line = this.line
     const isList = this.startsWith("[[")
     this.advance(isList ? 2 : 1)
@@ -52,22 +52,22 @@ class TomlScanner extends SettingsScan {
       table = { path: joinPath(table.path, index), depth: table.depth + 1 }
     }
     this.record(table.path, line)
-    // If a table was only part of longer names before, it gets the line of its own header.
+    // If `[a.b]` comes before `[a]`, the table `a` still gets the line of its own header.
     if (this.positions.has(table.path)) this.positions.set(table.path, line)
     return table
   }
 
-  #assignment(table: Place): void {
-    const place = this.#keyPath(table)
+  #assignment(table: Location): void {
+    const location = this.#keyPath(table)
     if (this.peek() !== "=") return
     this.advance()
-    this.#value(place)
+    this.#value(location)
   }
 
   /** Each part of a dotted key gets the line of its first occurrence. */
-  #keyPath(table: Place): Place {
+  #keyPath(table: Location): Location {
     const line = this.line
-    let place = table
+    let location = table
     for (;;) {
       this.skip(" \t")
       const start = this.at
@@ -79,25 +79,25 @@ class TomlScanner extends SettingsScan {
         while (/[\w-]/.test(this.peek())) this.advance()
         key = this.text.slice(start, this.at)
       }
-      place = { path: joinPath(place.path, key), depth: place.depth + 1 }
-      if (this.isTooDeep(place.depth)) return place
-      this.record(place.path, line)
+      location = { path: joinPath(location.path, key), depth: location.depth + 1 }
+      if (this.isTooDeep(location.depth)) return location
+      this.record(location.path, line)
       this.skip(" \t")
-      if (this.peek() !== ".") return place
+      if (this.peek() !== ".") return location
       this.advance()
     }
   }
 
-  #value(place: Place): void {
+  #value(location: Location): void {
     this.skip(" \t")
     switch (this.peek()) {
       case `"`:
       case "'":
         return this.#string()
       case "[":
-        return this.#collection(place, "]")
+        return this.#collection(location, "]")
       case "{":
-        return this.#collection(place, "}")
+        return this.#collection(location, "}")
       default:
         return this.skipUntil("\n,#]}") // a date may contain a space
     }
@@ -118,15 +118,15 @@ class TomlScanner extends SettingsScan {
     else this.refuseWindowsPath(start)
   }
 
-  #collection(place: Place, end: "]" | "}"): void {
+  #collection(location: Location, end: "]" | "}"): void {
     this.advance()
     for (let index = 0; this.#skipBlank(), !this.done; index++) {
       if (this.peek() === end) return this.advance()
       const before = this.at
       if (end === "}") {
-        this.#assignment(place)
+        this.#assignment(location)
       } else {
-        const item = { path: joinPath(place.path, index), depth: place.depth + 1 }
+        const item = { path: joinPath(location.path, index), depth: location.depth + 1 }
         if (this.isTooDeep(item.depth)) return
         this.record(item.path, this.line)
         this.#value(item)

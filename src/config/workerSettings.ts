@@ -34,7 +34,7 @@ const isOnNetwork = ({ advertise, discovery, listen, peers }: ClusterSettings): 
   advertise !== "" || discovery !== "" || peers.length > 0 || (listen !== "" && !listen.startsWith("unix:"))
 
 /** Worker n uses the port of the first worker plus n - 1, or its own socket file next to the first one. */
-const placeOf = ({ host, port }: NodeAddress, worker: number): string => {
+const addressOfWorker = ({ host, port }: NodeAddress, worker: number): string => {
   if (host.startsWith("unix:")) return worker === 1 ? host : `${host}-${worker}`
   return `${host.includes(":") ? `[${host}]` : host}:${port + worker - 1}`
 }
@@ -42,7 +42,7 @@ const placeOf = ({ host, port }: NodeAddress, worker: number): string => {
 /** If the cluster uses the network, each worker has its own port. Otherwise it uses a socket in its data directory. */
 const listenOf = ({ cluster, node }: Settings, worker: number): string => {
   if (!isOnNetwork(cluster)) return `unix:${path.join(workerDirectory(node.dataDir, worker), "cluster.sock")}`
-  return placeOf(clusterListensOn(cluster), worker)
+  return addressOfWorker(clusterListensOn(cluster), worker)
 }
 
 /** The address at which other workers of this machine reach this one. */
@@ -54,7 +54,7 @@ const peerOf = (settings: Settings, worker: number): string => {
 
 const advertiseOf = ({ advertise }: ClusterSettings, worker: number): string => {
   const given = nodeAddressOf(advertise)
-  return given === undefined ? "" : placeOf(given, worker)
+  return given === undefined ? "" : addressOfWorker(given, worker)
 }
 
 /** Returns why the node cannot have workers, or undefined if it can. */

@@ -21,7 +21,7 @@ export class BodyReader {
   /** Bytes that are missing in the body, or in the present chunk. */
   private missing: number
   /** The position in a chunked body: before a chunk, in one, at the line break after one, or after the last one. */
-  private place: "size" | "data" | "end" | "trailers"
+  private phase: "size" | "data" | "end" | "trailers"
   private trailerBytes = 0
   private readonly received = new GrowingBytes()
   isComplete = false
@@ -30,7 +30,7 @@ export class BodyReader {
     this.maximum = maximum
     this.isChunked = length === "chunked"
     this.missing = length === "chunked" ? 0 : length
-    this.place = length === "chunked" ? "size" : "data"
+    this.phase = length === "chunked" ? "size" : "data"
     this.isComplete = length === 0
   }
 
@@ -57,10 +57,10 @@ export class BodyReader {
     if (!this.isChunked) return this.takeData(input, 0)
     let at = 0
     while (!this.isComplete) {
-      if (this.place === "data") {
+      if (this.phase === "data") {
         at += this.takeData(input, at)
         if (this.missing > 0) return at
-        this.place = "end"
+        this.phase = "end"
         continue
       }
       const end = input.indexOf("\r\n", at, "latin1")
@@ -90,12 +90,12 @@ export class BodyReader {
 
   private takeLine(line: string): RequestFault | undefined {
     if (line.length > maximumLine) return invalid("a line in the chunked body is too long")
-    if (this.place === "end") {
+    if (this.phase === "end") {
       if (line !== "") return invalid("a chunk is longer than its size")
-      this.place = "size"
+      this.phase = "size"
       return undefined
     }
-    if (this.place === "trailers") {
+    if (this.phase === "trailers") {
       this.trailerBytes += line.length
       if (this.trailerBytes > maximumLine) return invalid("the chunked body has too many lines after its end")
       this.isComplete = line === ""
@@ -106,7 +106,7 @@ export class BodyReader {
     if (size === undefined) return invalid("a chunk has no valid size")
     this.missing = Number.parseInt(size, 16)
     if (this.received.length + this.missing > this.maximum) return tooLarge(this.maximum)
-    this.place = this.missing === 0 ? "trailers" : "data"
+    this.phase = this.missing === 0 ? "trailers" : "data"
     return undefined
   }
 }

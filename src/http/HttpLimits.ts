@@ -1,7 +1,7 @@
 // The limits of an HTTP server. They protect the broker from clients that send much, or slowly, or nothing.
 export interface HttpLimits {
   readonly maxConnections: number
-  /** Requests that are answered at the same time. A stream counts until it begins. */
+  /** Requests that are answered at the same time. A streamed answer stops counting when its stream begins. */
   readonly maxRequests: number
   readonly maxHeaderBytes: number
   /** Size limit of one body. */

@@ -14,7 +14,10 @@ import { RuleSession } from "./RuleSession.ts"
 
 /** A result that has left its session for the sink. */
 export interface Taken {
-  /** The result is written or set aside, and its session forgets it. Does nothing once the reader has ended. */
+  /**
+   * Call this when the result is written or set aside. Its session then forgets it. Does nothing once the reader has
+   * ended.
+   */
   readonly done: () => void
   /** Its size in the session. */
   readonly bytes: number

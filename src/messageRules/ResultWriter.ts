@@ -1,7 +1,7 @@
 // Brings the results of one rule to its sink, in batches. Results of one client stay in their order, because they go
-// through the same lane. While the target does not answer, one batch is tried now and then, and the others wait. If the
-// target refuses a batch because of its data, the batch is halved until the bad result stands alone. Invariant: each
-// result is reported once, as written, refused or expired.
+// through the same partition. While the target does not answer, one batch is tried now and then, and the others wait.
+// If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. Invariant:
+// each result is reported once, as written, refused or expired.
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Effect, Fiber } from "effect"
 import { fnv1a } from "../router/textHash.ts"
@@ -28,7 +28,7 @@ type WriterSettings = Pick<
 >
 
 /** One batch at a time, in order. */
-class WriterLane {
+class Partition {
   private readonly parent: ResultWriter
   /** The parts of split batches. They are written before all others. */
   private cut: Array<ReadonlyArray<Taken>> = []
@@ -111,10 +111,10 @@ export class ResultWriter {
   readonly writer: Writer
   readonly run: RunWrite
   readonly owner: WriterOwner
-  private readonly lanes: ReadonlyArray<WriterLane>
+  private readonly partitions: ReadonlyArray<Partition>
   private pauseMillis = 0
-  /** While the target fails, only this lane sends requests. */
-  private probing: WriterLane | undefined
+  /** While the target fails, only this partition sends requests. */
+  private probing: Partition | undefined
   private retry: ReturnType<typeof setTimeout> | undefined
   private isStopped = false
 
@@ -123,32 +123,32 @@ export class ResultWriter {
     this.writer = writer
     this.run = run
     this.owner = owner
-    this.lanes = Array.from({ length: settings.poolSize }, () => new WriterLane(this))
+    this.partitions = Array.from({ length: settings.poolSize }, () => new Partition(this))
   }
 
   push(taken: ReadonlyArray<Taken>): void {
     if (this.isStopped) return
-    for (const one of taken) this.lanes[(fnv1a(one.result.clientId) >>> 0) % this.lanes.length]?.push(one)
+    for (const one of taken) this.partitions[(fnv1a(one.result.clientId) >>> 0) % this.partitions.length]?.push(one)
   }
 
-  mayWrite(lane: WriterLane): boolean {
+  mayWrite(partition: Partition): boolean {
     if (this.probing === undefined) return true
     if (this.retry !== undefined) return false
-    if (this.probing.isIdle) this.probing = lane
-    return this.probing === lane
+    if (this.probing.isIdle) this.probing = partition
+    return this.probing === partition
   }
 
-  /** All results of the probing lane may have expired. Then another lane has to probe. */
-  emptied(lane: WriterLane): void {
-    if (this.probing === lane) this.lanes.find(({ isIdle }) => !isIdle)?.go()
+  /** All results of the probing partition may have expired. Then another partition has to probe. */
+  emptied(partition: Partition): void {
+    if (this.probing === partition) this.partitions.find(({ isIdle }) => !isIdle)?.go()
   }
 
   /** Reports the outcome of these results. `refused` has the reasons by position. */
   report(batch: ReadonlyArray<Taken>, refused: ReadonlyMap<number, string> = new Map()): void {
-    const written = batch.filter((_, place) => !refused.has(place))
+    const written = batch.filter((_, index) => !refused.has(index))
     if (written.length > 0) this.owner.written(written)
-    for (const [place, reason] of refused) {
-      const taken = batch[place]
+    for (const [index, reason] of refused) {
+      const taken = batch[index]
       if (taken !== undefined) this.owner.refused(taken, reason)
     }
   }
@@ -161,20 +161,20 @@ export class ResultWriter {
       this.probing = undefined
       this.pauseMillis = 0
       this.owner.troubled(undefined, 0)
-      for (const lane of this.lanes) lane.go()
+      for (const partition of this.partitions) partition.go()
     }
     this.report(batch, refused)
   }
 
   /** `hasProgress` is true if the target took some results before it failed. */
-  failed(lane: WriterLane, { message, retryAfterMillis, trouble }: SinkFailed, hasProgress: boolean): void {
-    // Batches that were under way when the trouble began fail too. Their lanes wait.
-    if (this.probing !== undefined && this.probing !== lane) return
+  failed(partition: Partition, { message, retryAfterMillis, trouble }: SinkFailed, hasProgress: boolean): void {
+    // Batches that were under way when the trouble began fail too. Their partitions wait.
+    if (this.probing !== undefined && this.probing !== partition) return
     const { retryMaxMillis, retryMinMillis } = this.settings
     const next = this.pauseMillis === 0 || hasProgress ? retryMinMillis : this.pauseMillis * (2 + Math.random())
     this.pauseMillis = trouble === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
     const pause = Math.max(this.pauseMillis, Math.min(retryAfterMillis ?? 0, 3_600_000))
-    this.probing = lane
+    this.probing = partition
     this.owner.troubled(message, pause)
     this.retry = setTimeout(() => this.tryNow(), pause)
   }
@@ -190,6 +190,6 @@ export class ResultWriter {
   stop(): void {
     this.isStopped = true
     clearTimeout(this.retry)
-    for (const lane of this.lanes) lane.stop()
+    for (const partition of this.partitions) partition.stop()
   }
 }

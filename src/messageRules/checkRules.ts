@@ -1,5 +1,5 @@
 // Finds the faults of message rules and their sinks without a broker: in the SQL, in the templates, and in the files that
-// the sinks name. Nothing is connected. `emqttd check` uses it, and the broker when it starts a rule.
+// the sinks name. It opens no connection. `emqttd check` calls it, and so does the broker when it starts a rule.
 import { Effect } from "effect"
 import type { MessageRuleSettings, Settings } from "../config/Settings.ts"
 import { eventFault } from "./eventSources.ts"

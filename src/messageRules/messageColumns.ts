@@ -1,5 +1,5 @@
-// The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is made when a rule reads
-// it, and once for all rules.
+// The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is computed when the first
+// rule reads it. The other rules reuse it.
 import type { Message } from "../mqtt/Message.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOfBytes, type Value } from "./sql/Value.ts"

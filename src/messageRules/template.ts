@@ -45,7 +45,7 @@ const json = new JsonMemo()
 export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value =>
   path.reduce<Value>((value, step) => partOf(typeof value === "string" ? json.read(value) : value, step), result)
 
-/** Each value is written by `write`, which has to escape it for its place. `index` counts the placeholders from 0. */
+/** Each value is written by `write`, which has to escape it for its context. `index` counts the placeholders from 0. */
 export const filled = (
   { paths, texts }: Template,
   result: ValueMap,

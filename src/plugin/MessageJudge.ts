@@ -21,7 +21,7 @@ export interface MessageJudgeParts {
 /** The plugins for a topic, cached in its TopicName. */
 class Hooked {
   readonly all: ReadonlyArray<HostedPlugin>
-  /** Those of `all` that want the topic. */
+  /** The plugins that want the topic. */
   readonly plugins: ReadonlyArray<HostedPlugin>
 
   constructor(all: ReadonlyArray<HostedPlugin>, plugins: ReadonlyArray<HostedPlugin>) {

@@ -18,7 +18,7 @@ export class PluginStates {
     this.journal = journal
   }
 
-  /** JSON by key. */
+  /** Returns the values of the plugin as JSON texts, by their keys. */
   of(plugin: string): ReadonlyMap<string, string> {
     return this.values.get(plugin) ?? new Map()
   }

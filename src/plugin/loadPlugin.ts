@@ -25,14 +25,16 @@ const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
 const isFunction = (value: unknown): value is HookFunction => typeof value === "function"
 
 export const reasonOf = (error: unknown): string => {
-  // Bun has a list of errors for a file that it cannot read. Each of them knows its place.
+  // Bun has a list of errors for a file that it cannot read. Each of them knows its location.
   if (error instanceof AggregateError && error.errors.length > 0) return reasonOf(error.errors[0])
   if (!isObject(error) || typeof error["message"] !== "string") return shown(error)
   const { message, name, position, stack } = error
-  const place = isObject(position)
+  const location = isObject(position)
     ? `line ${position["line"]}, column ${position["column"]}`
     : /^\s+at .*?([^/\\(]+:\d+:\d+)\)?$/m.exec(typeof stack === "string" ? stack : "")?.[1]
-  return `${isObject(position) ? "" : `${name}: `}${message.split("\n")[0]}${place === undefined ? "" : ` (${place})`}`
+  return `${isObject(position) ? "" : `${name}: `}${message.split("\n")[0]}${
+    location === undefined ? "" : ` (${location})`
+  }`
 }
 
 /** Rejects with PluginFault. */

@@ -39,7 +39,7 @@ export class TraceFilter {
     return this.subject === "topic" && matches(this.value, topic)
   }
 
-  /** `at` is the place of the topic name in a PUBLISH, with its length. */
+  /** `at` is the offset of the topic name in a PUBLISH, with its length. */
   followsPublish(client: FollowedClient, buffer: Buffer, at: number, alias: () => string | undefined): boolean {
     const length = buffer.readUInt16BE(at)
     const { begin } = this

@@ -193,7 +193,7 @@ export class Tracer implements PacketFollower, EventFollower {
 
 const addressOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
 
-/** Returns the place after the remaining length, which has at most four bytes. */
+/** Returns the offset after the remaining length, which has at most four bytes. */
 const bodyOf = (buffer: Buffer, start: number): number => {
   let at = start + 1
   while ((buffer[at] ?? 0) >= 0x80) at++

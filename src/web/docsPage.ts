@@ -68,7 +68,7 @@ const operationPart = (
   const { description = "", operationId, parameters, requestBody, responses, summary = "" } = operation
   const body = fieldsOf(requestBody?.content["application/json"]?.schema, schemas)
   const fields = [
-    ...parameters.map(({ in: place, name, required, schema }) => fieldRow(name, place, required, schema)),
+    ...parameters.map(({ in: location, name, required, schema }) => fieldRow(name, location, required, schema)),
     ...Object.entries(body.properties ?? {}).map(([name, schema]) =>
       fieldRow(name, "body", body.required?.includes(name) === true, schema)
     )
@@ -82,11 +82,11 @@ ${fields.length === 0 ? "" : html`<table><tr><th>Field</th><th>In</th><th>Value<
 ${Object.entries(responses).map(([status, answer]) => answerRow(status, answer, schemas))}</table>`
 }
 
-const fieldRow = (name: string, place: string, isRequired: boolean, schema: JsonSchema): Html =>
+const fieldRow = (name: string, location: string, isRequired: boolean, schema: JsonSchema): Html =>
   html`
     <tr>
       <td><code>${name}</code></td>
-      <td>${place}</td>
+      <td>${location}</td>
       <td>${valueText(schema)}${isRequired ? "" : ", optional"}</td>
     </tr>
   `

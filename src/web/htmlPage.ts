@@ -33,11 +33,11 @@ export const html = (parts: TemplateStringsArray, ...values: ReadonlyArray<Value
 
 const style = `
 :root { color-scheme: light dark; --line: light-dark(#d8dce3, #3a404b); --soft: light-dark(#f4f6f9, #1d2129);
-  --mark: light-dark(#0b5cad, #7db7f5) }
+  --accent: light-dark(#0b5cad, #7db7f5) }
 * { box-sizing: border-box }
 body { margin: 0 auto; padding: 1rem; max-width: 60rem; font: 1rem/1.5 system-ui, sans-serif;
   background: light-dark(#fff, #14171c); color: light-dark(#1b1f26, #dfe3ea); overflow-wrap: anywhere }
-a { color: var(--mark) }
+a { color: var(--accent) }
 h1 { font-size: 1.6rem } h2 { margin-top: 2.5rem; border-bottom: 1px solid var(--line) } h3 { margin: 2rem 0 0 }
 code, pre { font: .9em/1.5 ui-monospace, monospace }
 pre { padding: .7rem; background: var(--soft); border: 1px solid var(--line); border-radius: .4rem; overflow-x: auto;

@@ -163,8 +163,8 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
 }
 
 /** Numbers in paths and queries are text for Effect, but numbers for callers. */
-const typeOf = (endpoint: HttpApiEndpoint.Top, { in: place, name }: Parameter): SchemaAST.AST | undefined => {
-  const ast = (place === "path" ? endpoint.params : endpoint.query)?.ast
+const typeOf = (endpoint: HttpApiEndpoint.Top, { in: location, name }: Parameter): SchemaAST.AST | undefined => {
+  const ast = (location === "path" ? endpoint.params : endpoint.query)?.ast
   if (ast === undefined || !SchemaAST.isObjects(ast)) return undefined
   return ast.propertySignatures.find((property) => property.name === name)?.type
 }

@@ -55,10 +55,10 @@ export const exampleRequest = (
 ): ExampleRequest => {
   const query = new URLSearchParams()
   let filled = path
-  for (const { example, in: place, name, required, schema } of operation.parameters) {
+  for (const { example, in: location, name, required, schema } of operation.parameters) {
     const value = example ?? String(exampleOf(schema, schemas, name))
-    if (place === "path") filled = filled.replace(`{${name}}`, encodeURIComponent(value))
-    if (place === "query" && (required || example !== undefined)) query.set(name, value)
+    if (location === "path") filled = filled.replace(`{${name}}`, encodeURIComponent(value))
+    if (location === "query" && (required || example !== undefined)) query.set(name, value)
   }
   const body = operation.requestBody?.content["application/json"]
   return {

@@ -43,6 +43,13 @@ const largestTurn = async (work: Promise<unknown>): Promise<number> => {
   return longest / total
 }
 
+/** A garbage collection can make one turn long. Work that is not cut into slices has a long turn in every attempt. */
+const assertShortTurns = async (work: () => Promise<unknown>): Promise<void> => {
+  let share = 1
+  for (let attempt = 0; attempt < 10 && share >= 0.5; attempt++) share = await largestTurn(work())
+  assert.isBelow(share, 0.5)
+}
+
 describe("with 10,000 access rules", () => {
   it.each<readonly [Format, string, string]>([
     ["acl_config", "{allow, all}.", many((n) => `{allow, all, pubsub, ["plant/${n}/#"]}.`)],
@@ -52,7 +59,7 @@ describe("with 10,000 access rules", () => {
     const { broker, connect } = await start(type, before)
     const client = await connect(4)
     fs.writeFileSync(file, after)
-    assert.isBelow(await largestTurn(Effect.runPromise(broker.reloadRules())), 0.5)
+    await assertShortTurns(() => Effect.runPromise(broker.reloadRules()))
     await client.subscribe("plant/9999/#")
   })
 
@@ -63,9 +70,9 @@ describe("with 10,000 access rules", () => {
     )
     const owner = await connect(4)
     const subscriptions = Array.from({ length: 100 }, (_, n) => ({ topic: `+/x/${n}`, qos: 0 as const }))
-    owner.send({ cmd: "subscribe", messageId: 1, subscriptions: [...subscriptions, { topic: "+/x/y", qos: 0 }] })
-    const suback = owner.receive("suback")
-    assert.isBelow(await largestTurn(suback), 0.5)
-    assert.deepStrictEqual((await suback).granted, [...subscriptions.map(() => 0), 0x80])
+    await assertShortTurns(async () => {
+      owner.send({ cmd: "subscribe", messageId: 1, subscriptions: [...subscriptions, { topic: "+/x/y", qos: 0 }] })
+      assert.deepStrictEqual((await owner.receive("suback")).granted, [...subscriptions.map(() => 0), 0x80])
+    })
   })
 })

@@ -6,6 +6,7 @@ import { RawClient } from "../platform/RawClient.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 let inner: InnerBroker | undefined
 afterEach(() => inner?.stop())
@@ -71,6 +72,7 @@ describe("overload", () => {
 
   it("a rate is too fast everywhere: 0x9F, whatever the server reference", async () => {
     const broker = await start({ connection: { serverReference: "b:1883" }, listener: { maxConnectionRate: 1 } })
+    stopClock(broker.broker)
     const clients = await Promise.all([5, 5, 5].map(() => broker.open(5)))
     const refused: Array<number | undefined> = []
     for (const client of clients) {
@@ -145,6 +147,7 @@ describe("overload", () => {
 
   it("a CONNECT that comes byte by byte has its place for connect_timeout and not longer, though it does not read or close", async () => {
     const broker = await start({ connection: { connectTimeoutMillis: 300 } })
+    const goOn = stopClock(broker.broker)
     const { overload, services } = broker.broker
     const inside = await broker.connect(5)
     const slow = await broker.open(5)
@@ -152,6 +155,7 @@ describe("overload", () => {
     let at = 0
     while (overload.handshakes.size < 1) await inside.ping()
     const before = services.scheduler.refresh()
+    goOn()
     while (overload.connections > 1) {
       // Never the last byte: it always seems to be about to come.
       if (at < connect.length - 1) slow.send(connect.subarray(at, ++at))

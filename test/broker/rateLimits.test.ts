@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import type { LimitsSettings } from "../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 let broker: InnerBroker
 afterEach(() => broker.stop())
@@ -66,11 +67,13 @@ describe('limits.when_exceeded = "slow"', () => {
 
   it("who is not read is not silent: its keep alive does not end it, and it can go while it waits", async () => {
     const counters = await start({ messageRate: 1, byteRate: 2_000, byteBurst: 1 })
+    const goOn = stopClock(broker.broker)
     const client = await broker.connect(5, { keepalive: 1 })
     const gone = await broker.connect(5, { keepalive: 1, clientId: "gone" })
     gone.send(publish("t", 0, 0, Buffer.alloc(100_000)), publish("t", 0, 0))
     client.send(publish("t", 1, 1, Buffer.alloc(6_000)), publish("t", 1, 2))
     await client.receive("puback", { messageId: 1 })
+    goOn()
     await client.receive("puback", { messageId: 2 })
     assert.strictEqual(counters.connections_timed_out_total, 0)
     gone.drop()
@@ -80,6 +83,7 @@ describe('limits.when_exceeded = "slow"', () => {
 describe('limits.when_exceeded = "refuse"', () => {
   it("MQTT 5: PUBACK and PUBREC 0x97, QoS 0 is dropped; nobody gets it; a QoS 2 duplicate is acknowledged as before", async () => {
     const counters = await start({ messageRate: 1, messageBurst: 2, whenExceeded: "refuse" })
+    stopClock(broker.broker)
     const watcher = await broker.connect(5)
     await watcher.subscribe("t", 2)
     const client = await broker.connect(5)
@@ -104,6 +108,7 @@ describe('limits.when_exceeded = "refuse"', () => {
 
   it.each([3, 4] as const)("MQTT level %i: QoS 0 is dropped, QoS 1 ends the connection", async (version) => {
     await start({ messageRate: 1, whenExceeded: "refuse" })
+    stopClock(broker.broker)
     const client = await broker.connect(version)
     client.send(publish("t", 0, 0), publish("t", 0, 0))
     await client.ping()
@@ -115,6 +120,7 @@ describe('limits.when_exceeded = "refuse"', () => {
 describe('limits.when_exceeded = "disconnect"', () => {
   it.each([4, 5] as const)("MQTT level %i: the connection ends, MQTT 5 is told 0x97", async (version) => {
     await start({ messageRate: 2, whenExceeded: "disconnect" })
+    stopClock(broker.broker)
     const client = await broker.connect(version)
     client.send(publish("t", 0, 0), publish("t", 0, 0), publish("t", 0, 0))
     await client.expectRefused(0x97)
@@ -129,12 +135,14 @@ describe("limits", () => {
     const { settings } = broker.broker.services
     const reload = (limits: Partial<LimitsSettings>) =>
       Effect.runPromise(broker.broker.reload({ ...settings, limits: { ...settings.limits, ...limits } }))
+    const goOn = stopClock(broker.broker)
     await reload({ messageRate: 1, whenExceeded: "refuse" })
     for (const client of [early, late]) {
       client.send(publish("t", 1, 1), publish("t", 1, 2))
       await client.receive("puback", { messageId: 1, reasonCode: 0x10 })
       await client.receive("puback", { messageId: 2, reasonCode: 0x97 })
     }
+    goOn()
     await reload({ messageRate: 1, byteRate: 1, whenExceeded: "slow" })
     early.send(publish("t", 1, 3), publish("t", 1, 4))
     await early.receive("puback", { messageId: 3 })
@@ -151,6 +159,7 @@ describe("limits", () => {
       zones: [{ name: "field", limits: { messageRate: 1 }, connection: {}, session: {}, queue: {} }],
       limits: { ...settings.limits, whenExceeded: "refuse" }
     }))
+    stopClock(broker.broker)
     const client = await broker.connect(5)
     client.send(publish("t", 1, 1), publish("t", 1, 2))
     await client.receive("puback", { messageId: 1, reasonCode: 0x10 })
@@ -159,6 +168,7 @@ describe("limits", () => {
 
   it("connections by address: the one above the rate is told 0x9F, and the rate is no overload of its own making", async () => {
     const counters = await start({ connectionRatePerAddress: 2 })
+    stopClock(broker.broker)
     await broker.connect(5)
     await broker.connect(4)
     for (const version of [5, 4] as const) {

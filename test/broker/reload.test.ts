@@ -244,6 +244,8 @@ describe("a will", () => {
       ...withRules(settings),
       listeners: settings.listeners.map((one) => ({ ...one, mountpoint: "m/" }))
     })).start()
+    // The wills may be published before the watcher is back.
+    await (await broker.durable(5, "w")).subscribe("last/#", 1)
     const long = { properties: { sessionExpiryInterval: 1 } }
     for (const user of ["owner", "eve"]) {
       const client = await broker.connect(5, {
@@ -257,8 +259,7 @@ describe("a will", () => {
     }
     await broker.crash()
     // The sessions expire, and their wills with them.
-    const watcher = await broker.connect(5, { clientId: "w" })
-    await watcher.subscribe("last/#", 1)
+    const watcher = await broker.durable(5, "w")
     await watcher.receive("publish", { topic: "last/own", payload: "bye" })
     const { counters, sessions } = { counters: broker.broker.counters, sessions: broker.broker.sessions }
     while (sessions.size > 1) await watcher.ping()

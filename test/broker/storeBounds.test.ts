@@ -7,6 +7,7 @@ import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { publishBytes } from "../support/packets.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 const MIB = 1024 * 1024
 
@@ -126,6 +127,7 @@ describe("while the store is slow", () => {
 
   it("who is not read for it is not timed out for its silence", async () => {
     await begin({ maxHeldAnswers: 1 }, { keepAliveMultiplier: 1 })
+    const goOn = stopClock(broker.broker)
     const other = await away()
     const publisher = await broker.connect(5, { clientId: "p", keepalive: 1 })
     const subscriber = await broker.durable(5, "s2", { keepalive: 1 })
@@ -133,9 +135,11 @@ describe("while the store is slow", () => {
     publisher.send(publishBytes(5, 0x32, "q", { messageId: 1, payload: "x" }))
     subscriber.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "z", qos: 1 }] })
     while (broker.broker.counters.connections_held_total === 0) await other.ping()
+    goOn()
     // One that came later and may be timed out has been.
     const silent = await broker.connect(5, { clientId: "silent", keepalive: 1 })
     await silent.expectRefused(0x8d)
+    stopClock(broker.broker)
     commits.open()
     await publisher.receive("puback", { messageId: 1, reasonCode: 0 })
     await subscriber.receive("suback", { messageId: 1 })

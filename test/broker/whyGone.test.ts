@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { publishBytes } from "../support/packets.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 let broker: InnerBroker
 afterEach(() => broker.stop())
@@ -83,11 +84,13 @@ describe("a session that expired", () => {
         store: { ...settings.store, durability },
         session: { ...settings.session, persistentExpiryMillis: 1_000 }
       }))
+      const goOn = stopClock(broker.broker)
       const client = await broker.connect(4, { clientId: "valve", clean: false })
       await client.subscribe("cmd/valve", 1)
       await client.disconnect()
       const publisher = await broker.connect(4)
       for (const command of ["1", "2", "3"]) await publisher.publish("cmd/valve", command, { qos: 1 })
+      goOn()
       const line = await until(() => linesOf("valve").find((one) => one.startsWith("session expired with messages")))
       expect(line).toContain('"messages":3')
       expect(line).toContain('"limit":"session.persistent_expiry"')

@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
+import { assertCostBelow } from "../support/cost.ts"
 
 const faultOf = (file: string, text: string): string => {
   const parsed = parseSettings(file, text)
@@ -38,19 +39,16 @@ describe("texts that are rejected before parsing", () => {
   it.each(refused)("%s (%s)", (_, file, text, fault) => assert.match(faultOf(file, text), fault))
 })
 
-const millisOf = (file: string, text: string): number => {
-  const begin = performance.now()
+const reading = (file: string, text: string) => () => {
   Result.flatMap(Result.mapError(parseSettings(file, text), (fault) => [fault]), (source) => decodeSettings([source]))
-  return performance.now() - begin
 }
 
 describe("a long text for a short setting", () => {
   it.each(["node.name = %", "session.max_expiry = %", "listeners.tcp.allow = %", "% = 1"])("%j", (template) => {
     const with60000 = (character: string) =>
-      millisOf("a.toml", template.replace("%", JSON.stringify(character.repeat(60_000))))
-    with60000("é")
+      reading("a.toml", template.replace("%", JSON.stringify(character.repeat(60_000))))
     // Both are faults; letters could be the beginning of an address, or of a known key.
-    assert.isBelow(with60000("a"), 50 * with60000("é") + 50)
+    assertCostBelow(50, with60000("é"), with60000("a"), { rounds: 2 })
   })
 })
 
@@ -67,8 +65,8 @@ describe("a YAML list without an end", () => {
   })
 
   it("costs little more than a complete list", () => {
-    const [whole, open] = [`${list(4000)}]\n`, list(4000)].map((text) => millisOf("a.yaml", text))
-    assert.isBelow(open ?? Infinity, 100 * (whole ?? 0)) // one more parse for each line would be 4,000 times
+    // One more parse for each line would cost 4,000 times as much.
+    assertCostBelow(100, reading("a.yaml", `${list(4000)}]\n`), reading("a.yaml", list(4000)), { rounds: 2 })
   })
 })
 

@@ -9,6 +9,7 @@ import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/inner
 import { connectBytes, props, publishBytes, subscribeBytes } from "../support/packets.ts"
 import { clientFinal, type Mechanism } from "../support/scramClient.ts"
 import type { TestClient } from "../support/TestClient.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 const method = "SCRAM-SHA-256"
 let inner: InnerBroker
@@ -25,12 +26,16 @@ const userOf = async (name: string, password: string, superuser = false): Promis
   ])
 })
 
+/** The clock runs only in the test of the time limit. */
+let goOn = () => {}
+
 beforeAll(async () => {
   inner = await startInnerBrokerWithoutStore((settings) => ({
     ...settings,
     authentication: { ...settings.authentication, timeoutMillis: 300 },
     auth_scram: { mechanisms: [method, "SCRAM-SHA-512"], iterations: 4_096 }
   }))
+  goOn = stopClock(inner.broker)
   const { users } = inner.broker.builtIn
   users.put(await userOf("bob", "pencil"))
   users.put(await userOf("root", "secret", true))
@@ -299,6 +304,7 @@ describe("re-authentication", () => {
   it("[MQTT5-4.12.1-2] one that is begun and not finished within authentication.timeout: DISCONNECT 0x87", async () => {
     const client = await comesIn()
     await again(client, "bob", "pencil")
+    goOn()
     await client.receive("disconnect", { reasonCode: 0x87 })
     await client.expectClosed()
   })

@@ -9,12 +9,14 @@ const keep = { clean: false, properties: { sessionExpiryInterval: 100 } }
 
 describe.concurrent("message expiry", () => {
   it("[MQTT5-3.3.2-6] a message delivered at once has the interval that it was published with", async () => {
+    const goOn = broker.stopClock()
     const topic = broker.topic()
     const client = await broker.connect(5)
     await client.subscribe(topic, 1)
     const publisher = await broker.connect(5)
     await publisher.publish(topic, "x", { qos: 1, properties: { messageExpiryInterval: 100 } })
     const found = await client.receive("publish", { payload: "x" })
+    goOn()
     expect([99, 100]).toContain(found.properties?.messageExpiryInterval)
   })
 
@@ -62,6 +64,7 @@ describe.concurrent("message expiry", () => {
   })
 
   it("[MQTT5-4.3.3-7] a message that was sent is sent again after its time, and its QoS 2 completed", async () => {
+    const goOn = broker.stopClock()
     const topic = broker.topic()
     const client = await broker.connect(5, keep)
     await client.subscribe(topic, 2)
@@ -69,6 +72,7 @@ describe.concurrent("message expiry", () => {
     await publisher.publish(topic, "x", { qos: 2, properties: { messageExpiryInterval: 1 } })
     const { messageId } = await client.receive("publish", { payload: "x", qos: 2 })
     client.drop()
+    goOn()
     await broker.passed(2)
     const again = await broker.connect(5, { clientId: client.clientId, ...keep })
     await again.acknowledge(await again.receive("publish", { payload: "x", messageId, dup: true }))

@@ -300,11 +300,15 @@ describe.skipIf(isExternal)("the retry interval", () => {
     await publisher.publish(topic, "x", { qos: 2 })
     const { messageId = 0 } = await client.receive("publish", { payload: "x", dup: false })
     await client.receive("publish", { payload: "x", dup: true, messageId })
+    let goOn = retrying.stopClock()
     client.send({ cmd: "pubrec", messageId })
     await client.receive("pubrel", { messageId })
+    goOn()
     await client.receive("pubrel", { messageId })
+    goOn = retrying.stopClock()
     client.send({ cmd: "pubcomp", messageId })
     await client.expectNothing()
+    goOn()
   })
 
   it("[MQTT5-4.4.0-1] 5 gets nothing again, as the standard forbids it", async () => {

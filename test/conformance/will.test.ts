@@ -244,12 +244,14 @@ describe.concurrent("will delay", () => {
   })
 
   it("[MQTT5-3.1.2-8] the will is published once the delay has passed, not before", async () => {
+    const goOn = broker.stopClock()
     const topic = broker.topic()
     const watcher = await watch(5, topic)
     const client = await broker.connect(5, delayed(topic, 1, 100))
     const start = Date.now()
     client.drop()
     await watcher.expectNothing()
+    goOn()
     await watcher.receive("publish", { payload: "gone" })
     expect(Date.now() - start).toBeGreaterThanOrEqual(950)
   })
@@ -273,6 +275,7 @@ describe.concurrent("will delay", () => {
   })
 
   it("[MQTT5-3.1.3-9] [MQTT5-3.1.2-8] a client that comes back before the delay has passed keeps it from being published", async () => {
+    const goOn = broker.stopClock()
     const topic = broker.topic()
     const watcher = await watch(5, topic)
     const client = await broker.connect(5, delayed(topic, 1, 100))
@@ -283,6 +286,7 @@ describe.concurrent("will delay", () => {
       properties: { sessionExpiryInterval: 100 }
     })
     expect(again.connack.sessionPresent).toBe(true)
+    goOn()
     await broker.passed(2)
     await watcher.expectNothing()
   })

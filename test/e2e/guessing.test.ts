@@ -6,14 +6,21 @@ import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
 import { generate } from "mqtt-packet"
+import { vi } from "vitest"
 import { run } from "../cli/EmqttdProcess.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { BrokerProcess } from "./support/BrokerProcess.ts"
 
 const atATime = 64
 const mebibyte = 1024 * 1024
-/** Deno collects garbage late: with a heap of 100 MiB (--max-old-space-size), memory stays where it was. */
-const mostGrowth = (process.versions["deno"] === undefined ? 64 : 160) * mebibyte
+const mostGrowth = 32 * mebibyte
+
+/** Answers with the bytes that the broker uses after a garbage collection. Its resident size would include garbage. */
+const memoryPlugin = `export default { api: 1, name: "memory", topics: ["w/memory"], hooks: { onMessage() {
+  globalThis.Bun === undefined ? gc() : Bun.gc(true)
+  const { external, heapUsed } = process.memoryUsage()
+  return { payload: String(heapUsed + external) }
+} } }`
 
 let directory = ""
 let broker: BrokerProcess | undefined
@@ -22,6 +29,8 @@ beforeAll(async () => {
   const users = path.join(directory, "users")
   const { code, stderr } = await run(["passwd", "-b", users, "ann", "right"])
   assert.strictEqual(code, 0, stderr)
+  fs.writeFileSync(path.join(directory, "memory.js"), memoryPlugin)
+  vi.stubEnv("DENO_V8_FLAGS", "--expose-gc")
   broker = await BrokerProcess.start(
     `[authentication]
 links = ["password_file"]
@@ -32,8 +41,13 @@ failure_pause = "1h"
 hashes_waiting = 8
 [auth_password_file]
 path = "${users}"
+[plugins]
+directory = "${directory}"
+time_limit = "60s"
+[plugin_settings.memory]
+in_process = true
 `
-  )
+  ).finally(() => vi.unstubAllEnvs())
 }, 300_000)
 afterAll(async () => {
   await broker?.stop()
@@ -98,18 +112,13 @@ const connected = async (clientId: string): Promise<TestClient> => {
   }
 }
 
-/** Bytes; undefined where the system does not say. */
-const residentBytes = (): number | undefined => {
-  try {
-    const status = fs.readFileSync(`/proc/${broker?.pid}/status`, "utf8")
-    return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1024
-  } catch {
-    return undefined
-  }
+const usedBytes = async (witness: TestClient): Promise<number> => {
+  witness.send({ cmd: "publish", topic: "w/memory", payload: "not a number", qos: 0, dup: false, retain: false })
+  return Number(String((await witness.receive("publish", { topic: "w/memory" })).payload))
 }
 
 describe("10,000 wrong passwords", () => {
-  it("others keep their service, who knows the password comes in, memory stays", { timeout: 120_000 }, async () => {
+  it("others keep their service, who knows the password comes in, memory stays", { timeout: 300_000 }, async () => {
     const witness = await connected("witness")
     await witness.subscribe("w/#", 1)
     let served = 0
@@ -142,16 +151,14 @@ describe("10,000 wrong passwords", () => {
     assert.strictEqual((many.get(3) ?? 0) + (many.get(4) ?? 0), 3_000)
 
     // A runtime takes what it needs for so many at once and keeps it: from here on it needs no more.
-    const before = residentBytes()
+    const before = await usedBytes(witness)
     await attack(3_000, (index) => `another-bot-${index}`, async () => {})
     await attack(7_000, () => "victim", async () => {})
     assert.deepStrictEqual([served, cameIn], [13, 10])
     assert.strictEqual(await guess("victim", "right"), 3, "nobody is listened to with that client id yet")
     await (await connected("another")).disconnect()
-    const after = residentBytes()
-    if (before !== undefined && after !== undefined) {
-      assert.isBelow(after - before, mostGrowth, `${before} → ${after}`)
-    }
+    const after = await usedBytes(witness)
+    assert.isBelow(after - before, mostGrowth, `${before} → ${after}`)
     await witness.disconnect()
     assert.notInclude(broker?.errorOutput, "wrong-")
     assert.match(broker?.errorOutput ?? "", /refused for a while.*client_id=victim/)

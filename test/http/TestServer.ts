@@ -22,6 +22,7 @@ export class TestServer {
   port = 0
   readonly refused: Array<RequestFault> = []
   readonly defects: Array<unknown> = []
+  readonly timers = new Set()
   crowded = 0
   readonly server: HttpServer
   private readonly scope = Scope.makeUnsafe()
@@ -33,7 +34,12 @@ export class TestServer {
       handler,
       after: (millis, timed) => {
         const timer = setTimeout(() => timed.onTimer(), millis)
-        return () => clearTimeout(timer)
+        const entry = { millis, timed }
+        this.timers.add(entry)
+        return () => {
+          clearTimeout(timer)
+          this.timers.delete(entry)
+        }
       },
       onRefused: (fault) => this.refused.push(fault),
       onCrowded: () => this.crowded++,

@@ -17,11 +17,17 @@ describe("time limits", () => {
   it("a half request gets 408, with the name of the setting", () =>
     withServer(ok, async (server) => {
       for (const half of ["GET / HT", "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nabc"]) {
-        const answer = await server.ask(half)
+        const client = await server.client()
+        client.write(half)
+        // The test ends the time itself. A real timer could fire before the first byte is there.
+        const begun = () => [...server.timers].find(({ millis, timed }) => millis === 600_000 && !timed.isIdle)
+        await until(() => begun() !== undefined)
+        begun().timed.onTimer()
+        const answer = await client.closed
         assert.strictEqual(statusOf(answer), 408)
         assert.include(answer, "http.request_timeout")
       }
-    }, { requestMillis: 50 }))
+    }, { requestMillis: 600_000 }))
 
   it("an idle connection is closed without an answer", () =>
     withServer(ok, async (server) => {

@@ -16,6 +16,7 @@ import { connectBytes } from "../support/packets.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { socketWire, upgradeRequest } from "../support/Wire.ts"
 import { clientFrame } from "../support/wsPackage.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 if (opensslMissing !== undefined) console.log(`skipped: ${opensslMissing}`)
 const onBun = runtimeName.startsWith("bun")
@@ -336,6 +337,7 @@ describe.skipIf(opensslMissing !== undefined)("handshakes under way", () => {
     assert.deepStrictEqual([counters.connections_banned_total, counters.tls_handshakes_refused_total], [1, 1])
     bans.remove("address", value, "ctl")
     broker.broker.overload.limit({ ...settings.limits, connectionRatePerAddress: 1 })
+    stopClock(broker.broker)
     const client = await mqtt(broker, {}, "first")
     const [fast] = await silent(broker, 1)
     await fast?.until(() => fast.closed || fast.ended)

@@ -9,6 +9,7 @@ import { connectBytes, publishBytes, subscribeBytes } from "../support/packets.t
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { serverFrame, upgradeRequest } from "../support/Wire.ts"
 import { clientFrame } from "../support/wsPackage.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 const { access } = defaultSettings
 
@@ -228,7 +229,9 @@ describe("a listener of type ws", () => {
   it("sends a Ping after ws_ping_interval without other traffic", async () => {
     await inner.stop()
     await start({ wsPingIntervalMillis: 200 })
+    const goOn = stopClock(inner.broker)
     const client = await connected()
+    goOn()
     assert.deepStrictEqual(await client.frame(), [9, ""])
     client.send(clientFrame(10, ""))
     assert.deepStrictEqual(await client.frame(), [9, ""])

@@ -45,7 +45,7 @@ describe("the writer of a rule", () => {
     })
     writer.push(taken(1))
     await eventually("the target is in trouble", () => seen.trouble.length > 0)
-    // None of them shares the lane of the first.
+    // None of them shares the partition of the first.
     for (const clientId of ["d", "e", "f"]) writer.push(taken(1, clientId))
     isAway = false
     await eventually("the results of the others are written", () => seen.written.length === 3)

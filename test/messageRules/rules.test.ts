@@ -1,6 +1,7 @@
 // Message rules in a real broker: from a PUBLISH to a line in a file, over a restart, and into another topic.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { vi } from "vitest"
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
@@ -288,7 +289,13 @@ describe("a message rule", () => {
     const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
     return withRules([rule({ sink: "f", queueMessages: 10, maxAgeMillis: 1_000 })], [blocked], async (at) => {
       const client = await at.connect(5)
-      for (let n = 1; n <= 60; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
+      // No result may become too old while the queue fills.
+      const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now())
+      try {
+        for (let n = 1; n <= 60; n++) await client.publish("t/a", JSON.stringify({ n }), { qos: 1 })
+      } finally {
+        clock.mockRestore()
+      }
       const { dropped, matched, stored } = statusOf(at)
       assert.strictEqual(matched, 60)
       assert.isAtMost(stored, 11)

@@ -1,4 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
+import { writeToStream } from "mqtt-packet"
 import { ByteReader } from "../../src/mqtt/ByteReader.ts"
 import { encodeUnsuback } from "../../src/mqtt/encodeControl.ts"
 import { parsePacket } from "../../src/mqtt/PacketParser.ts"
@@ -42,9 +43,8 @@ describe("parsePacket", () => {
   })
 
   it("mqtt-packet builds no cache of 65,536 buffers", () => {
-    const before = process.memoryUsage().heapUsed
     encodeUnsuback(1, [0], 5)
-    assert.isTrue(process.memoryUsage().heapUsed - before < 4_000_000)
+    assert.isFalse(writeToStream.cacheNumbers)
   })
 })
 

@@ -7,6 +7,7 @@ import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { IntensityExceeded, Supervisor } from "../../src/otp/Supervisor.ts"
 import { Journal } from "./Journal.ts"
 import { settled } from "./turns.ts"
+import { assertCostBelow } from "../support/cost.ts"
 
 const noRestart = { intensity: { times: 0, withinMillis: 1000 } }
 
@@ -744,33 +745,28 @@ describe("actors as children", () => {
       assert.deepStrictEqual(router.said, ["subscribe"])
     }))
 
-  it.effect("the cost of each actor does not grow with their number", () =>
-    Effect.gen(function* () {
-      class Idle extends Actor {
-        protected override receive(): void {}
-      }
-      const scheduler = new Scheduler(() => 1_000)
-      const startAndStop = Effect.fnUntraced(function* (count: number) {
-        const scope = yield* Scope.make()
-        const supervisor = yield* Scope.provide(
-          Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" }),
-          scope
-        )
-        const actors = Array.from({ length: count }, () => new Idle("idle", scheduler))
-        const began = performance.now()
-        actors.forEach((start, id) => supervisor.startChild({ id, kind: "worker", restart: "temporary", start }))
-        assert.strictEqual(supervisor.children, count)
-        yield* Scope.close(scope, Exit.void)
-        const millis = performance.now() - began
-        assert.isTrue(actors.every((actor) => actor.ended))
-        assert.strictEqual(supervisor.children, 0)
-        return millis / count
-      })
-      yield* startAndStop(2_000)
-      const few = yield* startAndStop(2_000)
-      // Ten times as many would each cost ten times as much if a start or a stop looked at all children.
-      assert.isBelow((yield* startAndStop(20_000)) / few, 8)
-    }))
+  it("the cost of each actor does not grow with their number", () => {
+    class Idle extends Actor {
+      protected override receive(): void {}
+    }
+    const scheduler = new Scheduler(() => 1_000)
+    const startAndStop = Effect.fnUntraced(function* (count: number) {
+      const scope = yield* Scope.make()
+      const supervisor = yield* Scope.provide(
+        Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" }),
+        scope
+      )
+      const actors = Array.from({ length: count }, () => new Idle("idle", scheduler))
+      actors.forEach((start, id) => supervisor.startChild({ id, kind: "worker", restart: "temporary", start }))
+      assert.strictEqual(supervisor.children, count)
+      yield* Scope.close(scope, Exit.void)
+      assert.isTrue(actors.every((actor) => actor.ended))
+      assert.strictEqual(supervisor.children, 0)
+    })
+    const run = (count: number) => () => Effect.runSync(startAndStop(count))
+    // Ten times as many would each cost ten times as much if a start or a stop looked at all children.
+    assertCostBelow(10 * 8, run(2_000), run(20_000), { rounds: 2 })
+  })
 
   it.effect("reports the cause of a defect and closes the scope", () =>
     Effect.gen(function* () {

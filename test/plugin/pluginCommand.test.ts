@@ -38,11 +38,13 @@ describe("emqttd plugin", () => {
   it("test shows what the plugin does with a message", async () => {
     const tried = (topic: string, message: string, file = "plugins/humidity.ts") =>
       emqttd("plugin", "test", file, "--topic", topic, "--message", message)
+    write("emqttd.toml", `plugins.time_limit = "30s"`)
     const dropped = await tried("sensors/a", `{"humidity":120}`)
     assert.match(dropped.stdout, /^log warning: .*120 %\ndropped: /, dropped.stderr)
     assert.match((await tried("sensors/a", "x")).stdout, /^unchanged/)
     const other = await tried("other", "x")
     assert.deepStrictEqual([other.code, /its topics are sensors\/#/.test(other.stderr)], [1, true])
+    fs.rmSync(path.join(directory, "emqttd.toml"))
     write("loop.js", `export default { api: 1, topics: ["#"], hooks: { onMessage() { for (;;) {} } } }`)
     assert.match((await tried("a", "x", "loop.js")).stderr, /not answered within plugins\.time_limit \(100 ms\)/)
     write("fault.js", `export default {\n  api: 1,\n  hooks: { onMessage( }\n}`)

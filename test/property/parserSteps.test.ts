@@ -4,14 +4,13 @@ import { describe, it } from "@effect/vitest"
 import { parseCommandTemplate } from "../../src/access/backends/parseCommandTemplate.ts"
 import { parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
-import { placesOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
+import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
 import { parseRules } from "../../src/access/rules/loadRules.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
-import { costRatio } from "../support/cost.ts"
-import { assert } from "../support/quickAssert.ts"
+import { assertCostBelow } from "../support/cost.ts"
 
 const request = (url: string, params = "", headers: ReadonlyArray<string> = []) =>
-  RequestTemplate.parse({ url: `http://127.0.0.1/${url}`, method: "get", params }, headers, placesOfConnect)
+  RequestTemplate.parse({ url: `http://127.0.0.1/${url}`, method: "get", params }, headers, placeholdersOfConnect)
 
 /** Each text is repeated: what is right, and what goes on, is never closed or has to be skipped. */
 const parsers: ReadonlyArray<
@@ -77,7 +76,7 @@ describe("twice the input costs about twice the steps", () => {
   it.each(parsers)("%s", (_, parse, repeated) => {
     for (const text of repeated) {
       const [small, large] = [text.repeat(250), text.repeat(2_000)]
-      assert.isBelow(costRatio(() => parse(small), () => parse(large)), 32, JSON.stringify(text))
+      assertCostBelow(32, () => parse(small), () => parse(large), { what: JSON.stringify(text) })
     }
   })
 
@@ -85,11 +84,8 @@ describe("twice the input costs about twice the steps", () => {
     for (const source of ["(a*)*b", "(a|a)*c", "(a?){30}a{30}", ".*a.*a.*a"]) {
       const pattern = NamePattern.parse(source)
       if (typeof pattern === "string") throw new Error(pattern)
-      assert.isBelow(
-        costRatio(() => pattern.matches("a".repeat(100)), () => pattern.matches("a".repeat(800))),
-        32,
-        source
-      )
+      const match = (length: number) => () => pattern.matches("a".repeat(length))
+      assertCostBelow(32, match(100), match(800), { what: source })
     }
   })
 })

@@ -8,7 +8,7 @@ import { TopicIndex } from "../../src/access/rules/TopicIndex.ts"
 import { TopicList } from "../../src/access/rules/TopicList.ts"
 import { permissionsOf, rulesOf, subjectOf } from "../access/rules/asking.ts"
 import { holds, randomOf } from "../router/recorder.ts"
-import { costRatio } from "../support/cost.ts"
+import { assertCostBelow } from "../support/cost.ts"
 import { assert } from "../support/quickAssert.ts"
 
 type Random = (n: number) => number
@@ -120,7 +120,7 @@ describe("a question about a topic", () => {
   }
 
   it.each(["publish", "subscribe"] as const)("%s: costs with 10,000 rules about what it costs with 100", (action) => {
-    assert.isBelow(costRatio(ask(few, action), ask(thousands, action)), 10)
+    assertCostBelow(10, ask(few, action), ask(thousands, action))
   })
 
   it("of a new client costs with 10,000 rules about what it costs with 100", () => {
@@ -140,6 +140,6 @@ describe("a question about a topic", () => {
         holds(set.for(subject).publish(`u${n}/${n % 100}/x`, 0, false)?.allowed === true, () => String(n))
       }
     }
-    assert.isBelow(costRatio(meet(small), meet(large)), 10)
+    assertCostBelow(10, meet(small), meet(large))
   })
 })

@@ -6,7 +6,7 @@ import { argumentsOf, parseCommandTemplate } from "../../src/access/backends/par
 import { directoryText, parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"
 import type { Names } from "../../src/access/backends/placeholders.ts"
 import { parametersOf, parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
-import { placesOfConnect, RequestTemplate, type RequestValues } from "../../src/access/http/RequestTemplate.ts"
+import { placeholdersOfConnect, RequestTemplate, type RequestValues } from "../../src/access/http/RequestTemplate.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"
 
@@ -108,7 +108,7 @@ describe("a name of a client stays one value", () => {
       const random = randomOf(seed)
       const method = pick(random, ["get", "post", "json"] as const)
       const settings = { url: "http://127.0.0.1:8080/auth/%c/x?u=%u", method, params: "user=%u,both=%c-%u" }
-      const template = RequestTemplate.parse(settings, ["x-client: %c"], placesOfConnect)
+      const template = RequestTemplate.parse(settings, ["x-client: %c"], placeholdersOfConnect)
       if (typeof template === "string") return assert.fail(template)
       const { clientId, userName = "" } = namesBy(random)
       const nothing = { password: "", address: "", listener: "", certificateName: "", certificateSubject: "" }

@@ -6,6 +6,7 @@ import { endOfHead } from "../../src/platform/httpHead.ts"
 import { Random } from "../mqtt/generators.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
 import { assert } from "../support/quickAssert.ts"
+import { assertCostBelow } from "../support/cost.ts"
 
 const letters = "abcXYZ019-_"
 const textOf = (r: Random, from: string, length: number): string =>
@@ -105,13 +106,7 @@ describe("the request of a WebSocket", () => {
   it("blanks cost no more than letters, strings and expressions included", () => {
     // Time, but only against the same work in the same run: an expression that tries blanks again and again takes 10,000 times as long.
     const head = (filling: string) => Buffer.from(`GET / HTTP/1.1\r\nX: a${filling.repeat(16_000)}b\r\n\r\n`)
-    const fastest = (bytes: Buffer): number =>
-      Math.min(...Array.from({ length: 5 }, () => {
-        const began = performance.now()
-        parseRequest(bytes)
-        return performance.now() - began
-      }))
-    const [ofLetters, ofBlanks] = [fastest(head("x")), fastest(head(" "))]
-    assert.isBelow(ofBlanks, 200 * ofLetters + 5)
+    const [letters, blanks] = [head("x"), head(" ")]
+    assertCostBelow(200, () => parseRequest(letters), () => parseRequest(blanks))
   })
 })

@@ -3,6 +3,7 @@ import { TopicName } from "../../src/mqtt/TopicTable.ts"
 import { noRemoteRoutes, type RemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { RouteTable } from "../../src/router/RouteTable.ts"
 import { Recorder, subscription } from "./recorder.ts"
+import { assertCostBelow } from "../support/cost.ts"
 
 const topic = (text: string): TopicName => new TopicName(text, text.split("/").length)
 
@@ -331,29 +332,21 @@ describe("a filter with 100,000 sessions", () => {
 })
 
 describe("the answer for a topic that many subscriptions match", () => {
-  /** The fastest of some runs: the others shared the processor. */
-  const millisOf = (run: () => void): number =>
-    Math.min(...Array.from({ length: 10 }, () => {
-      const start = performance.now()
-      run()
-      return performance.now() - start
-    }))
-
   /** A filter of its own for each number, all of which match "a/a/…/a" of 14 levels. */
   const filterOf = (n: number): string =>
     Array.from({ length: 14 }, (_, level) => (n >> level) % 2 === 1 ? "a" : "+").join("/")
   const all = topic(Array.from({ length: 14 }, () => "a").join("/")).text
 
-  const growth = (subscribe: (table: RouteTable, count: number) => void, few: number, times: number): number => {
-    const [small, large] = [few, few * times].map((count) => {
+  const assertGrowth = (subscribe: (table: RouteTable, count: number) => void): void => {
+    const [small, large] = [500, 500 * 32].map((count) => {
       const table = new RouteTable({ topicCache: 1 })
       subscribe(table, count)
-      return millisOf(() => {
+      return () => {
         table.match(topic(all))
         table.match(topic("another"))
-      })
+      }
     })
-    return (large ?? Infinity) / (small ?? 0)
+    assertCostBelow(400, small, large)
   }
 
   it("shared groups: 32 times as many do not cost 400 times as much", () => {
@@ -362,7 +355,7 @@ describe("the answer for a topic that many subscriptions match", () => {
       for (let n = 0; n < count; n++) table.subscribe(a, [subscription(`$share/g/${filterOf(n)}`)])
       assert.strictEqual(table.match(topic(all)).groups.length, count)
     }
-    assert.isBelow(growth(subscribe, 500, 32), 400)
+    assertGrowth(subscribe)
   })
 
   it("[MQTT5-3.3.4-3] overlapping filters with identifiers: 32 times as many do not cost 400 times as much", () => {
@@ -371,6 +364,6 @@ describe("the answer for a topic that many subscriptions match", () => {
       for (let n = 0; n < count; n++) table.subscribe(a, [subscription(filterOf(n), { subscriptionIdentifier: n + 1 })])
       assert.strictEqual(table.match(topic(all)).routes[0]?.subscriptionIdentifiers?.length, count)
     }
-    assert.isBelow(growth(subscribe, 500, 32), 400)
+    assertGrowth(subscribe)
   })
 })

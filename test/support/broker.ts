@@ -9,6 +9,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll, beforeAll } from "vitest"
 import { defaultListener, defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { stopClock } from "./stopClock.ts"
 import { type ConnectOptions, TestClient, type Version } from "./TestClient.ts"
 import { wireSettings } from "./Wire.ts"
 
@@ -30,6 +31,8 @@ export class TestBroker {
   #dataDir: string | undefined
   #shutdown: Effect.Effect<void> = Effect.void
   port = 0
+  /** Returns a function that lets the time continue. The clock of an external broker keeps running. */
+  stopClock = () => () => {}
 
   async start(overrides: Overrides): Promise<void> {
     if (externalPort !== undefined) {
@@ -44,6 +47,7 @@ export class TestBroker {
     )
     this.port = broker.addresses[0]?.port ?? 0
     this.#shutdown = broker.shutdown
+    this.stopClock = () => stopClock(broker)
   }
 
   /** Stops like SIGTERM: the broker tells its clients, then closes their connections. */

@@ -1,22 +1,32 @@
-// How the cost of some code grows with its input. Both sizes run in turn in the same process, and the cheapest of several runs counts, so a
-// busy machine changes little. Callers leave a wide margin.
+// Checks how the cost of some code grows with its input, where its steps cannot be counted. Other work and garbage
+// collection can only add to a cost, so the cheapest run of each size counts. Callers leave a wide margin.
+import { assert } from "vitest"
 
-/** Returns CPU time in microseconds. Elapsed time would include other processes. */
+/**
+ * In microseconds. Elapsed time includes other processes, and CPU time includes other threads. The lower one counts.
+ */
 const costOf = (run: () => void): number => {
-  const before = process.cpuUsage()
+  const [before, began] = [process.cpuUsage(), performance.now()]
   run()
+  const elapsed = (performance.now() - began) * 1_000
   const { system, user } = process.cpuUsage(before)
-  return user + system
+  return Math.min(elapsed, user + system || elapsed)
 }
 
-const rounds = 7
+const mostRounds = 50
 
-/** Returns the cost of `large` divided by the cost of `small`. */
-export const costRatio = (small: () => void, large: () => void): number => {
-  let [least, most] = [Infinity, Infinity]
-  for (let round = 0; round < rounds; round++) {
-    least = Math.min(least, costOf(small))
-    most = Math.min(most, costOf(large))
+/** Fails if `large` costs `times` as much as `small` or more, even after many further rounds. */
+export const assertCostBelow = (
+  times: number,
+  small: () => void,
+  large: () => void,
+  { rounds = 7, what = "" } = {}
+) => {
+  let [ofSmall, ofLarge] = [Infinity, Infinity]
+  for (let round = 1; round <= mostRounds; round++) {
+    ofSmall = Math.min(ofSmall, Math.max(1, costOf(small)))
+    ofLarge = Math.min(ofLarge, costOf(large))
+    if (round >= rounds && ofLarge < times * ofSmall) return
   }
-  return most / Math.max(1, least)
+  assert.isBelow(ofLarge / ofSmall, times, what)
 }

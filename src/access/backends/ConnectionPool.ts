@@ -34,7 +34,7 @@ interface Held<S> {
 
 export class ConnectionPool<S extends DatabaseConnection> {
   private readonly options: PoolOptions<S>
-  private readonly places: Semaphore.Semaphore
+  private readonly slots: Semaphore.Semaphore
   private readonly idle: Array<Held<S>> = []
   private readonly breaker: Breaker
   private present = 0
@@ -43,7 +43,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
   constructor(options: PoolOptions<S>) {
     this.options = options
     const { host: { log }, name, settings } = options
-    this.places = Semaphore.makeUnsafe(settings.poolSize)
+    this.slots = Semaphore.makeUnsafe(settings.poolSize)
     this.breaker = new Breaker({
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,
@@ -92,7 +92,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
         started = true
         return this.attempt(work, true)
       })
-      return this.places.withPermits(1)(begin).pipe(
+      return this.slots.withPermits(1)(begin).pipe(
         Effect.timeoutOrElse({
           duration: timeoutMillis,
           orElse: () =>

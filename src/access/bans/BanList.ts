@@ -41,9 +41,9 @@ export class BanList {
   /** Adds a ban and replaces the former one of the same value. The value comes from `banValue`. */
   put(ban: Ban): void {
     this.bans.set(banKey(ban), ban)
-    const place = placeOf(ban)
-    if (place === undefined) return
-    const [size, network] = place
+    const rangeKey = rangeKeyOf(ban)
+    if (rangeKey === undefined) return
+    const [size, network] = rangeKey
     const there = this.networks.get(size)
     if (there === undefined) this.networks.set(size, new Map([[network, ban]]))
     else there.set(network, ban)
@@ -54,9 +54,9 @@ export class BanList {
     const ban = this.get(kind, value)
     if (ban === undefined) return undefined
     this.bans.delete(banKey(ban))
-    const place = placeOf(ban)
-    if (place === undefined) return ban
-    const [size, network] = place
+    const rangeKey = rangeKeyOf(ban)
+    if (rangeKey === undefined) return ban
+    const [size, network] = rangeKey
     const there = this.networks.get(size)
     there?.delete(network)
     if (there?.size === 0) this.networks.delete(size)
@@ -93,7 +93,7 @@ export class BanList {
 }
 
 /** Returns undefined unless the ban is for an address. */
-const placeOf = ({ kind, value }: Ban): readonly [size: number, network: string] | undefined => {
+const rangeKeyOf = ({ kind, value }: Ban): readonly [size: number, network: string] | undefined => {
   const range = kind === "address" ? AddressRange.parse(value) : undefined
   return range === undefined ? undefined : [range.bytes.length << 8 | range.bits, networkText(range.bytes, range.bits)]
 }

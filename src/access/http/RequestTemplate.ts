@@ -1,6 +1,6 @@
 // The request to an HTTP service: URL, method, parameters and headers. It has placeholders for facts about a client,
 // such as %u, %c, %P, %a, %t and %A, as in the original emqttd.
-// Invariant: a value stays a value, even if it contains special characters. It cannot break out of its place in a URL,
+// Invariant: a value stays a value, even if it contains special characters. It cannot break out of its field in a URL,
 // form, JSON text or header. It cannot lead to another host or path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
 
@@ -21,7 +21,7 @@ export interface RequestValues {
   readonly retain: string
 }
 
-const places: ReadonlyMap<string, keyof RequestValues> = new Map<string, keyof RequestValues>([
+const placeholders: ReadonlyMap<string, keyof RequestValues> = new Map<string, keyof RequestValues>([
   ["c", "clientId"],
   ["u", "userName"],
   ["P", "password"],
@@ -36,9 +36,9 @@ const places: ReadonlyMap<string, keyof RequestValues> = new Map<string, keyof R
 ])
 
 /** The placeholders for a client that connects. */
-export const placesOfConnect = "cuPalCd"
+export const placeholdersOfConnect = "cuPalCd"
 /** The placeholders for a PUBLISH or SUBSCRIBE. The password is not kept that long. */
-export const placesOfAction = "cualCdtAqr"
+export const placeholdersOfAction = "cualCdtAqr"
 
 export interface RequestSettings {
   readonly url: string
@@ -133,8 +133,8 @@ const parseText = (text: string, allowed: string, isUrl: boolean): Text | string
   for (let i = 0; i < text.length; i++) {
     const next = text[i + 1] ?? ""
     if (text[i] !== "%") plain += text[i]
-    else if (places.has(next)) {
-      const value = places.get(next)
+    else if (placeholders.has(next)) {
+      const value = placeholders.get(next)
       if (value === undefined || !allowed.includes(next)) return `%${next} is not known here`
       if (plain !== "") pieces.push(plain)
       plain = ""

@@ -44,8 +44,7 @@ export const verdictOf = ({ body: given, isJson, status }: HttpAnswer): HttpVerd
 }
 
 /**
- * The keys of the modern form. JSON without any of them is the service's own, such as {"ok": true}, and only the status
- * counts.
+ * The keys of the modern form. If an answer has none of them, such as {"ok": true}, only its status counts.
  */
 const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
 

@@ -11,7 +11,7 @@ import { RuleSet } from "./RuleSet.ts"
 
 export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 
-/** Marks the position of the rules from the client's own token among the sources. Without this mark they come first. */
+/** Stands for the rules from the client's own token in the list of sources. Without it they come first. */
 export const ownRules = { file: "jwt", isOwn: true } as const
 
 /** A source is a set of rules, a service that decides, or a database from which rules are fetched. */

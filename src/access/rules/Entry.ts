@@ -10,7 +10,7 @@ export interface Entry {
   readonly who: Who | undefined
   /** The packets that the entry is about, one bit each: see publishBit and subscribeBit. */
   readonly packets: number
-  /** The place among all topics of all rules in the file. */
+  /** The rank among all topics of all rules in the file. */
   readonly order: number
 }
 

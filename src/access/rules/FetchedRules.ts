@@ -42,7 +42,7 @@ export interface FetchedSourceOptions {
 export class FetchedSource {
   readonly file: string
   private readonly options: FetchedSourceOptions
-  private readonly places: Semaphore.Semaphore
+  private readonly slots: Semaphore.Semaphore
   private readonly waiting = new Map<Subject, Set<() => void>>()
   private readonly cannotAnswer: Decision | undefined
 
@@ -50,7 +50,7 @@ export class FetchedSource {
     const { fetches, name, onFailure } = options
     this.file = name
     this.options = options
-    this.places = Semaphore.makeUnsafe(fetches)
+    this.slots = Semaphore.makeUnsafe(fetches)
     this.cannotAnswer = onFailure === "ignore" ? undefined : {
       allowed: false,
       file: undefined,
@@ -79,7 +79,7 @@ export class FetchedSource {
     if (present === undefined) {
       this.waiting.set(subject, waiting)
       const { find, parts } = this.options
-      const found = Effect.andThen(Effect.yieldNow, this.places.withPermits(1)(Effect.suspend(() => find(subject))))
+      const found = Effect.andThen(Effect.yieldNow, this.slots.withPermits(1)(Effect.suspend(() => find(subject))))
         .pipe(
           Effect.catchDefect((defect) => Effect.fail({ message: `internal error: ${String(defect)}` })),
           Effect.match({

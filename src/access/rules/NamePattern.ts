@@ -1,10 +1,10 @@
-// Regular expressions for user names and client ids. The runtime's own ones backtrack, so a client could choose a name
+// Regular expressions for user names and client ids. Those of the runtime backtrack, so a client could choose a name
 // that keeps the process busy. This is a Thompson machine: its cost is the length of the name multiplied by the size of
 // the expression.
 // Invariant: the expression has to match the whole name.
 import { type Item, parsePattern } from "./parsePattern.ts"
 
-/** The highest length of a name that is checked, in UTF-16 units. For a longer one the answer is unknown. */
+/** Names up to this length are checked, in UTF-16 units. For a longer one the answer is unknown. */
 export const maxJudgedLength = 1024
 
 /** A state either reads a character and continues at `next`, or continues at `next` and `other` without reading. */

@@ -53,8 +53,8 @@ export interface RuleFile {
   readonly rules: ReadonlyArray<Rule>
   /**
    * Says what happens if no rule matches. With "first_match" the next source is asked. With "mosquitto" the action is
-   * denied. That dialect has two more rules. A pattern denies a client whose name contains a wildcard. A filter that
-   * is wider than the client's rights can be granted, and then each message is checked (`ClientRules.wider`).
+   * denied. That dialect differs in two more ways. A pattern denies a client whose name contains a wildcard. A filter
+   * that is wider than the client's rights can be granted, and then each message is checked (`ClientRules.wider`).
    */
   readonly dialect: "first_match" | "mosquitto"
 }

@@ -1,5 +1,5 @@
 // The access rules that the node keeps itself. They are an ordered list in memory. Each rule also has a record in the
-// store, with its place as the key. The rules are read at the start, and the management API changes them.
+// store, with its rank as the key. The rules are read at the start, and the management API changes them.
 // Invariants: a rule never changes its number. The order in memory is the order of the keys. Rules with a fault are not
 // added.
 import { Result, Schema } from "effect"
@@ -28,21 +28,21 @@ const Stored = Schema.fromJsonString(
 )
 const decode = Schema.decodeUnknownResult(Stored)
 
-/** The distance between two places, which leaves room for others. */
+/** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
-const keyOf = (place: number): string => String(place).padStart(16, "0")
+const keyOf = (rank: number): string => String(rank).padStart(16, "0")
 
-export interface Placed extends KeptRule {
-  readonly place: number
+export interface Ranked extends KeptRule {
+  readonly rank: number
 }
 
 /** Reads a rule from a record of the store. Returns undefined if the record is not a rule. */
-export const keptRuleOf = (key: string, value: Uint8Array): Placed | undefined => {
+export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
   const { number, rule: table } = found.success
   const { faults, rule } = readRuleTable(table, number)
-  return faults.length > 0 ? undefined : { number, table, rule, place: Number(key) }
+  return faults.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
 }
 
 /** `rules` are in their order. */
@@ -58,7 +58,7 @@ export class RuleDatabase {
   private readonly changed: (rules: RuleSet) => void
   /** The same rules, ready for evaluation. A change costs the same for any number of rules. */
   readonly set = new RuleSet(ruleFileOf([]))
-  private rules: Array<Placed> = []
+  private rules: Array<Ranked> = []
   private lastNumber = 0
 
   /** `changed` puts the new rules in force. */
@@ -76,7 +76,7 @@ export class RuleDatabase {
     const rule = keptRuleOf(key, value)
     if (rule === undefined) return false
     this.rules.push(rule)
-    this.set.put(rule.rule, rule.place)
+    this.set.put(rule.rule, rule.rank)
     this.lastNumber = Math.max(this.lastNumber, rule.number)
     return true
   }
@@ -100,12 +100,12 @@ export class RuleDatabase {
     if (faults.length > 0) return faults.map(({ message }) => message).join("; ")
     const at = before === undefined ? this.rules.length : this.rules.findIndex((one) => one.number === before)
     if (at < 0) return `there is no rule ${before}`
-    const place = this.placeAt(at)
-    const placed: Placed = { number, table, rule, place }
-    this.rules = this.rules.toSpliced(at, 0, placed)
-    this.set.put(rule, place)
+    const rank = this.rankAt(at)
+    const ranked: Ranked = { number, table, rule, rank }
+    this.rules = this.rules.toSpliced(at, 0, ranked)
+    this.set.put(rule, rank)
     this.lastNumber = number
-    const batch = this.journal.putRecord(ruleKind, keyOf(place), stored(placed))
+    const batch = this.journal.putRecord(ruleKind, keyOf(rank), stored(ranked))
     this.changed(this.set)
     return { number, batch }
   }
@@ -115,8 +115,8 @@ export class RuleDatabase {
     const rule = this.rules.find((one) => one.number === number)
     if (rule === undefined) return undefined
     this.rules = this.rules.filter((one) => one !== rule)
-    this.set.drop(rule.rule, rule.place)
-    const batch = this.journal.deleteRecord(ruleKind, keyOf(rule.place))
+    this.set.drop(rule.rule, rule.rank)
+    const batch = this.journal.deleteRecord(ruleKind, keyOf(rule.rank))
     this.changed(this.set)
     return { batch }
   }
@@ -127,41 +127,41 @@ export class RuleDatabase {
    */
   take(key: string, value: Uint8Array | null): boolean {
     const before = this.rules
-    const former = before.find(({ place }) => keyOf(place) === key)
+    const former = before.find(({ rank }) => keyOf(rank) === key)
     this.rules = before.filter((one) => one !== former)
-    if (former !== undefined) this.set.drop(former.rule, former.place)
+    if (former !== undefined) this.set.drop(former.rule, former.rank)
     if (value !== null && (this.rules.length >= this.maximum() || !this.load(key, value))) {
       this.rules = before
-      if (former !== undefined) this.set.put(former.rule, former.place)
+      if (former !== undefined) this.set.put(former.rule, former.rank)
       return false
     }
-    this.rules.sort((a, b) => a.place - b.place)
+    this.rules.sort((a, b) => a.rank - b.rank)
     if (value === null) this.journal.deleteRecord(ruleKind, key)
     else this.journal.putRecord(ruleKind, key, value)
     this.changed(this.set)
     return true
   }
 
-  /** Returns a place between the rule at `index` and the previous rule. */
-  private placeAt(index: number): number {
-    const below = this.rules[index - 1]?.place ?? 0
-    const above = this.rules[index]?.place ?? below + 2 * step
-    const place = Math.floor((below + above) / 2)
-    if (place > below && place < above) return place
+  /** Returns a rank between the rule at `index` and the previous rule. */
+  private rankAt(index: number): number {
+    const below = this.rules[index - 1]?.rank ?? 0
+    const above = this.rules[index]?.rank ?? below + 2 * step
+    const rank = Math.floor((below + above) / 2)
+    if (rank > below && rank < above) return rank
     this.spread()
-    return this.placeAt(index)
+    return this.rankAt(index)
   }
 
-  /** Gives all rules new places, because there was no room between two of them. */
+  /** Gives all rules new ranks, because there was no room between two of them. */
   private spread(): void {
-    for (const { place, rule } of this.rules) {
-      this.journal.deleteRecord(ruleKind, keyOf(place))
-      this.set.drop(rule, place)
+    for (const { rank, rule } of this.rules) {
+      this.journal.deleteRecord(ruleKind, keyOf(rank))
+      this.set.drop(rule, rank)
     }
-    this.rules = this.rules.map((one, index) => ({ ...one, place: (index + 1) * step }))
+    this.rules = this.rules.map((one, index) => ({ ...one, rank: (index + 1) * step }))
     for (const one of this.rules) {
-      this.journal.putRecord(ruleKind, keyOf(one.place), stored(one))
-      this.set.put(one.rule, one.place)
+      this.journal.putRecord(ruleKind, keyOf(one.rank), stored(one))
+      this.set.put(one.rule, one.rank)
     }
   }
 }

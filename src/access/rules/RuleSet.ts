@@ -18,7 +18,7 @@ export class RuleSet {
   readonly file: string
   private readonly isMosquitto: boolean
   private common: RuleTable = new TopicList()
-  /** The keys are made by `placesOf`. */
+  /** The keys are made by `tableKeysOf`. */
   private readonly named = new Map<string, RuleTable>()
   /** The prefix lengths of all address ranges. */
   private readonly prefixes = new Set<number>()
@@ -81,17 +81,17 @@ export class RuleSet {
     }
   }
 
-  /** `place` is a whole number that no other rule has. The rule with the lowest one is evaluated first. */
-  put(rule: Rule, place: number): void {
+  /** `rank` is a whole number that no other rule has. The rule with the lowest one is evaluated first. */
+  put(rule: Rule, rank: number): void {
     const { effect, line, who } = rule
     const topics = topicsOf(rule)
     const decision = { allowed: effect === "allow", file: this.file, line, by: `${this.file}:${line}` }
     const packets = packetsOf(rule)
-    const names = placesOf(who)
-    const rest = isSaidByPlace(who) ? undefined : who
+    const names = tableKeysOf(who)
+    const rest = isSaidByKey(who) ? undefined : who
     addPrefixes(who, this.prefixes)
     for (const [index, topic] of topics.entries()) {
-      const order = place + index / topics.length
+      const order = rank + index / topics.length
       if (topic?.placeholders === "anywhere" && order < this.patternsAt) this.patternsAt = order
       const entry = { decision, topic, who: rest, packets, order }
       if (names === undefined) this.common = withEntry(this.common, entry)
@@ -100,12 +100,12 @@ export class RuleSet {
     this.alone = undefined
   }
 
-  /** Takes the same rule and place as `put`. */
-  drop(rule: Rule, place: number): void {
+  /** Takes the same rule and rank as `put`. */
+  drop(rule: Rule, rank: number): void {
     const topics = topicsOf(rule)
-    const names = placesOf(rule.who)
+    const names = tableKeysOf(rule.who)
     for (const [index, topic] of topics.entries()) {
-      const order = place + index / topics.length
+      const order = rank + index / topics.length
       if (names === undefined) this.common.remove(topic, order)
       for (const name of names ?? []) {
         const table = this.named.get(name)
@@ -119,16 +119,16 @@ export class RuleSet {
   private tablesOf(subject: Subject): ReadonlyArray<RuleTable> {
     const { address, certificateName, clientId, listener, userName } = subject
     const tables: Array<RuleTable> = []
-    const add = (place: string) => {
-      const table = this.named.get(place)
+    const add = (key: string) => {
+      const table = this.named.get(key)
       if (table !== undefined) tables.push(table)
     }
-    add(places.client(clientId))
-    add(userName === undefined ? places.anonymous : places.user(userName))
-    if (listener !== undefined) add(places.listener(listener))
-    if (certificateName !== undefined) add(places.certificate(certificateName))
+    add(tableKeys.client(clientId))
+    add(userName === undefined ? tableKeys.anonymous : tableKeys.user(userName))
+    if (listener !== undefined) add(tableKeys.listener(listener))
+    if (certificateName !== undefined) add(tableKeys.certificate(certificateName))
     const bytes = address === undefined ? undefined : addressBytes(address)
-    if (bytes !== undefined) { for (const bits of this.prefixes) add(places.range(bytes, bits)) }
+    if (bytes !== undefined) { for (const bits of this.prefixes) add(tableKeys.range(bytes, bits)) }
     return tables
   }
 }
@@ -147,7 +147,7 @@ const withEntry = (table: RuleTable, entry: Entry): RuleTable => {
 const topicsOf = ({ topics }: Rule): ReadonlyArray<TopicSpec | undefined> => topics ?? [undefined]
 
 /** Makes the names of the tables. */
-const places = {
+const tableKeys = {
   anonymous: "-",
   user: (name: string): string => `u${name}`,
   client: (clientId: string): string => `c${clientId}`,
@@ -161,24 +161,24 @@ const places = {
 }
 
 /** Returns the tables of the clients that a rule can be about. Undefined means that it can be about any client. */
-const placesOf = (who: Who): ReadonlyArray<string> | undefined => {
+const tableKeysOf = (who: Who): ReadonlyArray<string> | undefined => {
   switch (who._tag) {
     case "User":
-      return [places.user(who.name)]
+      return [tableKeys.user(who.name)]
     case "Client":
-      return [places.client(who.clientId)]
+      return [tableKeys.client(who.clientId)]
     case "Address":
-      return [places.range(who.range.bytes, who.range.bits)]
+      return [tableKeys.range(who.range.bytes, who.range.bits)]
     case "Listener":
-      return [places.listener(who.name)]
+      return [tableKeys.listener(who.name)]
     case "CertificateName":
-      return [places.certificate(who.commonName)]
+      return [tableKeys.certificate(who.commonName)]
     case "Anonymous":
-      return [places.anonymous]
+      return [tableKeys.anonymous]
     case "And":
-      return who.all.map(placesOf).find((found) => found !== undefined)
+      return who.all.map(tableKeysOf).find((found) => found !== undefined)
     case "Or": {
-      const found = who.any.map(placesOf)
+      const found = who.any.map(tableKeysOf)
       return found.includes(undefined) ? undefined : [...new Set(found.flatMap((one) => one ?? []))]
     }
     default:
@@ -192,14 +192,14 @@ const addPrefixes = (who: Who, prefixes: Set<number>): void => {
 }
 
 /** True if every client of the table meets the whole condition, so it needs no further check. */
-const isSaidByPlace = (who: Who): boolean => {
+const isSaidByKey = (who: Who): boolean => {
   switch (who._tag) {
     case "And":
     case "UserPattern":
     case "ClientPattern":
       return false
     case "Or":
-      return who.any.every((one) => one._tag !== "All" && isSaidByPlace(one))
+      return who.any.every((one) => one._tag !== "All" && isSaidByKey(one))
     default:
       return true
   }

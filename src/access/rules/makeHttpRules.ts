@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import { headersOf, makeHttpBackend } from "../http/makeHttpBackend.ts"
-import { placesOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
+import { placeholdersOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
 import { HttpRules, type SourceParts } from "./HttpRules.ts"
 
 export const makeHttpRules = Effect.fnUntraced(function* (
@@ -11,7 +11,7 @@ export const makeHttpRules = Effect.fnUntraced(function* (
   parts: SourceParts
 ) {
   const { aclOnFailure, aclReq: url, aclReqMethod: method, aclReqParams: params } = settings
-  const template = RequestTemplate.parse({ url, method, params }, headersOf(settings), placesOfAction)
+  const template = RequestTemplate.parse({ url, method, params }, headersOf(settings), placeholdersOfAction)
   if (typeof template === "string") return yield* Effect.fail(`auth_http.acl_req: ${template}`)
   const backend = yield* makeHttpBackend(settings, parts)
   return new HttpRules({ backend, template, onFailure: aclOnFailure, caching: authorization, parts })

@@ -58,7 +58,7 @@ export const makeScramKeys = (
 }
 
 /**
- * Returns keys for an unknown user that no password fits. The salt is the same each time, so asking twice reveals
+ * Returns fake keys for an unknown user. No password fits them. The salt is the same each time, so asking twice reveals
  * nothing. `secret` belongs to this node and stays the same after a restart.
  */
 export const keysOfNobody = (

@@ -1,7 +1,7 @@
 // Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes that it concerns, and
 // combines their answers as endpoints.ts says. `?node=NAME` asks one node.
-// Invariant: requests of API keys for publishers, and of MQTT users, never leave the node. Other nodes only know the
-// role of a caller, and not its access rules.
+// Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
+// know the role of a caller, and not its access rules.
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
@@ -15,7 +15,7 @@ import { wayOf } from "./endpoints.ts"
 import type { Missing } from "./missing.ts"
 import { jsonAnswer, type Question, type Way } from "./ways.ts"
 
-/** The header that names the nodes without an answer, as JSON. Answers that are tables have `missing` too. */
+/** The header that names the nodes without an answer, as JSON. A JSON object also lists them in its field `missing`. */
 export const missingHeader = "emqttd-missing"
 
 /** `own` answers for this node alone. */

@@ -1,5 +1,6 @@
 // A short conversation with the peer of a bridge: one packet goes out, and the next answer of its type comes back.
-// `emqttd bridge test` uses it. Messages of the peer are not acknowledged, so the peer sends them to the bridge again.
+// `emqttd bridge test` uses it. It does not acknowledge the peer's messages, so the peer sends them to the bridge
+// again.
 // Invariant: each question gets one answer or fails, at the latest after the time limit.
 import { Data, Effect, type Scope } from "effect"
 import { encodeDisconnect } from "../../mqtt/encodeClient.ts"
@@ -43,14 +44,14 @@ export class PeerDialogue {
 
   /** The connection is open until the scope ends. `version` is for DISCONNECT. */
   static open(
-    place: PeerPlace,
+    destination: PeerPlace,
     watch: DialWatch,
     version: ProtocolVersion
   ): Effect.Effect<PeerDialogue, PeerUnreached, Scope.Scope> {
     const opening = Effect.callback<PeerDialogue, PeerUnreached>((resume) => {
       const handlers: TcpHandlers<PeerDialogue> = {
         open: (socket) => {
-          const dialogue = new PeerDialogue(socket, place.timeoutMillis)
+          const dialogue = new PeerDialogue(socket, destination.timeoutMillis)
           resume(Effect.succeed(dialogue))
           return dialogue
         },
@@ -59,7 +60,7 @@ export class PeerDialogue {
         close: (dialogue, error) => dialogue.close(error ?? "the peer closed the connection")
       }
       const failed = (failure: DialFailure) => resume(Effect.fail(new PeerUnreached(failure)))
-      return Effect.sync(dial(place, handlers, failed, watch))
+      return Effect.sync(dial(destination, handlers, failed, watch))
     })
     return Effect.acquireRelease(opening, (dialogue) => dialogue.leave(version), { interruptible: true })
   }

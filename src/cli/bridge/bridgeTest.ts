@@ -76,8 +76,8 @@ const failureOf = (trial: Trial) =>
     Effect.match({ onFailure: (failure) => failure, onSuccess: () => undefined })
   )
 
-const line = (mark: "ok" | "FAILED", step: StepName, text: string): string =>
-  `  ${mark.padEnd(6)}  ${step.padEnd(9)}  ${plain(text)}`
+const line = (verdict: "ok" | "FAILED", step: StepName, text: string): string =>
+  `  ${verdict.padEnd(6)}  ${step.padEnd(9)}  ${plain(text)}`
 
 const failureLines = ({ certificate, reason, step }: StepFailed, advice: string): ReadonlyArray<string> => [
   line("FAILED", step, reason),

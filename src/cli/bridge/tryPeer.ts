@@ -142,8 +142,8 @@ const connect = (
       secured = { step: "tls", version, alpn, certificate: seen }
     }
   }
-  const place = { address, timeoutMillis: settings.connectTimeoutMillis, tls: access.tls }
-  return PeerDialogue.open(place, watch, login.version).pipe(
+  const destination = { address, timeoutMillis: settings.connectTimeoutMillis, tls: access.tls }
+  return PeerDialogue.open(destination, watch, login.version).pipe(
     Effect.tap(() => Effect.sync(() => isFirst && isSecure && secured !== undefined && onStep(secured))),
     Effect.mapError(({ code, reason, step }) => new StepFailed({ step, code, reason, certificate }))
   )

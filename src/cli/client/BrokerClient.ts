@@ -25,10 +25,10 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { codeOf } from "../../platform/dialFailure.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
-import { type BrokerPlace, socketTo } from "./BrokerPlace.ts"
+import { type BrokerAccess, socketTo } from "./BrokerAccess.ts"
 import { PacketWriter } from "./PacketWriter.ts"
 
-/** The CONNECT without user name and password, which are in the BrokerPlace. */
+/** The CONNECT without user name and password, which are in the BrokerAccess. */
 export type ClientSession = Omit<ClientConnect, "username" | "password">
 
 export interface ClientWatch {
@@ -82,8 +82,8 @@ export class BrokerClient {
   private hasAnswered = false
   private isAccepted = false
 
-  private constructor(place: BrokerPlace, session: ClientSession, watch: ClientWatch) {
-    this.name = hostPort(place.host, place.port)
+  private constructor(broker: BrokerAccess, session: ClientSession, watch: ClientWatch) {
+    this.name = hostPort(broker.host, broker.port)
     this.version = session.version
     this.clientId = session.clientId
     this.watch = watch
@@ -92,9 +92,9 @@ export class BrokerClient {
     if (trace !== undefined) {
       this.trace = (line) => trace(`Client ${this.clientId === "" ? "(null)" : this.clientId} ${line}`)
     }
-    this.socket = socketTo(place)
+    this.socket = socketTo(broker)
     this.writer = new PacketWriter(this.socket)
-    this.socket.once(place.tls === undefined ? "connect" : "secureConnect", () => this.isConnected = true)
+    this.socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => this.isConnected = true)
     this.socket.setTimeout(patienceMillis, () => {
       if (this.waiting.size + this.pings.length > 0) this.end("the broker does not answer", "ETIMEDOUT")
     })
@@ -109,7 +109,7 @@ export class BrokerClient {
   }
 
   /** Connects with MQTT 5, and falls back to 3.1.1. The session ends with the connection. */
-  static async open(place: BrokerPlace): Promise<BrokerClient> {
+  static async open(broker: BrokerAccess): Promise<BrokerClient> {
     const session = {
       clientId: `emqttd-copy-${crypto.randomUUID().slice(0, 8)}`,
       cleanStart: true,
@@ -118,17 +118,17 @@ export class BrokerClient {
       properties: []
     }
     try {
-      return await BrokerClient.connect(place, { ...session, version: 5 })
+      return await BrokerClient.connect(broker, { ...session, version: 5 })
     } catch (error) {
       if (!(error instanceof BrokerFailed) || !isVersionRefused(error.failure)) throw error
-      return await BrokerClient.connect(place, { ...session, version: 4 })
+      return await BrokerClient.connect(broker, { ...session, version: 4 })
     }
   }
 
   /** Rejects with a BrokerFailed. */
-  static async connect(place: BrokerPlace, session: ClientSession, watch: ClientWatch = {}): Promise<BrokerClient> {
-    const { password, username } = place
-    const client = new BrokerClient(place, session, watch)
+  static async connect(broker: BrokerAccess, session: ClientSession, watch: ClientWatch = {}): Promise<BrokerClient> {
+    const { password, username } = broker
+    const client = new BrokerClient(broker, session, watch)
     client.trace?.("sending CONNECT")
     const [code = 0] = await client.ask(connackKey, encodeConnect({ ...session, username, password }))
     if (code !== 0) {
@@ -147,7 +147,7 @@ export class BrokerClient {
     return client
   }
 
-  /** Returns a reason code for each topic filter: up to 2 it is the QoS that was granted. */
+  /** Returns a reason code for each topic filter. The codes 0 to 2 are the granted QoS. */
   async subscribe(request: ClientSubscribe): Promise<ReadonlyArray<number>> {
     const identifier = this.nextIdentifier()
     for (const filter of request.topicFilters) {
@@ -176,7 +176,7 @@ export class BrokerClient {
   }
 
   /**
-   * Returns the reason code. With QoS 0 there is no answer, so the code is 0. `topicAlias` takes the place of the topic
+   * Returns the reason code. With QoS 0 there is no answer, so the code is 0. `topicAlias` replaces the topic
    * if `omitTopic` is true.
    */
   async publish(message: Message, now: number, topicAlias = 0, omitTopic = false): Promise<number> {

@@ -15,12 +15,12 @@ export type Failure =
 export class BrokerFailed extends Error {
   readonly failure: Failure
   /** The address of the broker. */
-  readonly place: string
+  readonly address: string
 
-  constructor(message: string, failure: Failure = { _tag: "Lost" }, place = "") {
+  constructor(message: string, failure: Failure = { _tag: "Lost" }, address = "") {
     super(message)
     this.failure = failure
-    this.place = place
+    this.address = address
   }
 }
 

@@ -11,7 +11,7 @@ export interface ClientOption {
 
 export type ClientOptions = { readonly [name: string]: ClientOption }
 
-const place = {
+const brokerOptions = {
   host: { names: ["-h", "--host"], value: "HOST", help: "Host of the broker (localhost)" },
   port: { names: ["-p", "--port"], value: "N", help: "Port of the broker (1883, with TLS 8883)" },
   unix: { names: ["--unix"], value: "FILE", help: "Connect to a Unix socket instead of host and port" },
@@ -80,7 +80,7 @@ export const pubOptions = {
     value: "COUNT",
     help: "With -l: this many messages may wait for their acknowledgement (20)"
   },
-  ...place,
+  ...brokerOptions,
   ...session,
   help
 } satisfies ClientOptions
@@ -112,7 +112,7 @@ export const subOptions = {
   removeRetained: { names: ["--remove-retained"], help: "Delete each retained message that arrives" },
   retainAsPublished: { names: ["--retain-as-published"], help: "Keep the retain flag of the publisher (MQTT 5)" },
   randomFilter: { names: ["--random-filter"], value: "PERCENT", help: "Print only a random part, 0.1 to 100 (100)" },
-  ...place,
+  ...brokerOptions,
   ...session,
   help
 } satisfies ClientOptions
@@ -139,7 +139,7 @@ export const benchOptions = {
   seconds: { names: ["-W", "--seconds"], value: "SECONDS", help: "Measure for this time (10)" },
   json: { names: ["--json"], help: "Print the result as one JSON object" },
   version: { names: ["-V", "--protocol-version"], value: "VERSION", help: "MQTT version: 5, 311 or 31 (311)" },
-  ...place,
+  ...brokerOptions,
   help
 } satisfies ClientOptions
 

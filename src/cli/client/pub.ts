@@ -6,7 +6,7 @@ import { validateTopicName } from "../../mqtt/Topic.ts"
 import { BrokerClient } from "./BrokerClient.ts"
 import { reasonText } from "./BrokerFailed.ts"
 import { type Given, UsageFault } from "./Given.ts"
-import { contentOf, givenPlace, givenSession, givenUrl } from "./givenPlace.ts"
+import { contentOf, givenBroker, givenSession, givenUrl } from "./givenBroker.ts"
 import { givenProperties } from "./givenProperties.ts"
 import type { pubOptions } from "./options.ts"
 import { publishLines } from "./publishLines.ts"
@@ -31,7 +31,7 @@ const requestOf = (given: PubGiven) => {
   const properties = givenProperties(given.groups("property"))
   const alias = properties.publish.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
   return {
-    place: givenPlace(given, url),
+    broker: givenBroker(given, url),
     session: givenSession(given, properties),
     properties,
     topic,
@@ -60,7 +60,7 @@ const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer
  */
 export const pub = async (given: PubGiven, warn: (line: string) => void): Promise<number> => {
   const request = requestOf(given)
-  const { place, properties, qos, retain, session, source, topic, topicAlias } = request
+  const { broker, properties, qos, retain, session, source, topic, topicAlias } = request
   const payload = source === "file"
     ? contentOf(request.file)
     : source === "input"
@@ -88,7 +88,7 @@ export const pub = async (given: PubGiven, warn: (line: string) => void): Promis
   }
 
   const publishRepeatedly = async (): Promise<BrokerClient> => {
-    const client = await BrokerClient.connect(place, session, { trace })
+    const client = await BrokerClient.connect(broker, session, { trace })
     for (let sent = 1; sent <= request.repeat; sent++) {
       await publish(client, payload)
       if (sent < request.repeat && request.repeatDelaySeconds > 0) await pause(request.repeatDelaySeconds * 1000)
@@ -97,7 +97,7 @@ export const pub = async (given: PubGiven, warn: (line: string) => void): Promis
   }
 
   const client = source === "lines"
-    ? await publishLines(process.stdin, { place, session, trace, warn, inflight: request.inflight, publish })
+    ? await publishLines(process.stdin, { broker, session, trace, warn, inflight: request.inflight, publish })
     : await publishRepeatedly()
   await client.close(0, properties.disconnect)
   await output.flush()

@@ -2,12 +2,12 @@
 // Invariant: after a lost connection it reconnects, and sends every line again that has no acknowledgement yet.
 import { BrokerClient } from "./BrokerClient.ts"
 import { BrokerFailed } from "./BrokerFailed.ts"
-import type { BrokerPlace } from "./BrokerPlace.ts"
+import type { BrokerAccess } from "./BrokerAccess.ts"
 import type { ClientSession } from "./BrokerClient.ts"
 import { reconnect } from "./reconnecting.ts"
 
 export interface LinesRequest {
-  readonly place: BrokerPlace
+  readonly broker: BrokerAccess
   readonly session: ClientSession
   readonly trace: ((line: string) => void) | undefined
   readonly warn: (line: string) => void
@@ -35,7 +35,7 @@ async function* linesOf(input: AsyncIterable<Buffer | string>): AsyncGenerator<B
 /** Returns the connection that sent the last line. Rejects if the broker refuses the client. */
 export const publishLines = async (
   input: AsyncIterable<Buffer | string>,
-  { inflight, place, publish, session, trace, warn }: LinesRequest
+  { inflight, broker, publish, session, trace, warn }: LinesRequest
 ): Promise<BrokerClient> => {
   let isOver = false
   let fail: (error: unknown) => void = () => {}
@@ -44,11 +44,11 @@ export const publishLines = async (
     trace,
     onLost: ({ message }: BrokerFailed) => {
       warn(`${message}; connecting again every second`)
-      connection = reconnect(place, session, watch, () => isOver)
+      connection = reconnect(broker, session, watch, () => isOver)
       connection.catch(fail)
     }
   }
-  let connection = BrokerClient.connect(place, session, watch)
+  let connection = BrokerClient.connect(broker, session, watch)
 
   const send = async (line: Uint8Array): Promise<void> => {
     for (;;) {

@@ -1,7 +1,7 @@
 // Reconnects once a second after a lost connection, as the mosquitto clients do.
 import { BrokerClient, type ClientSession, type ClientWatch } from "./BrokerClient.ts"
 import { BrokerFailed } from "./BrokerFailed.ts"
-import type { BrokerPlace } from "./BrokerPlace.ts"
+import type { BrokerAccess } from "./BrokerAccess.ts"
 
 const pauseMillis = 1_000
 
@@ -9,7 +9,7 @@ export const pause = (millis: number): Promise<void> => new Promise((resolve) =>
 
 /** Gives up when `isOver`, or when the broker refuses the client. */
 export const reconnect = async (
-  place: BrokerPlace,
+  broker: BrokerAccess,
   session: ClientSession,
   watch: ClientWatch,
   isOver: () => boolean
@@ -17,7 +17,7 @@ export const reconnect = async (
   for (;;) {
     await pause(pauseMillis)
     try {
-      return await BrokerClient.connect(place, session, watch)
+      return await BrokerClient.connect(broker, session, watch)
     } catch (error) {
       if (isOver() || !(error instanceof BrokerFailed) || error.failure._tag === "Refused") throw error
     }

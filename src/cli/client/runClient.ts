@@ -38,12 +38,12 @@ const advice: ReadonlyMap<string, string> = new Map([
 /** The CONNACK reason codes of MQTT 3 and 5 that point to a wrong user name or password. */
 const unauthorized = [4, 5, 0x86, 0x87]
 
-const textOf = ({ failure, message, place }: BrokerFailed): string => {
+const textOf = ({ failure, message, address }: BrokerFailed): string => {
   if (failure._tag === "Refused" && unauthorized.includes(failure.reasonCode)) {
     return `${message}. -u NAME and -P PASSWORD say who you are`
   }
   const known = failure._tag === "Unreachable" ? advice.get(failure.code) : undefined
-  return known === undefined ? message : `cannot connect to ${place}: ${known}`
+  return known === undefined ? message : `cannot connect to ${address}: ${known}`
 }
 
 const tell = (name: string) => (line: string): void => printError(`emqttd ${name}: ${line}`)

@@ -17,7 +17,7 @@ const timedOut = 27
 
 /** Returns the exit code. Rejects with a BrokerFailed. `warn` gets lines for people. */
 export const sub = async (request: SubRequest, warn: (line: string) => void): Promise<number> => {
-  const { count = Infinity, debug, place, properties, session, share } = request
+  const { count = Infinity, debug, broker, properties, session, share } = request
   /** Undefined while there is no connection. */
   let client: BrokerClient | undefined
   let connecting: Promise<BrokerClient> | undefined
@@ -120,7 +120,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
     // Two clients with the same id would disconnect each other again and again.
     if (failure._tag === "Ended" && failure.reasonCode === ReasonCode.SessionTakenOver) return fail(failed)
     warn(`${failed.message}; connecting again every second`)
-    start(reconnect(place, session, watch, () => isOver)).catch(fail)
+    start(reconnect(broker, session, watch, () => isOver)).catch(fail)
   }
 
   const trace = debug ? (line: string) => output.write(`${Buffer.from(line).toString("latin1")}\n`) : undefined
@@ -131,7 +131,7 @@ export const sub = async (request: SubRequest, warn: (line: string) => void): Pr
   )
   let timer: ReturnType<typeof setTimeout> | undefined
   try {
-    const connected = BrokerClient.connect(place, session, watch)
+    const connected = BrokerClient.connect(broker, session, watch)
     start(connected).catch(fail)
     await Promise.race([connected, ended])
     if (request.timeoutSeconds !== undefined) {

@@ -3,7 +3,7 @@
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { type Given, UsageFault } from "./Given.ts"
-import { givenPlace, givenSession, givenUrl } from "./givenPlace.ts"
+import { givenBroker, givenSession, givenUrl } from "./givenBroker.ts"
 import { givenProperties } from "./givenProperties.ts"
 import { givenFormat, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
@@ -41,7 +41,7 @@ export const subRequest = (given: SubGiven) => {
   const count = given.integer("count", 1, Number.MAX_SAFE_INTEGER)
   const properties = givenProperties(given.groups("property"))
   return {
-    place: givenPlace(given, url),
+    broker: givenBroker(given, url),
     // The broker should not send more messages than the user has asked for.
     session: givenSession(given, properties, count !== undefined && count < 20 ? count : undefined),
     properties,

@@ -15,7 +15,7 @@ import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { BrokerClient } from "../client/BrokerClient.ts"
 import { reasonText } from "../client/BrokerFailed.ts"
-import type { BrokerPlace } from "../client/BrokerPlace.ts"
+import type { BrokerAccess } from "../client/BrokerAccess.ts"
 import { findRetained } from "./collectRetained.ts"
 
 export interface Refusal {
@@ -39,8 +39,8 @@ export const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =
   )
 
 /** Connects to a broker. The connection closes with the scope. */
-export const connected = (place: BrokerPlace): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
-  Effect.acquireRelease(talking(() => BrokerClient.open(place)), (client) => Effect.promise(() => client.close()))
+export const connected = (broker: BrokerAccess): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
+  Effect.acquireRelease(talking(() => BrokerClient.open(broker)), (client) => Effect.promise(() => client.close()))
 
 const mostUnderWay = 100
 
@@ -60,12 +60,12 @@ const publishAll = async (client: BrokerClient, messages: ReadonlyArray<Message>
 }
 
 /** `topicFilter` selects the messages that are copied. */
-export const runningNode = Effect.fnUntraced(function* (place: BrokerPlace, topicFilter: string) {
-  const reader = yield* connected(place)
-  const writer = yield* connected(place)
+export const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, topicFilter: string) {
+  const reader = yield* connected(broker)
+  const writer = yield* connected(broker)
   const before = yield* talking(() => findRetained(reader, topicFilter))
   const target: CopyTarget = {
-    name: `the node on ${hostPort(place.host, place.port)}`,
+    name: `the node on ${hostPort(broker.host, broker.port)}`,
     topics: new Set(before.messages.keys()),
     put: (messages) =>
       Effect.gen(function* () {

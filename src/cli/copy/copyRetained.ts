@@ -8,7 +8,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { plain } from "../ctl/render.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import type { BrokerPlace } from "../client/BrokerPlace.ts"
+import type { BrokerAccess } from "../client/BrokerAccess.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
 import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
 
@@ -44,18 +44,18 @@ const textOf = (file: string, decode = decodeText) =>
     ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: cannot read ${message}`])
   )
 
-const placeOf = Effect.fnUntraced(function* (
+const brokerOf = Effect.fnUntraced(function* (
   flag: string,
   text: string,
-  tls: BrokerPlace["tls"],
+  tls: BrokerAccess["tls"],
   username: string | undefined,
   passwordFile: string | undefined
 ) {
   const address = addressOf(text, tls === undefined ? 1883 : 8883)
   if (address === undefined) return yield* usage(`${flag} ${text}: expected HOST or HOST:PORT`)
   const password = passwordFile === undefined ? undefined : (yield* textOf(passwordFile)).split("\n")[0]
-  const place: BrokerPlace = { ...address, tls, username, password }
-  return place
+  const broker: BrokerAccess = { ...address, tls, username, password }
+  return broker
 })
 
 const shownRefusals = 10
@@ -65,12 +65,12 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
   if (!validateTopicFilter(topic)) return yield* usage(`--topic: expected a topic filter, got ${topic}`)
   if (ca !== undefined && !tls) return yield* usage("--ca only works with --tls. Add --tls.")
   const secured = tls ? { ca: ca === undefined ? undefined : yield* textOf(ca, decodePem) } : undefined
-  const from = yield* placeOf("--from", asked.from, secured, asked.user, asked.passwordFile)
+  const from = yield* brokerOf("--from", asked.from, secured, asked.user, asked.passwordFile)
   const own = to === undefined ? yield* ownListener(settings) : undefined
   const named = to ?? (own === undefined ? undefined : hostPort(own.host, own.port))
   const node = named === undefined
     ? undefined
-    : yield* placeOf("--to", named, undefined, asked.toUser, asked.toPasswordFile)
+    : yield* brokerOf("--to", named, undefined, asked.toUser, asked.toPasswordFile)
 
   yield* Effect.scoped(Effect.gen(function* () {
     const source = yield* connected(from)

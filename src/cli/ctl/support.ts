@@ -22,7 +22,7 @@ const settingLines = (settings: ReadonlyArray<ListedSetting>): ReadonlyArray<str
     settings.map(({ key, origin, value }) => [`${plain(key)} = ${plain(JSON.stringify(value))}`, `# ${plain(origin)}`])
   )
 
-/** `begin` is the start of the wanted keys. */
+/** Shows the settings whose keys start with `begin`. */
 export const settings = (target: Target, begin: string, isChanged: boolean): Told =>
   Effect.gen(function* () {
     const all = yield* ask(target, (node) => node.support.settings())

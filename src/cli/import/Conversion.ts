@@ -9,7 +9,7 @@ import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from 
 /** A line of the other broker's settings. */
 export interface ForeignLine {
   /** File and line number, as in "mosquitto.conf:12". */
-  readonly place: string
+  readonly location: string
   readonly text: string
 }
 
@@ -66,8 +66,8 @@ export class Conversion {
     if (!this.#listeners.has("tcp")) this.set("listeners.tcp.enabled", false)
   }
 
-  note({ place, text }: ForeignLine, why: string): void {
-    this.#notes.push({ place, text, why })
+  note({ location, text }: ForeignLine, why: string): void {
+    this.#notes.push({ location, text, why })
   }
 
   /** Returns the text of a TOML file. `title` names the converted file. */
@@ -77,7 +77,7 @@ export class Conversion {
       `# Made by "emqttd import" from ${title}.`,
       "# Try it with: emqttd check --config FILE",
       ...(this.#notes.length === 0 ? [] : ["#", "# These lines were not converted:"]),
-      ...this.#notes.map(({ place, text, why }) => `#   ${place}: ${text}  (${why})`)
+      ...this.#notes.map(({ location, text, why }) => `#   ${location}: ${text}  (${why})`)
     ]
     // TOML allows no control characters in comments.
     return `${lines.map((line) => line.replace(/\p{Cc}/gu, " ")).join("\n")}\n\n${treeToToml(this.#tree)}`
@@ -91,7 +91,7 @@ export class Conversion {
       if (Result.isSuccess(decoded)) return
       const paths = decoded.failure.flatMap(({ message, origin }) => {
         if (origin === undefined) return []
-        this.note(this.#sourceOf(origin) ?? { place: title, text: origin }, message)
+        this.note(this.#sourceOf(origin) ?? { location: title, text: origin }, message)
         return [origin.split(".")]
       })
       if (paths.length === 0) return

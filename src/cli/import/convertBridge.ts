@@ -211,4 +211,4 @@ export const convertBridge = (
   }
 }
 
-const masked = (line: MosquittoLine): ForeignLine => ({ place: line.place, text: `${line.option} ********` })
+const masked = (line: MosquittoLine): ForeignLine => ({ location: line.location, text: `${line.option} ********` })

@@ -10,7 +10,9 @@ export const mosquittoLines = (file: string, text: string): ReadonlyArray<Mosqui
   text.split("\n").flatMap((raw, index) => {
     const line = raw.trim()
     const [, option = "", value = ""] = /^(\S+)\s*(.*)$/.exec(line) ?? []
-    return option === "" || line.startsWith("#") ? [] : [{ place: `${file}:${index + 1}`, text: line, option, value }]
+    return option === "" || line.startsWith("#")
+      ? []
+      : [{ location: `${file}:${index + 1}`, text: line, option, value }]
   })
 
 type Convert = (value: string) => unknown
@@ -294,7 +296,7 @@ class Converter {
       if (lost !== undefined) {
         this.#to.note(
           source ?? lost,
-          `listeners.${name} is disabled, because it would lack the protection of ${lost.place}`
+          `listeners.${name} is disabled, because it would lack the protection of ${lost.location}`
         )
       } else if (source !== undefined) {
         this.#to.note(source, "this listener is disabled, because no client may connect to it")

@@ -17,7 +17,7 @@ export const flattenLines = (file: string, text: string): ReadonlyArray<FlatSett
     const at = line.indexOf("=")
     if (line.startsWith("#") || at === -1) return []
     const value = line.slice(at + 1).replace(/\s#.*$/, "").trim().replace(/^"(.*)"$/, "$1")
-    return [{ place: `${file}:${index + 1}`, text: line, key: line.slice(0, at).trim(), value }]
+    return [{ location: `${file}:${index + 1}`, text: line, key: line.slice(0, at).trim(), value }]
   })
 
 /** Reads emqttd.config, which has `{name, Value}` for a setting and `{mqtt, 1883, [Option, ...]}` for a listener. */
@@ -25,7 +25,7 @@ export const flattenTerms = (file: string, text: string): ReadonlyArray<FlatSett
   const found: Array<FlatSetting> = []
   const push = (key: string, term: Term): void => {
     const value = textOf(term)
-    found.push({ place: `${file}:${term.line}`, text: `${key} = ${value}`, key, value })
+    found.push({ location: `${file}:${term.line}`, text: `${key} = ${value}`, key, value })
   }
   const visit = (term: Term, path: string): void => {
     if (term._tag === "List") return term.items.forEach((item) => visit(item, path))
@@ -105,13 +105,13 @@ class HoconReader {
     else if (this.#take("{")) this.table(key, depth)
     else if (this.#take("[")) this.#list(key, depth)
     else {
-      const place = `${this.#file}:${this.#line}`
+      const location = `${this.#file}:${this.#line}`
       const value =
         this.#match(/"""[^]*?"""|"(?:[^"\\\n]|\\.)*"|[^\n,}\]#]*/y)?.replace(/\s\/\/.*$/, "").trim().replace(
           /^"+|"+$/g,
           ""
         ) ?? ""
-      this.found.push({ place, text: `${key} = ${value}`, key, value })
+      this.found.push({ location, text: `${key} = ${value}`, key, value })
     }
   }
 

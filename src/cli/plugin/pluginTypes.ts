@@ -58,7 +58,7 @@ export interface Properties {
 /** Only the fields that are here change. */
 export interface MessageChange {
   readonly topic?: string
-  /** Text becomes UTF-8, and other objects than bytes become JSON. */
+  /** Text becomes UTF-8, bytes stay unchanged, and other objects become JSON. */
   readonly payload?: string | Uint8Array | object
   readonly qos?: 0 | 1 | 2
   readonly retain?: boolean
@@ -109,7 +109,7 @@ export interface Context {
   /** A few values that survive a restart of the broker. Each node has its own. */
   readonly state: {
     get(key: string): unknown
-    /** Throws if the values of the plugin are above \`plugins.max_state\` together, or if a value is not JSON. */
+    /** Throws if the total size of the values exceeds \`plugins.max_state\`, or if a value is not JSON. */
     set(key: string, value: unknown): void
     delete(key: string): void
     keys(): ReadonlyArray<string>

@@ -9,14 +9,14 @@ import type { ExitWith } from "../Exit.ts"
 
 const file = (name: string, description: string) => Argument.String(name).pipe(Argument.withDescription(description))
 
-/** `settings` names the engine and its place. */
+/** `settings` names the engine and its location. */
 export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const jobs = Effect.promise(() => import("./jobs.ts"))
-  const place = Effect.map(settings, (loaded) => loaded.settings)
+  const storeSettings = Effect.map(settings, (loaded) => loaded.settings)
 
   const check = Command.make("check", {}, () =>
     Effect.gen(function* () {
-      yield* (yield* jobs).check(yield* place)
+      yield* (yield* jobs).check(yield* storeSettings)
     })).pipe(
       Command.withDescription(
         "Read all stored rows. Exit code 0 if they are valid; else 74, with each damaged row. The broker may be running."
@@ -28,7 +28,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON, for programs"), Flag.withDefault(false))
   }, ({ json }) =>
     Effect.gen(function* () {
-      yield* (yield* jobs).stats(yield* place, json)
+      yield* (yield* jobs).stats(yield* storeSettings, json)
     })).pipe(
       Command.withDescription("Show how much is stored. The broker may be running."),
       Command.withShortDescription("Show how much is stored")
@@ -39,7 +39,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     { file: file("file", "The file to create. It must not exist yet.") },
     ({ file }) =>
       Effect.gen(function* () {
-        yield* (yield* jobs).backup(yield* place, file)
+        yield* (yield* jobs).backup(yield* storeSettings, file)
       })
   ).pipe(
     Command.withDescription("Copy the SQLite database in one consistent state. The broker may be running."),
@@ -52,7 +52,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     { file: file("file", "A file that `backup` created") },
     ({ file }) =>
       Effect.gen(function* () {
-        yield* (yield* jobs).restore(yield* place, file)
+        yield* (yield* jobs).restore(yield* storeSettings, file)
       })
   ).pipe(
     Command.withDescription(
@@ -66,7 +66,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     { file: file("file", "The file to create (default: standard output)").pipe(Argument.optional) },
     ({ file }) =>
       Effect.gen(function* () {
-        yield* (yield* jobs).exportTo(yield* place, Option.getOrUndefined(file))
+        yield* (yield* jobs).exportTo(yield* storeSettings, Option.getOrUndefined(file))
       })
   ).pipe(
     Command.withDescription(
@@ -84,7 +84,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     { file: file("file", "A file that `export` wrote") },
     ({ file }) =>
       Effect.gen(function* () {
-        yield* (yield* jobs).importFrom(yield* place, file)
+        yield* (yield* jobs).importFrom(yield* storeSettings, file)
       })
   ).pipe(
     Command.withDescription("Fill an empty store from an export. Stop the broker first."),

@@ -1,6 +1,6 @@
-// One worker process of a node, as its parent (runWorkers.ts) sees it, and the worker's side of the channel between the
-// two. The worker reports over this channel that it listens. When the channel closes, the worker stops, even during its
-// start, so a killed parent leaves no workers running.
+// Both ends of the channel between a worker process and its parent (runWorkers.ts). The worker reports over this
+// channel that it listens. When the channel closes, the worker stops, even during its start, so a killed parent leaves
+// no workers running.
 // Invariant: `ended` is called exactly once.
 import { type ChildProcess, spawn } from "node:child_process"
 import { workerEnvironment } from "../../config/environment.ts"

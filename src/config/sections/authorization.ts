@@ -30,8 +30,8 @@ export interface AuthorizationSettings {
   /** If a reload denies a subscription, its client loses the subscription or the connection. */
   readonly whenRevoked: "unsubscribe" | "disconnect"
   /**
-   * True if a denied topic denies every subscription that matches it. False if it denies only the subscriptions that
-   * the original denies.
+   * If true, a subscription is denied if it matches any denied topic. If false, the broker decides like the original
+   * emqttd.
    */
   readonly denyCovers: boolean
   /** Limit of rules for `emqttd ctl acl add`, 0 to 1,000,000. */

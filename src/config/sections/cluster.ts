@@ -34,7 +34,10 @@ export interface ClusterSettings {
   readonly minority: "serve" | "refuse"
   /** How long a dead member is remembered, with the messages that wait for it. 1 min to 3650 d. */
   readonly forgetAfterMillis: number
-  /** How long a member is dead before this node adopts its store in PostgreSQL. 0 s to 3650 d; Infinity = never. */
+  /**
+   * This node adopts the PostgreSQL store of a member that has been dead for this time. 0 s to 3650 d; Infinity =
+   * never.
+   */
   readonly adoptAfterMillis: number
   /** Limit of members, dead ones included. 2 to 10,000. Further nodes are rejected. */
   readonly maxMembers: number

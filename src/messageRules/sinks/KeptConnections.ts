@@ -16,13 +16,13 @@ interface Held<C> {
 export class KeptConnections<C extends KeptConnection> {
   private readonly settings: Pick<SinkSettings, "name" | "poolSize" | "timeoutMillis">
   private readonly open: Effect.Effect<C, SinkFailed, Scope.Scope>
-  private readonly places: Semaphore.Semaphore
+  private readonly slots: Semaphore.Semaphore
   private idle: Array<Held<C>> = []
 
   private constructor(settings: KeptConnections<C>["settings"], open: Effect.Effect<C, SinkFailed, Scope.Scope>) {
     this.settings = settings
     this.open = open
-    this.places = Semaphore.makeUnsafe(settings.poolSize)
+    this.slots = Semaphore.makeUnsafe(settings.poolSize)
   }
 
   /** The end of the scope closes the connections. */
@@ -44,7 +44,7 @@ export class KeptConnections<C extends KeptConnection> {
       orElse: () =>
         Effect.fail(new SinkFailed({ trouble: "passing", message: `sinks.${name}: no answer in ${timeoutMillis} ms` }))
     })
-    return this.places.withPermits(1)(
+    return this.slots.withPermits(1)(
       Effect.acquireUseRelease(
         Effect.suspend(() => this.take),
         ({ connection }) => inTime(work(connection)),

@@ -10,10 +10,10 @@ type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
  * `failures` are in the order of their results. Results count as done up to the first failure that their data did not
  * cause.
  */
-const outcome = (failures: ReadonlyArray<readonly [place: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
+const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
   const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
   const refused = new Map(
-    failures.slice(0, other < 0 ? undefined : other).map(([place, { message }]) => [place, message])
+    failures.slice(0, other < 0 ? undefined : other).map(([index, { message }]) => [index, message])
   )
   const [done, failure] = failures[Math.max(0, other)] ?? []
   if (done === undefined || failure === undefined) return Effect.void

@@ -36,7 +36,7 @@ export const openSink: OpenSink = (settings) =>
       settings,
       Effect.flatMap(
         reach(settings),
-        (place) => Effect.mapError(openRedis(`sinks.${settings.name}`, place), failureOf)
+        (destination) => Effect.mapError(openRedis(`sinks.${settings.name}`, destination), failureOf)
       )
     )
     return {

@@ -53,7 +53,7 @@ export const openSqlSink = (
     const name = `sinks.${settings.name}`
     const connections = yield* KeptConnections.make(
       settings,
-      Effect.flatMap(reach(settings), (place) => Effect.mapError(open(name, place), failureOf))
+      Effect.flatMap(reach(settings), (destination) => Effect.mapError(open(name, destination), failureOf))
     )
     return {
       writer: (template) => {

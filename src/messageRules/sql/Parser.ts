@@ -1,5 +1,5 @@
 // Reads the SQL of a message rule and makes plain functions of it, so that a rule is parsed once and runs fast. Pure.
-// Invariant: for any text it returns a statement or throws a RuleSyntaxError with a place. It never hangs.
+// Invariant: for any text it returns a statement or throws a RuleSyntaxError with a location. It never hangs.
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { nearest } from "../../config/suggest.ts"
 import { functions, patternOf } from "./functions.ts"
@@ -41,7 +41,7 @@ interface Expression {
 /** A deeper expression is refused, because the parser and the functions call themselves for each level. */
 const deepest = 100
 /** Limit of operators such as + and [1] in one rule. Their functions call each other too. */
-const mostLinks = 1_000
+const mostOperators = 1_000
 
 const keywords: ReadonlySet<string> = new Set(
   "select from where as and or not case when then else end div mod foreach do incase in is null true false".split(" ")
@@ -87,7 +87,7 @@ export class Parser {
   private readonly tokens: ReadonlyArray<Token>
   private next = 0
   private depth = 0
-  private links = 0
+  private operators = 0
 
   /** Throws RuleSyntaxError. */
   constructor(sql: string) {
@@ -265,7 +265,7 @@ export class Parser {
   }
 
   private countLink(): void {
-    if (++this.links > mostLinks) throw new RuleSyntaxError(this.token.at, "the rule is too long")
+    if (++this.operators > mostOperators) throw new RuleSyntaxError(this.token.at, "the rule is too long")
   }
 
   private index(): Expression {

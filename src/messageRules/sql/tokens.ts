@@ -1,4 +1,5 @@
-// Cuts the SQL of a message rule into tokens. Pure. Invariant: every token knows its place, so each fault can name it.
+// Cuts the SQL of a message rule into tokens. Pure. Invariant: every token knows its location, so each fault can name
+// it.
 
 export type TokenKind = "word" | "number" | "text" | "name" | "symbol" | "end"
 
@@ -48,7 +49,7 @@ const faultOf = (character: string): string =>
     ? `the text that begins here has no closing ${character}`
     : `${JSON.stringify(character)} is not expected here`
 
-/** Double quotes stand around names of keys and topics, single quotes around texts. Throws RuleSyntaxError. */
+/** Names of keys and topics have double quotes, and texts have single quotes. Throws RuleSyntaxError. */
 export const tokensOf = (sql: string): ReadonlyArray<Token> => {
   const tokens: Array<Token> = []
   let at = 0

@@ -44,7 +44,7 @@ export const asEmqxRule = ({ action = "pubsub", effect, qos, retain, topics }: R
 
 const listOf = <A>(value: A | ReadonlyArray<A>): ReadonlyArray<A> => Array.isArray(value) ? value : [value as A]
 
-/** Returns a text that says what is wrong, if the rule has no equal here. */
+/** Returns an error text if the rule cannot be translated. */
 export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | string => {
   const { action, permission, qos = [0, 1, 2], retain = "all" } = rule
   const topic = rule.topic.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")

@@ -10,7 +10,9 @@ import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { pageAnswer, pageAsked, pageOf } from "./pages.ts"
 
-/** The broker has to go through all clients before the page. `/api/v1/clients` has no such limit. */
+/**
+ * The most clients that a request may skip. The broker has to visit each of them. `/api/v1/clients` has no such limit.
+ */
 const maximumBefore = 100_000
 const rowsAtOnce = 10_000
 
@@ -19,7 +21,7 @@ const filters = [["username", "user_name"], ["like_clientid", "search"], ["ip_ad
   "proto_ver",
   "protocol"
 ], ["node", "node"]] as const
-/** Without these filters a script would get more clients than it asked for. */
+/** The broker lacks these filters. If it ignored them, a script would get more clients than it asked for. */
 const missingFilters = [
   "like_username",
   "clean_start",

@@ -2,8 +2,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { HttpClientRequest } from "effect/http"
 import {
-  placesOfAction,
-  placesOfConnect,
+  placeholdersOfAction,
+  placeholdersOfConnect,
   type RequestSettings,
   RequestTemplate,
   type RequestValues
@@ -23,17 +23,25 @@ const values: RequestValues = {
   retain: "false"
 }
 
-const parse = (request: Partial<RequestSettings>, headers: ReadonlyArray<string> = [], places = placesOfConnect) =>
-  RequestTemplate.parse({ url: "http://127.0.0.1:8080/auth", method: "post", params: "", ...request }, headers, places)
+const parse = (
+  request: Partial<RequestSettings>,
+  headers: ReadonlyArray<string> = [],
+  placeholders = placeholdersOfConnect
+) =>
+  RequestTemplate.parse(
+    { url: "http://127.0.0.1:8080/auth", method: "post", params: "", ...request },
+    headers,
+    placeholders
+  )
 
 /** "GET http://… body", and the headers. */
 const sent = (
   request: Partial<RequestSettings>,
   change: Partial<RequestValues> = {},
   headers: ReadonlyArray<string> = [],
-  places = placesOfConnect
+  placeholders = placeholdersOfConnect
 ): Promise<{ readonly line: string; readonly url: URL; readonly body: string; readonly headers: Headers }> => {
-  const template = parse(request, headers, places)
+  const template = parse(request, headers, placeholders)
   if (typeof template === "string") throw new Error(template)
   const filled = template.fill({ ...values, ...change })
   if (filled === undefined) throw new Error("cannot be filled")
@@ -73,7 +81,7 @@ describe("a request to an HTTP service", () => {
         { method: "get", params: "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t" },
         {},
         [],
-        placesOfAction
+        placeholdersOfAction
       )).line,
       "GET http://127.0.0.1:8080/auth?access=2&username=bob&clientid=c1&ipaddr=10.0.0.7&topic=a%2Fb "
     )
@@ -81,7 +89,7 @@ describe("a request to an HTTP service", () => {
       { method: "json", params: "c=%c,q=%q,r=%r,l=%l,cn=%C,dn=%d,x=a=b%%" },
       {},
       [],
-      placesOfAction
+      placeholdersOfAction
     )
     assert.deepStrictEqual(JSON.parse(json.body), {
       c: "c1",
@@ -166,7 +174,7 @@ describe("a request to an HTTP service", () => {
   })
 
   it("the password is known to the authenticator alone; what stands in a URL already escaped stays", async () => {
-    assert.strictEqual(parse({ params: "p=%P" }, [], placesOfAction), "%P is not known here")
+    assert.strictEqual(parse({ params: "p=%P" }, [], placeholdersOfAction), "%P is not known here")
     assert.strictEqual((await sent({ method: "get", url: "http://h/a%20b/%%c" })).line, "GET http://h/a%20b/%c ")
   })
 })

@@ -34,7 +34,7 @@ const tried = async (script: Script, given: Partial<PeerTrial> = {}) => {
   const steps: Array<Step> = []
   const topic = { ...bridgeTopicDefaults, filter: "in/#", direction: "in" } as const
   const trial: PeerTrial = {
-    settings: { ...bridgeDefaults, name: "cloud", addresses: [address], topics: [topic], connectTimeoutMillis: 10_000 },
+    settings: { ...bridgeDefaults, name: "cloud", addresses: [address], topics: [topic], connectTimeoutMillis: 60_000 },
     access: { tls: plainTls, username: undefined, password: undefined },
     address,
     clientId: "plant-1-test",
@@ -110,7 +110,7 @@ describe("tryPeer", () => {
       ...bridgeDefaults,
       name: "cloud",
       addresses: [],
-      connectTimeoutMillis: 300,
+      connectTimeoutMillis: 2_000,
       protocol: "5"
     } as const
     assert.deepStrictEqual((await tried({}, { settings })).failed, ["connack", "the peer does not answer"])

@@ -256,7 +256,9 @@ describe("emqttd sub", () => {
     for (const name of ["a", "b", "kept"]) await writer.publish(`old/${name}`, name, { qos: 1, retain: true })
     const removed = await sub("-p", port(), "-t", "old/#", "-T", "old/kept", "--remove-retained", "-C", 2)
     assert.deepStrictEqual(removed.stdout.split("\n").sort(), ["", "a", "b"])
-    assert.strictEqual((await sub("-p", port(), "-t", "old/#", "-W", 1)).stdout, "kept\n")
+    await writer.subscribe("old/#")
+    await writer.receive("publish", { payload: "kept" })
+    await writer.expectNothing()
     assert.strictEqual((await sub("-p", port(), "-t", "old/#", "-W", 1, "-R")).stdout, "")
   })
 

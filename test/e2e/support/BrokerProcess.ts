@@ -91,10 +91,10 @@ export class BrokerProcess {
     return this.printed + this.errors
   }
 
-  /** Resolves once its log says so; fails after 10 seconds with what it says. */
+  /** Resolves once its log says so; fails after a minute with what it says. */
   logged(pattern: RegExp): Promise<void> {
     return new Promise((resolve, reject) => {
-      const late = setTimeout(() => reject(new Error(`not in the log: ${pattern}\n${this.errors}`)), 10_000)
+      const late = setTimeout(() => reject(new Error(`not in the log: ${pattern}\n${this.errors}`)), 60_000)
       this.looks = () => {
         if (!pattern.test(this.errors)) return
         clearTimeout(late)

@@ -10,9 +10,9 @@ import { checkRouteTable } from "./routes.ts"
 import { checkAt, rule, same, sum } from "./rule.ts"
 
 /** Waits until no actor has work, because structures may disagree while a request is in a mailbox. */
-export const checkBroker = async (broker, place: string): Promise<void> => {
+export const checkBroker = async (broker, location: string): Promise<void> => {
   while (broker.services.scheduler.scheduled !== undefined) await new Promise((resolve) => setImmediate(resolve))
-  checkAt(place, () => {
+  checkAt(location, () => {
     const { journal, log, memory, retainer, router, wheel } = broker.services
     const sessions = [...broker.sessions.byClientId.values()]
     const connections = checkListeners(broker)

@@ -12,11 +12,11 @@ export const same = (kept: unknown, counted: unknown, what: string): void => {
 
 export const sum = (items, of): number => items.reduce((total, item) => total + of(item), 0)
 
-/** Adds the place in a random test, such as its seed, to the error of a check. */
-export const checkAt = (place: string, check: () => unknown): void => {
+/** Adds the location in a random test, such as its seed, to the error of a check. */
+export const checkAt = (location: string, check: () => unknown): void => {
   try {
     check()
   } catch (cause) {
-    throw new Error(`${place}: ${cause.message}`, { cause })
+    throw new Error(`${location}: ${cause.message}`, { cause })
   }
 }

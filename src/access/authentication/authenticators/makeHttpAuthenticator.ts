@@ -1,7 +1,7 @@
 // Makes the authenticator "http" from `[auth_http]`. A template with a fault is never used.
 import { Effect } from "effect"
 import { headersOf, makeHttpBackend } from "../../http/makeHttpBackend.ts"
-import { placesOfConnect, type RequestSettings, RequestTemplate } from "../../http/RequestTemplate.ts"
+import { placeholdersOfConnect, type RequestSettings, RequestTemplate } from "../../http/RequestTemplate.ts"
 import { HttpAuthenticator } from "./HttpAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 
@@ -11,7 +11,7 @@ export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHtt
     const headers = headersOf(authHttp)
     const faults: Array<string> = []
     const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
-      const parsed = RequestTemplate.parse(request, headers, placesOfConnect)
+      const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
       if (typeof parsed !== "string") return parsed
       faults.push(`auth_http.${key}: ${parsed}`)
       return undefined

@@ -1,5 +1,5 @@
 // Limits the CPU time for password checks. All authenticators share one limit for running checks and one for waiting
-// checks. Invariants: a check that has begun keeps its place until it is done, even if its client has gone, so the
+// checks. Invariants: a check that has begun keeps its slot until it is done, even if its client has gone, so the
 // limit always holds. Addresses take turns, so many passwords from one address do not block the clients of others.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../../config/Settings.ts"

@@ -7,11 +7,11 @@ import { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
 import { BrokerClient } from "../BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../BrokerFailed.ts"
-import type { BrokerPlace } from "../BrokerPlace.ts"
+import type { BrokerAccess } from "../BrokerAccess.ts"
 import { Latencies } from "./Latencies.ts"
 
 export interface LoadRequest {
-  readonly place: BrokerPlace
+  readonly broker: BrokerAccess
   readonly version: ProtocolVersion
   readonly clients: number
   readonly publishers: number
@@ -135,7 +135,7 @@ export class Load {
   }
 
   private async connectOne(index: number): Promise<void> {
-    const { place, publishers, qos, sizeBytes, topics, version } = this.request
+    const { broker, publishers, qos, sizeBytes, topics, version } = this.request
     const topic = this.topics[index % topics]
     if (topic === undefined) return
     const session = {
@@ -146,7 +146,7 @@ export class Load {
       will: undefined,
       properties: []
     }
-    const client = await BrokerClient.connect(place, session, {
+    const client = await BrokerClient.connect(broker, session, {
       onDelivery: (delivery) => this.onDelivery(topic, delivery),
       onLost: () => this.lost++
     })

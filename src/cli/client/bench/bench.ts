@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks"
 import { hostPort } from "../../../platform/hostPort.ts"
 import { onSignals } from "../../../platform/Signals.ts"
 import { type Given, UsageFault } from "../Given.ts"
-import { givenPlace, givenVersion } from "../givenPlace.ts"
+import { givenBroker, givenVersion } from "../givenBroker.ts"
 import type { benchOptions } from "../options.ts"
 import { printError } from "../printError.ts"
 import { pause } from "../reconnecting.ts"
@@ -19,7 +19,7 @@ const requestOf = (given: BenchGiven): LoadRequest => {
   if (publishers > clients) throw new UsageFault(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
   if (topics > clients) throw new UsageFault(`-t ${topics}: there are only ${clients} clients (-n)`)
   return {
-    place: givenPlace(given),
+    broker: givenBroker(given),
     version: givenVersion(given),
     clients,
     publishers,
@@ -134,7 +134,7 @@ export const bench = async (given: BenchGiven): Promise<number> => {
     }))
     return 0
   }
-  const { host, port } = request.place
+  const { host, port } = request.broker
   const shares = [["median", 0.5], ["90 %", 0.9], ["99 %", 0.99], ["99.9 %", 0.999]] as const
   const latencyTexts = shares.map(([name, share]) => `${name} ${millis(latencies.percentile(share))}`)
   const lines = [

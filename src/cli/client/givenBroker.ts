@@ -7,12 +7,12 @@ import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import type { ClientSession } from "./BrokerClient.ts"
-import type { BrokerPlace, PlaceTls } from "./BrokerPlace.ts"
+import type { BrokerAccess, BrokerTls } from "./BrokerAccess.ts"
 import { type Given, UsageFault } from "./Given.ts"
 import type { GivenProperties } from "./givenProperties.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
 
-type PlaceName = Extract<keyof typeof benchOptions, keyof typeof pubOptions>
+type BrokerOption = Extract<keyof typeof benchOptions, keyof typeof pubOptions>
 type SessionName = Extract<keyof typeof subOptions, keyof typeof pubOptions>
 
 export const contentOf = (file: string): Buffer => {
@@ -57,7 +57,7 @@ export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
 const pemOf = (file: string): string =>
   Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()
 
-const givenTls = (given: Given<PlaceName>, isSecure: boolean): PlaceTls | undefined => {
+const givenTls = (given: Given<BrokerOption>, isSecure: boolean): BrokerTls | undefined => {
   const [caFile, certificate, key] = [given.text("caFile"), given.text("certificate"), given.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
   if (caFile === undefined && !given.has("systemCa") && !isSecure) {
@@ -68,7 +68,7 @@ const givenTls = (given: Given<PlaceName>, isSecure: boolean): PlaceTls | undefi
   return { ca: read(caFile), certificate: read(certificate), key: read(key), isAnyHost: given.has("insecure") }
 }
 
-export const givenPlace = (given: Given<PlaceName>, url?: GivenUrl): BrokerPlace => {
+export const givenBroker = (given: Given<BrokerOption>, url?: GivenUrl): BrokerAccess => {
   const port = given.integer("port", 1, 65_535) ?? url?.port
   const tls = givenTls(given, url?.isSecure === true || port === 8883)
   const path = given.text("unix")

@@ -4,7 +4,7 @@ import { connect as connectTls } from "node:tls"
 import { unixPath } from "../../platform/hostPort.ts"
 
 /** PEM texts. */
-export interface PlaceTls {
+export interface BrokerTls {
   /** Undefined = the authorities that the system knows. */
   readonly ca: string | undefined
   readonly certificate?: string | undefined
@@ -13,17 +13,17 @@ export interface PlaceTls {
   readonly isAnyHost?: boolean
 }
 
-export interface BrokerPlace {
+export interface BrokerAccess {
   /** An IP address, a host name, or `unix:` and a path. */
   readonly host: string
   readonly port: number
-  readonly tls: PlaceTls | undefined
+  readonly tls: BrokerTls | undefined
   readonly username: string | undefined
   readonly password: string | undefined
 }
 
 /** The socket is not connected yet. Wait for `connect`, or for `secureConnect` with TLS. */
-export const socketTo = ({ host, port, tls }: BrokerPlace): Socket => {
+export const socketTo = ({ host, port, tls }: BrokerAccess): Socket => {
   const path = unixPath(host)
   if (path !== undefined) return connectTcp({ path })
   if (tls === undefined) return connectTcp({ host, port, noDelay: true })

@@ -38,7 +38,7 @@ const readableSource = (name: string, text: string): SettingsSource | undefined 
 }
 
 /** Returns undefined if the data directory or the socket themselves have invalid values. */
-export const nodePlace = Effect.fnUntraced(function* (file: string | undefined, flags: ReadonlyArray<Assignment>) {
+export const locateNode = Effect.fnUntraced(function* (file: string | undefined, flags: ReadonlyArray<Assignment>) {
   const environment = processEnvironment()
   const found = yield* Effect.orElseSucceed(settingsFile(file, environment), () => undefined)
   const source = found === undefined ? undefined : readableSource(found.name, found.text)
