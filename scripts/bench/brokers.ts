@@ -86,7 +86,7 @@ export const startProcess = async (
     failure = error.message
   })
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()))
-  const deadline = Date.now() + 15_000
+  const deadline = Date.now() + 120_000
   while (!(await answers(port))) {
     if (failure !== undefined || hasEnded(child) || Date.now() > deadline) {
       child.kill("SIGKILL")

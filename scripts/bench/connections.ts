@@ -5,11 +5,10 @@
 import { execFile, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
-import * as path from "node:path"
 import { text } from "node:stream/consumers"
 import { setTimeout as pause } from "node:timers/promises"
 import { promisify } from "node:util"
-import { freePort, projectRoot, residentBytes, scratchFolder, startEmqttd } from "./brokers.ts"
+import { builtExecutable, freePort, residentBytes, scratchFolder, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, program, type Result } from "./loadGenerator.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { median } from "./report.ts"
@@ -18,21 +17,22 @@ import { writeSection } from "./writtenSection.ts"
 const clients = Number(process.env["CLIENTS"] ?? 500_000)
 const generators = Math.ceil(clients / 19_000)
 const workers = Number(process.env["WORKERS"] ?? Math.max(2, generators))
-const executable = process.env["EMQTTD"] ?? path.join(projectRoot, "dist/emqttd")
+const [executable = ""] = builtExecutable()
 /** Limit of clients, in all generators together, that wait for their CONNACK at the same time. */
 const atOnce = 2_000
 /** New clients in a second. With 0 they come as fast as the broker takes them, and the machine has no time to spare. */
 const rate = Number(process.env["RATE"] ?? 1_500)
 
-/** The resident memory and the CPU time of all workers. */
+/** The resident memory, CPU time and open files of all workers. Linux reports the files from version 6.2 on. */
 const usageOf = (parent: number) => {
-  const sum = { bytes: 0, seconds: 0 }
+  const sum = { bytes: 0, seconds: 0, files: 0 }
   for (const pid of fs.readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
       const fields = fs.readFileSync(`/proc/${pid}/stat`, "utf8").replace(/^.*\) /, "").split(" ").map(Number)
       if (fields[1] !== parent) continue
       sum.seconds += ((fields[11] ?? 0) + (fields[12] ?? 0)) / 100
       sum.bytes += residentBytes(pid)
+      sum.files += fs.statSync(`/proc/${pid}/fd`).size
     } catch {
       // This process has just ended.
     }
@@ -48,7 +48,7 @@ const startGenerator = (index: number, port: number) => {
     sources: 100,
     prefix: `fleet${index}`,
     qos: 1,
-    window: 100,
+    window: 1_000,
     keepalive: 3_600,
     "at-once": Math.ceil(atOnce / generators),
     rate: rate / generators,
@@ -87,6 +87,9 @@ const questions = Object.entries({
 const askAll = async (): Promise<ReadonlyArray<number>> => {
   const times: Array<number> = []
   for (const [, ask] of questions) times.push(await secondsOf(ask).catch(() => Infinity))
+  const { bytes, files, seconds } = usageOf(broker.pid)
+  const usage = `${files} open files, ${(bytes / 1e9).toFixed(2)} GB, ${seconds.toFixed(1)} s of CPU time`
+  console.error(`${process.uptime().toFixed(0)} s: ${usage}; answers in ${times.map((t) => t.toFixed(2)).join(", ")} s`)
   return times
 }
 
@@ -94,7 +97,8 @@ let fleet: ReadonlyArray<ReturnType<typeof startGenerator>> = []
 try {
   // The first question loads the code that answers it.
   await askAll()
-  await pause(3_000)
+  // For 30 s after the last worker has joined, each worker tells all others of each new client.
+  await pause(35_000)
   const idle = usageOf(broker.pid)
   fleet = Array.from({ length: generators }, (_, index) => startGenerator(index, broker.port))
   const served = secondsOf(() => Promise.all(fleet.map(({ says }) => says("served"))))
