@@ -84,6 +84,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private incoming: Incoming | null = null
   /** A SUBSCRIBE or UNSUBSCRIBE that is not answered yet. */
   private request: FilterRequest | null = null
+  private hasRequested = false
   /** Made when the connection first waits for an answer of the access rules. */
   private ruleAsking: RuleAsking | null = null
   private events: Array<ConnectionEvent> = noEvents
@@ -316,6 +317,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       case PacketType.Unsubscribe:
         this.phase = Phase.Waiting
         this.request = new FilterRequest(this, session, this.incoming, this.reader)
+        if (!this.hasRequested) this.request.joinBatch()
+        this.hasRequested = true
         return this.request.goOn()
       default:
         return this.onControl(decodeControl(this.reader, this.version))

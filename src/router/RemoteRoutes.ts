@@ -67,6 +67,8 @@ export interface RemoteRoutes {
    * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
    */
   changed(filter: string): void
+  /** Returns true if the first SUBSCRIBE of a connection has to wait for a batch. Then `goOn` is called later. */
+  holdsSubscribe(goOn: () => void): boolean
   /** A member has joined or left this shared group. With `size` 0 the group is gone. */
   groupChanged(group: SharedGroup): void
   /** The router has made a new table: every filter may have changed, and all groups are new objects. */
@@ -86,6 +88,7 @@ export const noRemoteRoutes: RemoteRoutes = {
   concerns: () => false,
   needsStore: () => false,
   changed: () => {},
+  holdsSubscribe: () => false,
   groupChanged: () => {},
   replaced: () => {}
 }

@@ -30,3 +30,11 @@ describe("UnlistedSessions", () => {
     assert.strictEqual(unlisted.found, 1)
   })
 })
+
+it("a node with 20,000 sessions looks at each of them once a minute", () => {
+  const clientIds = Array.from({ length: 20_000 }, (_, n) => `c${n}`)
+  let looks = 0
+  const unlisted = new UnlistedSessions({ clientIds: () => clientIds, isKnown: () => ++looks > 0, hold: () => {} })
+  for (let now = 0; now < 120_000; now += 100) unlisted.tick(now)
+  assert.strictEqual(looks, 2 * clientIds.length)
+})

@@ -4,6 +4,7 @@
 // Invariant: `ended` is called exactly once.
 import { type ChildProcess, spawn } from "node:child_process"
 import { workerEnvironment } from "../../config/environment.ts"
+import { compilerEnvironment } from "../../platform/compilerEnvironment.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
 /** The message that a worker sends when it listens. */
@@ -24,13 +25,13 @@ export class WorkerProcess {
   private isOver = false
   private readonly child: ChildProcess
 
-  /** `worker` is its number and starts at 1. `args` are the parent's command line arguments. */
-  constructor(worker: number, args: ReadonlyArray<string>, events: WorkerEvents) {
+  /** `worker` is its number, from 1 to `workers`. `args` are the parent's command line arguments. */
+  constructor(worker: number, workers: number, args: ReadonlyArray<string>, events: WorkerEvents) {
     this.worker = worker
     const self = selfCommand()
     this.child = spawn(self.program, [...self.args, ...args, "--set", `node.worker=${worker}`], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      env: workerEnvironment()
+      env: { ...compilerEnvironment(workers), ...workerEnvironment() }
     })
     const ended = (code: number | undefined, signal: string | undefined) => {
       if (this.isOver) return

@@ -44,7 +44,7 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
 
     const start = (worker: number) => {
       restarts.started(worker, performance.now())
-      const one = new WorkerProcess(worker, args, {
+      const one = new WorkerProcess(worker, workers, args, {
         ready: () => {
           const all = [...pool.values()]
           if (all.length === workers && all.every(({ isReady }) => isReady)) {

@@ -77,11 +77,11 @@ export class Link {
   readonly socket: TcpSocket
   readonly openedAt: number
   phase: "greeting" | "challenged" | "reading" | "proving" | "up" | "closed" = "greeting"
-  theirs: Identity | undefined
+  theirs: Identity | undefined = undefined
   /** Advice for the operator after a rejection. "" if the reason says everything. */
   hint = ""
   /** Set when the link is up. */
-  peer: Peer | undefined
+  peer: Peer | undefined = undefined
   /** When the link came up. */
   upAt = 0
   /** Why the link was closed. */
@@ -104,13 +104,13 @@ export class Link {
    * Set when the link is encrypted. It decrypts the records that `cutter` finds, and `opened` cuts their bytes into
    * frames.
    */
-  private opener: RecordOpener | undefined
+  private opener: RecordOpener | undefined = undefined
   private readonly opened = new FrameCutter(0)
   private writer: Writer
   /** The secret that both nodes have proved to know. */
-  secret: string | undefined
+  secret: string | undefined = undefined
   /** Set when the initiator has read a secret from a file. The next turn continues the handshake with it. */
-  private goOn: (() => void) | undefined
+  private goOn: (() => void) | undefined = undefined
   /** The identities of initiator and acceptor, as bytes. */
   private transcript: readonly [hello: Buffer, answer: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
   /** The acceptor expects one of these proofs. */

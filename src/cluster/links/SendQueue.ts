@@ -27,7 +27,7 @@ interface Block {
 class Lane {
   readonly blocks: Array<Block> = []
   bytes = 0
-  private spare: Block | undefined
+  private spare: Block | undefined = undefined
 
   push(kind: number, body: Uint8Array): void {
     const size = frameHeaderBytes + body.length

@@ -29,6 +29,7 @@ import { RemoteTable } from "./RemoteTable.ts"
 import { groupKey, groupState, isGroupKey } from "./routeKey.ts"
 import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
 import { here, type Nodes, SharedPick } from "./SharedPick.ts"
+import { SubscribePacer } from "./SubscribePacer.ts"
 import { setPlace } from "../../store/messagePlace.ts"
 
 /** The router of this node. */
@@ -102,11 +103,12 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
   private readonly shared: SharedPick
+  private readonly pacer = new SubscribePacer()
   private router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
   /** The shared groups of this node, by key. */
   private readonly groups = new Map<string, SharedGroup>()
-  private walk: IterableIterator<[string, SharedGroup]> | undefined
+  private walk: IterableIterator<[string, SharedGroup]> | undefined = undefined
   /** Members from before the start that have given no sign of life yet. */
   private readonly expected = new Set<string>()
   private readonly silent = new Set<string>()
@@ -114,10 +116,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
   /** The message that is being delivered, if it has a place already, and that place. */
-  private placed: Message | undefined
-  private place: Place | undefined
+  private placed: Message | undefined = undefined
+  private place: Place | undefined = undefined
   /** The message whose shared groups go to other nodes, with the node and the key of each group. */
-  private pickedFor: Message | undefined
+  private pickedFor: Message | undefined = undefined
   private readonly pickedNodes: Array<number> = []
   private readonly pickedKeys: Array<string> = []
 
@@ -292,6 +294,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.options.post(() => this.routes.flush())
   }
 
+  holdsSubscribe(goOn: () => void): boolean {
+    return this.pacer.holds(goOn, this.options.bus.peers.size, this.options.now())
+  }
+
   private touch(key: string): void {
     if (!this.routes.hasChanges) this.options.post(() => this.routes.flush())
     this.routes.touch(key)
@@ -448,7 +454,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   placesInTrouble(): ReadonlyArray<Place> | null {
-    for (const name of this.others()) if (!this.options.bus.peers.has(name)) return this.places()
+    const { bus: { peers, self }, members } = this.options
+    // These are the names of `others`. Making that set for each SUBSCRIBE would cost too much.
+    for (const names of [this.routes.peerNames(), this.expected, members.present]) {
+      for (const name of names) if (!peers.has(name) && name !== self.name) return this.places()
+    }
     return null
   }
 

@@ -68,7 +68,7 @@ export class RemoteTable {
   private readonly groupsByKey = new Map<string, RemoteGroup>()
   private readonly answers = new Map<string, RemoteAnswer>()
   private readonly topicCache: number
-  private oldest: IterableIterator<string> | undefined
+  private oldest: IterableIterator<string> | undefined = undefined
   private wildcardRoutes = 0
   private groupRoutes = 0
   /**

@@ -1,10 +1,13 @@
-// Finds sessions of this node that the directory does not know, for example after a defect. It searches all the time,
+// Finds sessions of this node that the directory does not know, for example after a defect. It searches at intervals,
 // in slices. If a session stays unknown, this node holds its client id again. If the client also has a session on
 // another node, the two are then merged. Plain code in the cluster's turns. Invariant: sessions that are moving or
 // about to move are not touched.
 
 /** How many client ids are checked in one tick. A million take less than a minute. */
 const lookedAtPerTick = 2_000
+/** After each search the node rests for this long for each session, in ms. So an idle node needs little CPU time. */
+const restPerSession = 10
+const longestRestMillis = 60_000
 /** How long a session has to be unknown, in ms. This is longer than any turn of the registry. */
 const unlistedMillis = 2_000
 
@@ -20,6 +23,8 @@ export class UnlistedSessions {
   found = 0
   private readonly options: UnlistedSessionsOptions
   private left: Iterator<string> | null = null
+  private looked = 0
+  private restsUntil = 0
   /** The time at which each client id was found unknown, in ms. */
   private readonly since = new Map<string, number>()
 
@@ -37,13 +42,17 @@ export class UnlistedSessions {
         hold(clientId)
       }
     }
+    if (now < this.restsUntil) return
     this.left ??= clientIds()[Symbol.iterator]()
     for (let seen = 0; seen < lookedAtPerTick; seen++) {
       const { done, value } = this.left.next()
       if (done === true) {
+        this.restsUntil = now + Math.min(longestRestMillis, this.looked * restPerSession)
         this.left = null
+        this.looked = 0
         return
       }
+      this.looked++
       if (!isKnown(value) && !this.since.has(value)) this.since.set(value, now)
     }
   }

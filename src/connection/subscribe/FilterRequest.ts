@@ -38,11 +38,12 @@ export class FilterRequest {
   /** The session has one portion, and more follow. */
   asksMore = false
   private isRead = false
+  private awaitsBatch = false
   /**
    * The next portion for the session. The access rules may need several turns for it, and they recognise it by object
    * identity.
    */
-  private portion: Subscribe | Unsubscribe | undefined
+  private portion: Subscribe | Unsubscribe | undefined = undefined
   /** The number of filters that the session has answered. */
   private done = 0
   private readonly reasonCodes: Array<number> = []
@@ -56,9 +57,17 @@ export class FilterRequest {
     this.decoder = new RequestDecoder(reader, connection.version, tag)
   }
 
+  /** For the first request of a connection. In a busy cluster it waits for the requests of other new clients. */
+  joinBatch(): void {
+    this.awaitsBatch = this.connection.services.router.remote.holdsSubscribe(() => {
+      this.awaitsBatch = false
+      this.connection.wake()
+    })
+  }
+
   /** The connection calls this in each turn until the whole packet is read. */
   goOn(): void {
-    if (this.isRead) return
+    if (this.isRead || this.awaitsBatch) return
     this.isRead = this.decoder.read(filtersRead)
     if (this.isRead) this.ask()
     else this.connection.wake()
