@@ -9,6 +9,7 @@ export const root = path.resolve(import.meta.dirname, "../..")
 
 const flags = [
   "--compile",
+  "--splitting", // a command loads only the code that it needs
   "--minify-syntax", // names stay, because the log names slow and hanging actors by their class
   "--minify-whitespace",
   "--sourcemap=inline",

@@ -3,13 +3,12 @@
 // one read (512 KiB on Bun).
 import type { TcpSocket } from "../platform/Tcp.ts"
 
-/** Shared by all empty mailboxes, so nothing is ever pushed to it. */
-const noChunks: Array<Buffer> = []
-
 export class ChunkMailbox {
   private readonly socket: TcpSocket
   private readonly capacity: number
-  private chunks: Array<Buffer> = noChunks
+  /** The oldest chunk. It is usually the only one, and then no array is needed. */
+  private first: Buffer | undefined = undefined
+  private later: Array<Buffer> | undefined = undefined
   private next = 0
   /** Bytes that are not handled yet, including those that `take` has returned. */
   private bytes = 0
@@ -22,12 +21,12 @@ export class ChunkMailbox {
   }
 
   get isEmpty(): boolean {
-    return this.chunks === noChunks
+    return this.first === undefined
   }
 
   push(chunk: Buffer): void {
-    if (this.chunks === noChunks) this.chunks = [chunk]
-    else this.chunks.push(chunk)
+    if (this.first === undefined) this.first = chunk
+    else (this.later ??= []).push(chunk)
     this.bytes += chunk.length
     if (this.bytes < this.capacity || this.paused) return
     this.paused = true
@@ -36,13 +35,13 @@ export class ChunkMailbox {
 
   /** Returns the oldest chunk, or undefined if there is none. */
   take(): Buffer | undefined {
-    const { chunks } = this
-    const chunk = chunks[this.next++]
-    if (this.next >= chunks.length) {
-      this.chunks = noChunks
+    const { first, later } = this
+    this.first = later?.[this.next++]
+    if (later !== undefined && this.next === later.length) {
+      this.later = undefined
       this.next = 0
     }
-    return chunk
+    return first
   }
 
   /**
@@ -50,7 +49,7 @@ export class ChunkMailbox {
    * closed it.
    */
   discard(): void {
-    this.chunks = noChunks
+    this.first = this.later = undefined
     this.next = 0
     this.workedOff()
   }

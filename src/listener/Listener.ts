@@ -59,7 +59,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   private readonly options: ListenerOptions
   private serial = 0
   private refusing = 0
-  private rate: TokenBucket | undefined
+  private rate: TokenBucket | undefined = undefined
   private tidyAt = connectionsPerCollection
 
   constructor(options: ListenerOptions) {

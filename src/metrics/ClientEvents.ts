@@ -88,8 +88,8 @@ interface Events {
  */
 class Subjects {
   private readonly subjects = new Map<string, Events>()
-  private oldest: Events | undefined
-  private newest: Events | undefined
+  private oldest: Events | undefined = undefined
+  private newest: Events | undefined = undefined
   private readonly limits: HistoryLimits
   private bytes = 0
 

@@ -41,8 +41,13 @@ export interface Recorded {
   withdrawn: boolean
 }
 
-/** Values that are made from the bytes on first use. Most messages need none, so they are not fields of each one. */
-class Derived {
+/** Values that most messages do not need. A smaller Message makes the whole packet path faster. */
+class Extras {
+  expiresAt = 0
+  sequence = 0
+  recorded: Recorded | undefined = undefined
+  mark: Mark | undefined = undefined
+  // These are made from the bytes on first use.
   properties: PublishProperties | null | undefined = undefined
   frame3: Frame | undefined = undefined
   frame5: Frame | undefined = undefined
@@ -71,18 +76,7 @@ export class Message implements Frame, PublishBytes {
   readonly shape: number
   /** In milliseconds. */
   readonly receivedAt: number
-  /** In milliseconds; 0 = never. */
-  readonly expiresAt: number
-  /** Set by the retainer. */
-  sequence: number
-  /** Only the journal reads and writes this field. */
-  recorded: Recorded | undefined
-  /**
-   * The id of the message and the brokers that it has crossed, for bridges only (publish/BridgeMarks.ts). Undefined: no
-   * bridge has had it.
-   */
-  mark: Mark | undefined
-  private derived: Derived | undefined
+  private extras: Extras | undefined
 
   /** Only for PublishDecoder and `make`. The bytes must be a PUBLISH that passed all checks. */
   constructor(
@@ -105,11 +99,8 @@ export class Message implements Frame, PublishBytes {
     this.payloadLength = payloadLength
     this.shape = shape
     this.receivedAt = receivedAt
-    this.expiresAt = expiresAt
-    this.sequence = 0
-    this.recorded = undefined
-    this.mark = undefined
-    this.derived = undefined
+    this.extras = undefined
+    if (expiresAt !== 0) this.ownExtras.expiresAt = expiresAt
   }
 
   /** For wills, $SYS and HTTP. Copies the payload. Throws ProtocolError if the topic is not a valid topic name. */
@@ -145,6 +136,42 @@ export class Message implements Frame, PublishBytes {
     return new Message(topicName, options.publisher, bytes, 0, size, payload.length, shape, options.now, expiresAt)
   }
 
+  private get ownExtras(): Extras {
+    return this.extras ??= new Extras()
+  }
+
+  /** In milliseconds; 0 = never. */
+  get expiresAt(): number {
+    return this.extras === undefined ? 0 : this.extras.expiresAt
+  }
+
+  /** Set by the retainer. */
+  get sequence(): number {
+    return this.extras === undefined ? 0 : this.extras.sequence
+  }
+
+  set sequence(sequence: number) {
+    this.ownExtras.sequence = sequence
+  }
+
+  /** Set by the journal. */
+  get recorded(): Recorded | undefined {
+    return this.extras === undefined ? undefined : this.extras.recorded
+  }
+
+  set recorded(recorded: Recorded | undefined) {
+    this.ownExtras.recorded = recorded
+  }
+
+  /** The id of the message and the brokers that it has crossed. Undefined: no bridge has had it. */
+  get mark(): Mark | undefined {
+    return this.extras === undefined ? undefined : this.extras.mark
+  }
+
+  set mark(mark: Mark | undefined) {
+    this.ownExtras.mark = mark
+  }
+
   get topic(): string {
     return this.topicName.text
   }
@@ -163,11 +190,11 @@ export class Message implements Frame, PublishBytes {
     const from = propertiesStart(this)
     const to = this.end - this.payloadLength
     if (from === to) return null
-    const derived = this.derived ??= new Derived()
-    if (derived.properties === undefined) {
-      derived.properties = parsePublishProperties(this.buffer, from, to)
+    const extras = this.ownExtras
+    if (extras.properties === undefined) {
+      extras.properties = parsePublishProperties(this.buffer, from, to)
     }
-    return derived.properties
+    return extras.properties
   }
 
   /** The value of the first user property with this name. Decodes nothing else. */
@@ -229,10 +256,10 @@ export class Message implements Frame, PublishBytes {
   frame(version: ProtocolVersion): Frame {
     if (version === 5) {
       if (this.shape === Shape.Version5) return this
-      return (this.derived ??= new Derived()).frame5 ??= this.plain(5)
+      return this.ownExtras.frame5 ??= this.plain(5)
     }
     if (this.shape === 0) return this
-    return (this.derived ??= new Derived()).frame3 ??= this.plain(4)
+    return this.ownExtras.frame3 ??= this.plain(4)
   }
 
   private plain(version: ProtocolVersion): Frame {

@@ -31,7 +31,7 @@ export class PublishDecoder {
   dup: boolean
   private readonly topics: TopicTable
   private readonly limits: PublishLimits
-  private lastName: TopicName | undefined
+  private lastName: TopicName | undefined = undefined
   private aliases: Array<TopicName | undefined> | undefined
   // Found in the properties of the current packet; -1 = absent.
   private topicAlias: number

@@ -27,10 +27,10 @@ export abstract class Actor implements Task {
   private queueing: typeof idle | typeof patient | typeof queued | typeof urgent = idle
   private over = false
   private wasStopped = false
-  private resume: Resume | undefined
-  private watcher: Watcher | undefined
+  private resume: Resume | undefined = undefined
+  private watcher: Watcher | undefined = undefined
   /** The result of a life that ended while no fiber waited for it. The next run of `life` reports it. */
-  private unreported: Effect.Effect<void> | undefined
+  private unreported: Effect.Effect<void> | undefined = undefined
 
   constructor(name: string, scheduler: Scheduler) {
     this.name = name

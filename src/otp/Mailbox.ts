@@ -15,8 +15,8 @@ export class Mailbox<M> {
   rejected = 0
 
   // Created with the first message: in a broker with many idle connections most mailboxes never get one.
-  private waiting: Array<M> | undefined
-  private spare: Array<M> | undefined
+  private waiting: Array<M> | undefined = undefined
+  private spare: Array<M> | undefined = undefined
 
   constructor(capacity: number) {
     this.capacity = capacity

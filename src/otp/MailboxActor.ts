@@ -30,7 +30,7 @@ export class ActorEnded extends Data.TaggedError("ActorEnded")<{ readonly actor:
 export abstract class MailboxActor<M> extends Actor {
   readonly mailbox: Mailbox<M>
   /** Callers that wait for an answer, by the message they sent. */
-  private calls: Map<M, (ended: ActorEnded) => void> | undefined
+  private calls: Map<M, (ended: ActorEnded) => void> | undefined = undefined
 
   constructor(name: string, scheduler: Scheduler, capacity: number) {
     super(name, scheduler)

@@ -9,7 +9,7 @@ const mostClasses = 255
 export class RunningTask {
   readonly memory = new Uint8Array(new SharedArrayBuffer((mostClasses + 1) * nameBytes))
   private readonly numbers = new Map<object, number>()
-  private last: object | undefined
+  private last: object | undefined = undefined
 
   /** Consecutive tasks mostly have the same class, so this usually costs one comparison. */
   set({ constructor }: object): void {

@@ -74,13 +74,13 @@ export class Scheduler {
   private flushCursor = 0
   private flushes: Array<Task> = []
 
-  private current: Task | undefined
+  private current: Task | undefined = undefined
   /** The time limit of the running task, and whether it has passed. */
   private taskEnds = Infinity
   private isLate = false
   /** Steps since the clock was last read. */
   private steps = 0
-  private scheduled: ReturnType<typeof setImmediate> | undefined
+  private scheduled: ReturnType<typeof setImmediate> | undefined = undefined
   private inTurn = false
   private closed = false
 

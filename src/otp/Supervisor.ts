@@ -92,16 +92,16 @@ export class Supervisor {
   /** A restart of their group, or of this supervisor, must not start these children again. */
   private readonly terminated = new WeakSet<Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
-  private stopping: Fiber.Fiber<void> | undefined
+  private stopping: Fiber.Fiber<void> | undefined = undefined
   /**
    * True while a group restarts (rest-for-one, one-for-all). Crashes in that time wait in `crashedMeanwhile`, with
    * their delays.
    */
   private regrouping = false
-  private regroupFiber: Fiber.Fiber<void> | undefined
+  private regroupFiber: Fiber.Fiber<void> | undefined = undefined
   private readonly crashedMeanwhile = new Map<Child, number>()
-  private failure: IntensityExceeded | undefined
-  private failUpward: ((failure: Effect.Effect<never, IntensityExceeded>) => void) | undefined
+  private failure: IntensityExceeded | undefined = undefined
+  private failUpward: ((failure: Effect.Effect<never, IntensityExceeded>) => void) | undefined = undefined
 
   private constructor(options: SupervisorOptions, context: Context.Context<never>) {
     this.name = options.name

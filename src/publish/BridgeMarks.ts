@@ -42,7 +42,7 @@ export class BridgeMarks implements Marks {
   private uncommitted: Array<Uncommitted> = []
   private number = 0
   /** The way of messages that begin here. */
-  private own: MarkWay | undefined
+  private own: MarkWay | undefined = undefined
   /**
    * Maps each incoming way to the same way with this broker at its end. Null: the way has crossed this broker already.
    */

@@ -30,7 +30,7 @@ export class SeenMessages {
   private readonly made: Array<{ readonly series: Series; readonly key: number } | undefined> = []
   private readonly mostBlocks: number
   private next = 0
-  private last: Series | undefined
+  private last: Series | undefined = undefined
 
   constructor(capacity: number) {
     this.mostBlocks = Math.max(1, Math.ceil(capacity / blockSize))

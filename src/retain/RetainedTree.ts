@@ -21,7 +21,7 @@ export class RetainedTree {
   private readonly clock: () => number
   /** Numbers the messages in the order of `set`. A tree made by `salvage` continues these numbers. */
   private sequence: number
-  private sweepWalk: RetainedWalk | undefined
+  private sweepWalk: RetainedWalk | undefined = undefined
 
   /** `clock` returns milliseconds since the epoch. A coarse clock is enough. */
   constructor(clock: () => number, sequence = 0) {

@@ -11,10 +11,10 @@ const searched = 8
 
 export class FilterSubscribers {
   private list: Array<Route> = []
-  private positions: Map<Subscriber, number> | undefined
+  private positions: Map<Subscriber, number> | undefined = undefined
   private handedOut = false
-  private shared: Map<string, SharedGroup> | undefined
-  private sharedList: ReadonlyArray<SharedGroup> | undefined
+  private shared: Map<string, SharedGroup> | undefined = undefined
+  private sharedList: ReadonlyArray<SharedGroup> | undefined = undefined
 
   get size(): number {
     return this.list.length

@@ -11,7 +11,7 @@ export class Forward {
   open = 0
   /** The batch of the journal that stores the message for a node that did not answer. 0: there is none. */
   batch = 0
-  private waiter: ForwardWaiter | undefined
+  private waiter: ForwardWaiter | undefined = undefined
 
   get settled(): boolean {
     return this.open === 0

@@ -47,7 +47,7 @@ export class RouteTable {
   /** A session may have both "$local/a" and "a". They match the same topics but are two subscriptions. */
   private readonly localTrie = new TopicTrie<Leaf>()
   private readonly answers = new Map<string, Matches>()
-  private oldest: IterableIterator<string> | undefined
+  private oldest: IterableIterator<string> | undefined = undefined
   private readonly found: Array<Leaf> = []
   private subscriptions = 0
   private sharedSubscriptions = 0

@@ -126,7 +126,7 @@ export class Router extends MailboxActor<Request> {
    */
   private readonly removals: Array<Removal> = []
   /** The request that the router was working on when it crashed. */
-  private handling: Request | undefined
+  private handling: Request | undefined = undefined
   private noRepairBefore = 0
   /** How many new tables the router has made. */
   rebuilds = 0

@@ -24,9 +24,9 @@ export class SharedGroup implements Share {
   private readonly members: Array<Route> = []
   private readonly positions = new Map<Subscriber, number>()
   private turn = 0
-  private favourite: Subscriber | undefined
+  private favourite: Subscriber | undefined = undefined
   /** The members on other nodes. The cluster sets it. */
-  elsewhere: GroupElsewhere | undefined
+  elsewhere: GroupElsewhere | undefined = undefined
 
   constructor(name: string, filter: string, strategy: SharedStrategy, random: Random) {
     this.name = name

@@ -16,7 +16,7 @@ export class AwaitingPubrel {
   // entries that change all the time, a search is faster than a Map.
   private readonly identifiers: Array<number> = []
   private readonly times: Array<number> = []
-  private bits: Uint32Array | undefined
+  private bits: Uint32Array | undefined = undefined
   private bitCount = 0
   /** The time when the last identifier of `bits` came, in ms. */
   private bitsSince = 0

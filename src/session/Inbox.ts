@@ -1,6 +1,6 @@
-// The mailbox of one session. It has a lane for messages of the router, one for acknowledgements of the client and one
-// for commands. Other actors add entries, and the session empties the lanes in its turn. Invariants: no object is made
-// for a message. A lane keeps its order, and after a crash it still has all entries that the session has not handled.
+// The mailbox of one session. It has a list for messages of the router, one for acknowledgements of the client and one
+// for commands. Other actors add entries, and the session empties the lists in its turn. Invariants: no object is made
+// for a message. A list keeps its order, and after a crash it still has all entries that the session has not handled.
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "../router/Route.ts"
 import type { DurableDelivery } from "../store/DurableDelivery.ts"
@@ -8,52 +8,46 @@ import type { SessionCommand } from "./ClientConnection.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Outgoing } from "./outgoing/Outgoing.ts"
 
-/** Lanes without an array share these. Nothing is ever pushed to them. */
-const noRoutes: Array<Route> = []
-const noRecords: Array<DurableDelivery | null> = []
+/** Lists without an array share this one. Nothing is ever written to it. */
+const none: Array<never> = []
 
 /** Arrays that became longer than this are released, so that an idle session does not keep them. */
 const keptLength = 64
 
 export class Inbox {
+  // The arrays keep their length, because shortening an array is slow. So the counts say how many entries there are.
+  messageCount = 0
+  acknowledgementCount = 0
   // The same position in the three arrays belongs to the same message. Most sessions of a large broker are idle, so a
-  // lane has no array before its first entry.
-  private messages: Array<Message> | null = null
-  private routes = noRoutes
+  // list has no array before its first entry.
+  private messages: Array<Message | null> = none
+  private routes: Array<Route | null> = none
   /** Only a durable session has records. */
-  private records = noRecords
-  private acknowledgements: Array<number> | null = null
+  private records: Array<DurableDelivery | null> = none
+  private acknowledgements: Array<number> = none
   private commands: Array<SessionCommand> | null = null
-
-  get messageCount(): number {
-    return this.messages === null ? 0 : this.messages.length
-  }
-
-  get acknowledgementCount(): number {
-    return this.acknowledgements === null ? 0 : this.acknowledgements.length
-  }
 
   /**
    * `record` is the delivery in the store, or null if the message is not stored. It is undefined for all messages of a
    * session that is not durable.
    */
   addMessage(message: Message, route: Route, record: DurableDelivery | null | undefined): void {
-    if (this.messages === null) {
-      this.messages = []
-      this.routes = []
+    const position = this.messageCount++
+    if (this.messages === none) {
+      this.messages = [null]
+      this.routes = [null]
     }
-    if (record !== undefined) {
-      if (this.records === noRecords) this.records = []
-      this.records.push(record)
-    }
-    this.messages.push(message)
-    this.routes.push(route)
+    this.messages[position] = message
+    this.routes[position] = route
+    if (record === undefined) return
+    if (this.records === none) this.records = [null]
+    this.records[position] = record
   }
 
   /** `packed` is packet identifier | reason code << 16 | packet type << 24. */
   addAcknowledgement(packed: number): void {
-    if (this.acknowledgements === null) this.acknowledgements = [packed]
-    else this.acknowledgements.push(packed)
+    if (this.acknowledgements === none) this.acknowledgements = [packed]
+    this.acknowledgements[this.acknowledgementCount++] = packed
   }
 
   addCommand(command: SessionCommand): void {
@@ -73,50 +67,39 @@ export class Inbox {
     if (commands.length > 0) this.commands = [...commands, ...this.commands ?? []]
   }
 
+  /** Also delivers the messages that are added meanwhile. */
   deliverTo(outgoing: Pick<Outgoing, "deliver">): void {
     const { messages, records, routes } = this
-    if (messages === null) return
-    const count = messages.length
     let taken = 0
     try {
-      while (taken < count) {
-        const message = messages[taken]
-        const route = routes[taken]
-        const record = records === noRecords ? null : records[taken] ?? null
+      while (taken < this.messageCount) {
+        const message = messages[taken] as Message
+        const route = routes[taken] as Route
+        const record = records === none ? null : records[taken] ?? null
+        if (record !== null) records[taken] = null
+        messages[taken] = routes[taken] = null
         taken++
-        if (message !== undefined && route !== undefined) outgoing.deliver(message, route, record)
+        outgoing.deliver(message, route, record)
       }
     } finally {
-      if (taken < count) {
-        this.messages = messages.slice(taken)
-        this.routes = routes.slice(taken)
-        if (records !== noRecords) this.records = records.slice(taken)
-      } else if (count > keptLength) {
-        this.messages = null
-        this.routes = noRoutes
-        this.records = noRecords
-      } else {
-        messages.length = 0
-        routes.length = 0
-        if (records !== noRecords) records.length = 0
-      }
+      this.messageCount -= taken
+      if (this.messageCount > 0) { for (const list of [messages, routes, records]) list.splice(0, taken) }
+      else if (messages.length > keptLength) this.messages = this.routes = this.records = none
     }
   }
 
   acknowledgeTo(outgoing: Pick<Outgoing, "acknowledge">): void {
     const { acknowledgements } = this
-    if (acknowledgements === null) return
-    const count = acknowledgements.length
     let taken = 0
     try {
-      while (taken < count) {
-        const packed = acknowledgements[taken++]
-        if (packed !== undefined) outgoing.acknowledge(packed >>> 24, packed & 0xffff, (packed >>> 16) & 0xff)
+      while (taken < this.acknowledgementCount) {
+        const packed = acknowledgements[taken++] as number
+        outgoing.acknowledge(packed >>> 24, packed & 0xffff, (packed >>> 16) & 0xff)
       }
     } finally {
-      if (taken < count) this.acknowledgements = acknowledgements.slice(taken)
-      else if (count > keptLength) this.acknowledgements = null
-      else acknowledgements.length = 0
+      this.acknowledgementCount -= taken
+      if (this.acknowledgementCount > 0) acknowledgements.splice(0, taken)
+      else if (acknowledgements.length > keptLength) this.acknowledgements = none
     }
   }
 
@@ -126,14 +109,13 @@ export class Inbox {
    */
   placeBehind(durable: DurableState | null, hasCome: (message: Message) => boolean): void {
     const { messages, records, routes } = this
-    this.messages = null
-    this.routes = noRoutes
-    this.records = noRecords
-    messages?.forEach((message, position) => {
-      const route = routes[position]
+    this.messages = this.routes = this.records = none
+    this.messageCount = 0
+    messages.forEach((message, position) => {
+      const route = routes[position] as Route
       const record = records[position]
       if (record !== null && record !== undefined) durable?.journal.done(record)
-      if (route === undefined || hasCome(message)) return
+      if (message === null || hasCome(message)) return
       this.addMessage(message, route, durable?.deliver(message, route, route.retainAsPublished && message.retain))
     })
   }

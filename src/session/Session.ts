@@ -89,7 +89,7 @@ export class Session extends Actor
    */
   expiryMillis = 0
   expiresAt = Infinity
-  private timer: Timer<Timed> | undefined
+  private timer: Timer<Timed> | undefined = undefined
   /** The token of the clean start with which the session began. Null: it began otherwise. */
   cleanToken: number | null = null
   /** True once the session has ended. The registry may not know this yet. */
@@ -254,7 +254,8 @@ export class Session extends Actor
    * yet.
    */
   get isBehind(): boolean {
-    return this.inbox.acknowledgementCount >= this.services.settings.store.maxHeldAnswers
+    const count = this.inbox.acknowledgementCount
+    return count > 0 && count >= this.services.settings.store.maxHeldAnswers
   }
 
   get isForBridge(): boolean {

@@ -39,7 +39,7 @@ export class ClientFacts {
 
 /** A cache that is cleared when it is full. */
 class Bounded<K, V extends boolean | string | null> {
-  private known: Map<K, V> | undefined
+  private known: Map<K, V> | undefined = undefined
 
   get(key: K, find: () => V): V {
     const known = this.known?.get(key)

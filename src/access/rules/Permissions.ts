@@ -16,12 +16,12 @@ export class Permissions {
    * (ReadJudge).
    */
   checksMessages = false
-  private authorization: Authorization | undefined
+  private authorization: Authorization | undefined = undefined
   private rules = noRules
   private conditional = false
-  private cache: Map<string, Decision> | undefined
+  private cache: Map<string, Decision> | undefined = undefined
   private lastTopic = ""
-  private lastDecision: Decision | undefined
+  private lastDecision: Decision | undefined = undefined
 
   /** `cacheSize` is the number of topics whose answer is remembered. With 0, only the last answer is. */
   constructor(inForce: InForce, subject: Subject, cacheSize: number) {

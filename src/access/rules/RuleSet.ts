@@ -24,7 +24,7 @@ export class RuleSet {
   private readonly prefixes = new Set<number>()
   /** For Mosquitto's file: the order at which the patterns begin. */
   private patternsAt = Infinity
-  private alone: ClientRules | undefined
+  private alone: ClientRules | undefined = undefined
 
   constructor({ dialect, file, rules }: RuleFile) {
     this.file = file

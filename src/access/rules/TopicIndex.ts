@@ -14,14 +14,14 @@ const denials = 2
 
 class Level {
   /** Entries whose filter ends at this level. */
-  ends: Array<Entry> | undefined
+  ends: Array<Entry> | undefined = undefined
   /** Entries whose filter continues with "#". */
-  rest: Array<Entry> | undefined
-  plus: Level | undefined
+  rest: Array<Entry> | undefined = undefined
+  plus: Level | undefined = undefined
   /** The levels below, by their text. Those of `{eq, "…"}` can also be "+" and "#", which no topic name contains. */
-  levels: Map<string, Level> | undefined
+  levels: Map<string, Level> | undefined = undefined
   /** The levels below with %u or %c, by their text. */
-  personal: Map<string, Level> | undefined
+  personal: Map<string, Level> | undefined = undefined
   /** The lowest order of all entries here and below, and of the denials among them. */
   first = Infinity
   firstDenial = Infinity
@@ -57,10 +57,10 @@ export class TopicIndex implements RuleTable {
   private readonly answers = new TopicAnswers()
 
   // The state of the current search.
-  private facts: ClientFacts | undefined
+  private facts: ClientFacts | undefined = undefined
   private packet = 0
   private asked: ReadonlyArray<string> = []
-  private best: Entry | undefined
+  private best: Entry | undefined = undefined
   private before = Infinity
 
   add(entry: Entry): void {

@@ -37,14 +37,14 @@ const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthor
 export class EnhancedAuth {
   readonly method: string
   /** The server's last data of the exchange at CONNECT. CONNACK carries it [MQTT5-4.12.0-5]. */
-  lastData: Uint8Array | undefined
+  lastData: Uint8Array | undefined = undefined
   /** The deadline of a running re-authentication, in ms. */
   dueAt = Infinity
   private readonly services: Needs
   private claims: Claims
-  private exchange: ScramExchange | undefined
+  private exchange: ScramExchange | undefined = undefined
   /** The name that the client has proved at CONNECT. Undefined: that exchange is not over. */
-  private name: string | undefined
+  private name: string | undefined = undefined
 
   constructor(method: string, services: Needs, claims: Claims) {
     this.method = method

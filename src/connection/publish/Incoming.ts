@@ -143,7 +143,7 @@ export class Incoming implements RateOwner, Source {
     const qos = message.qos
     // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] If the broker does not accept a PUBLISH, it ends the connection
     // or gives the reason in the acknowledgement.
-    if (qos > services.settings.connection.maximumQoS) {
+    if (qos > 0 && qos > services.settings.connection.maximumQoS) {
       throw new ProtocolError(ReasonCode.QoSNotSupported, "MQTT5-3.2.2-11", "QoS above connection.maximum_qos")
     }
     if (message.retain && !services.settings.connection.retainAvailable) {

@@ -27,7 +27,7 @@ export class PublishRate implements Timed {
   private readonly messages: TokenBucket | undefined
   private readonly bytes: TokenBucket | undefined
   private readonly slows: boolean
-  private timer: Timer<Timed> | undefined
+  private timer: Timer<Timed> | undefined = undefined
   /** The setting that the client exceeds; "" if it exceeds none. */
   private reached = ""
 

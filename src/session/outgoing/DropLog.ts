@@ -19,7 +19,7 @@ export class DropLog {
   private readonly clientId: string
   private congestionLogged = false
   /** The event that sums up the last dropped messages. */
-  private lastDropped: RecordedEvent | undefined
+  private lastDropped: RecordedEvent | undefined = undefined
 
   constructor(services: Pick<SessionServices, "counters" | "drops" | "log">, clientId: string) {
     this.services = services

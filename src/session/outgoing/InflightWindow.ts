@@ -83,7 +83,7 @@ export class InflightWindow {
    * check `isFull`.
    */
   open(message: Message, route: Route | null, qos: 1 | 2, retain: boolean, now: number): InflightEntry {
-    if (this.size >= this.slots.length >> 1) this.grow()
+    if (this.size * 4 >= this.slots.length * 3) this.grow()
     const mask = this.slots.length - 1
     let identifier = this.lastIdentifier
     let entry: InflightEntry | undefined

@@ -171,7 +171,7 @@ export class Outlet implements Task {
     let position = from
     for (const range of earlier) position += range.buffer.copy(joined, position, range.start, range.end)
     position += last.copy(joined, position, this.start, this.end)
-    output.position = position
+    // The position of the arena stays, so the next outlet joins its ranges in memory that the processor has cached.
     this.earlier = null
     return this.socket.write(joined, from, position)
   }
