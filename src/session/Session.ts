@@ -717,7 +717,7 @@ export class Session extends Actor
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.expiresAt
     this.move.isOutdated = row.outdated === true
-    if (row.will !== null) this.lastWill = LastWill.restore(row.will, row, this.services)
+    if (row.will !== null) this.lastWill = LastWill.restore(row.will, row, this.services, state.from.node)
     this.willChanges()
     if (journal.enabled) this.durable = new DurableState(journal, journal.nextSession(), 0)
     this.save()

@@ -31,8 +31,8 @@ export interface WillCopy {
 export interface WillOrigin {
   /** The token of the will's connection. */
   readonly token: number
-  /** True if that connection may have been on another node, because the will has waited for its delay there. */
-  readonly hasMoved: boolean
+  /** The node of that connection. Undefined: this node. */
+  readonly node: string | undefined
 }
 
 export interface Reconciler {

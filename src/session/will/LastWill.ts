@@ -13,7 +13,7 @@ import { Answer, type Source } from "../../publish/Source.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { storedSubject, subjectText } from "./storedSubject.ts"
+import { storedSubject, subjectText, withNode } from "./storedSubject.ts"
 import type { WillCopy } from "../move/Reconciler.ts"
 
 /**
@@ -39,7 +39,8 @@ export class LastWill {
 
   /** In a cluster, the token of the will's connection. */
   readonly token: number
-  hasMoved = false
+  /** The node of that connection. Undefined: this node. */
+  node: string | undefined
 
   /**
    * `subject` is the client of the will, for the access rules. Undefined: only the client id is known. The topic
@@ -54,12 +55,13 @@ export class LastWill {
 
   /**
    * Restores a will from the store, with its former deadline. Returns null if its bytes are not a valid message. Then
-   * the log says so.
+   * the log says so. `from` is the node that has sent the row, if it is not from this node's store.
    */
   static restore(
     row: NonNullable<SessionRow["will"]>,
     { clientId, token = 0 }: Pick<SessionRow, "clientId" | "token">,
-    services: Pick<SessionServices, "log" | "topics">
+    services: Pick<SessionServices, "log" | "topics">,
+    from?: string
   ): LastWill | null {
     const content = { packet: row.packet, shape: willShape(row.packet), publisher: "", receivedAt: 0, expiresAt: 0 }
     const message = readableMessage(
@@ -70,7 +72,7 @@ export class LastWill {
     )
     if (message === undefined) return null
     const { payload, properties, qos, retain, topic } = message
-    const { mountpoint, subject } = storedSubject(row.by ?? "", clientId)
+    const { mountpoint, node, subject } = storedSubject(row.by ?? "", clientId)
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
@@ -79,7 +81,7 @@ export class LastWill {
     )
     will.packet = row.packet
     will.dueAt = row.dueAt
-    will.hasMoved = row.dueAt < Infinity
+    will.node = node ?? from
     return will
   }
 
@@ -95,7 +97,7 @@ export class LastWill {
     const { payload, properties, qos, retain, topic } = will
     this.packet ??=
       contentOf(Message.make({ topic, payload, qos, retain, properties, publisher: clientId, now: 0 })).packet
-    const by = subjectText(this.subject, this.mountpoint, will)
+    const by = withNode(subjectText(this.subject, this.mountpoint, will), this.node)
     const row = { packet: this.packet, delaySeconds: will.delayIntervalSeconds, dueAt }
     return by === "" ? row : { ...row, by }
   }

@@ -25,10 +25,16 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, wi
   return says ? JSON.stringify(fields) : ""
 }
 
+const nodeField = 8
+
+/** Adds the node of the will's connection. Only a will that has moved to another node needs it. */
+export const withNode = (text: string, node: string | undefined): string =>
+  node === undefined ? text : JSON.stringify(Object.assign([...fieldsOf(text)], { [nodeField]: node }))
+
 export const storedSubject = (
   text: string,
   clientId: string
-): { readonly subject: Subject; readonly mountpoint: string } => {
+): { readonly subject: Subject; readonly mountpoint: string; readonly node: string | undefined } => {
   const fields = fieldsOf(text)
   const at = (index: number) => {
     const field = fields[index]
@@ -44,7 +50,7 @@ export const storedSubject = (
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
     by: at(7)
   }
-  return { subject, mountpoint: at(5) ?? "" }
+  return { subject, mountpoint: at(5) ?? "", node: at(nodeField) }
 }
 
 /**

@@ -42,8 +42,6 @@ export class ClusterReconciler implements Reconciler, BusPart {
   readonly placeOf: Reconciler["placeOf"]
   private readonly options: ClusterReconcilerOptions
   private readonly copies: WillCopies
-  /** The lost node whose will is being published. */
-  private executesFor: string | undefined
 
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
@@ -122,9 +120,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.copies.willChanged(clientId)
   }
 
-  passWill(will: Message, { hasMoved, token }: WillOrigin, publish: () => void): void {
+  passWill(will: Message, { node = this.options.bus.self.name, token }: WillOrigin, publish: () => void): void {
     const hasWaited = this.isConsulting
-    const node = hasMoved ? "" : this.executesFor ?? this.options.bus.self.name
     this.consultation.afterwards(() => {
       const { retained, services } = this.options
       if (this.isOutdated(will, token, node, hasWaited)) return void services.counters.wills_outdated_total++
@@ -142,7 +139,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (!this.isUnsettled) this.receipts.endOld()
   }
 
-  /** `node` is where the connection of the will was. "": this is not known. */
+  /** `node` is where the connection of the will was. */
   private isOutdated(will: Message, token: number, node: string, hasWaited: boolean): boolean {
     const { bus, retained, services: { retainer } } = this.options
     const fact = this.facts.get(will.publisher)
@@ -154,26 +151,16 @@ export class ClusterReconciler implements Reconciler, BusPart {
     // The client's own retained message is still in force. An executor may have missed it. The message may also be from
     // a later connection on an unreachable node, because third nodes pass retained messages on.
     const change = retained()?.stamps.get(will.topic)
-    return change !== undefined && node !== "" && change.node !== node &&
-      change.stamp > token + stampsIn(takeoverMillis)
+    return change !== undefined && change.node !== node && change.stamp > token + stampsIn(takeoverMillis)
   }
 
   /** Publishes the will of a client whose node is lost. */
-  private execute(node: string, clientId: string, { by, isArmed, packet, token }: WillCopy): void {
+  private execute(node: string, clientId: string, { by, packet, token }: WillCopy): void {
     const { services } = this.options
     const fact = this.facts.get(clientId)
     if (fact.token > token || fact.willsBefore > token) return
     this.absences.trouble()
-    const will = LastWill.restore(
-      { packet, by, delaySeconds: 0, dueAt: isArmed ? 0 : Infinity },
-      { clientId, token },
-      services
-    )
-    this.executesFor = node
-    try {
-      will?.publish(services, clientId)
-    } finally {
-      this.executesFor = undefined
-    }
+    const will = LastWill.restore({ packet, by, delaySeconds: 0, dueAt: 0 }, { clientId, token }, services, node)
+    will?.publish(services, clientId)
   }
 }
