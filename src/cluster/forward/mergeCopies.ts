@@ -4,7 +4,10 @@ import { type Entry, isAfter, type Position } from "./Entry.ts"
 
 export interface Merged {
   readonly entries: Array<Entry | undefined>
-  /** Copies that need a new position, because the peer has passed theirs or another entry has it. */
+  /**
+   * Copies that need a new position, because the peer has passed theirs or another entry has it. Later copies of the
+   * same publisher are here too, so that they do not overtake these.
+   */
   readonly late: Array<Entry>
 }
 
@@ -20,6 +23,7 @@ export const mergeCopies = (
 ): Merged => {
   const entries: Array<Entry | undefined> = []
   const late: Array<Entry> = []
+  const latePublishers = new Set<string>()
   let at = 0
   for (const copy of copies) {
     let other = among[at]
@@ -29,8 +33,9 @@ export const mergeCopies = (
     }
     const before = entries[entries.length - 1] ?? reached
     const isFree = (other === undefined || isAfter(other, copy)) && isAfter(copy, before)
-    if (isFree && copy.epoch <= epoch && isAfter(copy, reached)) entries.push(copy)
-    else late.push(copy)
+    if (!isFree || copy.epoch > epoch || !isAfter(copy, reached)) latePublishers.add(copy.publisher)
+    if (latePublishers.has(copy.publisher)) late.push(copy)
+    else entries.push(copy)
   }
   return { entries: [...entries, ...among.slice(at)], late }
 }
