@@ -65,6 +65,8 @@ export const FrameKind = {
   Wills: 0x57,
   /** A claim that only the holder of the client id answers. */
   Search: 0x58,
+  /** The answer to a search while the session is between two nodes. */
+  SearchAgain: 0x59,
   /** Retained and other replicas. 0x60 to 0x6f */
   RetainedDelta: 0x60,
   RetainedDigest: 0x61,

@@ -20,10 +20,7 @@ afterEach(() => {
 })
 
 describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
-  // On a machine with many busy processes, some messages were missing in 2 of 12 runs. The cause is not known yet.
-  it("leaves under load: its clients go on at the other machine, and nothing that was acknowledged is lost", {
-    retry: 2
-  }, async () => {
+  it("leaves under load: its clients go on at the other machine, and nothing that was acknowledged is lost", async () => {
     const other = await farm.start("other@test", "--set", "queue.capacity=1000000")
     node = await WorkerNode.start(
       ...["--node-name", "n@test", "--cluster-listen", `127.0.0.1:${await freePort(2)}`, "--cluster", other.address],

@@ -69,6 +69,7 @@ export const startTakeover = (
         onYield,
         onFound: () => reconciler.absences.trouble(),
         hasSession: (clientId) => !reconciler.isConsulting && sessions.get(clientId)?.isOutdated === false,
+        isInTransit: (clientId) => takeover.isInTransit(clientId),
         post: (task) => cluster.post(task),
         counts: services.counters,
         judge: (clientId, mark, reply) => sessions.judge(clientId, mark, (may) => takeover.post(() => reply(may)))

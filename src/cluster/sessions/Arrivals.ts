@@ -84,6 +84,13 @@ export class Arrivals {
     return this.moves.of(clientId).length > 0
   }
 
+  /** True if a session that the client may resume has begun to arrive, and is not on disk yet. */
+  isReceiving(clientId: string): boolean {
+    return this.moves.of(clientId).some(({ head, phase }) =>
+      (phase === "receiving" || phase === "installing") && head !== null && head.row.outdated !== true
+    )
+  }
+
   // --- events ------------------------------------------------------------------------------------------------------
 
   /**

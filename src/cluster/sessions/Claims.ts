@@ -19,7 +19,9 @@ export interface OpenClaim {
   readonly mark: string | null
   /** The member that was asked last. "": only the holder is asked. */
   member: string
-  readonly deadline: number
+  deadline: number
+  /** A search can get more time, up to this deadline. */
+  readonly lastDeadline?: number
   /** When all peers are asked, because the member has not answered. Infinity: never. */
   searchAt: number
   readonly done: (granted: Granted) => void
@@ -68,12 +70,19 @@ export class Claims {
 
   /** Opens a claim that only the holder can answer. Returns false if there are too many searches. */
   search(clientId: string, wanted: Wanted, done: (granted: Granted) => void): boolean {
-    const { now, search } = this.options
+    const { claimMillis, now, search } = this.options
     if (this.searchesLeft-- <= 0) return false
-    search(
-      this.add({ clientId, wanted, mark: null, member: "", deadline: now() + searchMillis, searchAt: Infinity, done })
-    )
+    const times = { deadline: now() + searchMillis, lastDeadline: now() + claimMillis, searchAt: Infinity }
+    search(this.add({ clientId, wanted, mark: null, member: "", ...times, done }))
     return true
+  }
+
+  /** The session is between two nodes, so it has no holder now. The next tick repeats the search. */
+  searchAgain(request: number): void {
+    const claim = this.claims.get(request)
+    if (claim?.lastDeadline === undefined) return
+    claim.searchAt = this.options.now()
+    claim.deadline = Math.min(claim.lastDeadline, claim.searchAt + patienceMillis)
   }
 
   private add(claim: OpenClaim): number {

@@ -98,6 +98,13 @@ export class Departures {
     return this.moves.of(clientId).some((move) => !isPending(move) && move.phase !== "lingering")
   }
 
+  /** True if a session that the client may resume has left the registry, and the other node has not confirmed it. */
+  isSending(clientId: string): boolean {
+    return this.moves.of(clientId).some(({ departure, phase }) =>
+      (phase === "detaching" || phase === "sending") && departure?.head.row.outdated !== true
+    )
+  }
+
   /** True while an order for the session waits. */
   isOrdered(clientId: string): boolean {
     return this.moves.of(clientId).some(isPending)

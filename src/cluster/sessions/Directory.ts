@@ -47,6 +47,8 @@ export interface DirectoryOptions {
   readonly expectsPeers?: () => boolean
   /** True if this node has a session that the client may resume. */
   readonly hasSession?: (clientId: string) => boolean
+  /** True if such a session is on its way to this node or from it. */
+  readonly isInTransit?: (clientId: string) => boolean
   /** This node answers a search. The responsible member may give another answer to the same claim. */
   readonly onFound?: () => void
   /** This node has to hand a session over. */
@@ -68,6 +70,7 @@ export class Directory implements BusPart, DirectoryOrders {
   readonly kinds = [
     FrameKind.Claim,
     FrameKind.Search,
+    FrameKind.SearchAgain,
     FrameKind.ClaimAnswer,
     FrameKind.Yield,
     FrameKind.Announce,
@@ -197,7 +200,11 @@ export class Directory implements BusPart, DirectoryOrders {
 
   private onSearch(claim: Claim): void {
     const { claimant, clientId, wanted } = claim
-    if (this.options.hasSession?.(clientId) !== true) return
+    const { bus, hasSession, isInTransit } = this.options
+    if (hasSession?.(clientId) !== true) {
+      if (isInTransit?.(clientId) === true) bus.send(claimant, FrameKind.SearchAgain, writeClaim(claim))
+      return
+    }
     this.options.onFound?.()
     const token = this.options.clock.next()
     this.answer(claim, token, this.self)
@@ -382,6 +389,8 @@ export class Directory implements BusPart, DirectoryOrders {
         return this.ask({ ...readClaim(body), claimant: peer.name })
       case FrameKind.Search:
         return this.onSearch({ ...readClaim(body), claimant: peer.name })
+      case FrameKind.SearchAgain:
+        return this.claims.searchAgain(readClaim(body).request)
       case FrameKind.ClaimAnswer: {
         const { clientId, from, request, token } = readAnswer(body)
         // A member that answers too late may not be responsible any more. Its table still waits for the move.

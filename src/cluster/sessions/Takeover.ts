@@ -29,6 +29,8 @@ import type { Granted } from "./Claims.ts"
  * client ids.
  */
 const movedRemembered = 10_000
+/** How often one CONNECT follows a session that other claims take away. */
+const mostSearches = 4
 const nowhere: SetVersion = { epoch: 0, version: 0 }
 const nobody: ReadonlySet<string> = new Set()
 
@@ -176,6 +178,11 @@ export class Takeover implements BusPart, RemoteSessions {
     return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
+  /** True if the session may be in the registry of neither node of its move. */
+  isInTransit(clientId: string): boolean {
+    return this.arrivals.isReceiving(clientId) || this.departures.isSending(clientId)
+  }
+
   /** The number of sessions that are arriving or leaving. */
   get moving(): number {
     return this.arrivals.size + this.departures.size
@@ -216,16 +223,18 @@ export class Takeover implements BusPart, RemoteSessions {
     const { reconciler } = this.options
     const { directory } = this
     const { unanswered } = directory
-    const answered = (maySearch: boolean) => ({ from, refused, token }: Granted) => {
+    const answered = (searched: number) => ({ from, refused, token }: Granted) => {
       if (refused === true) return done({ _tag: "Refused" })
       if (token === 0) return done({ _tag: "Superseded" })
-      if (maySearch && directory.unanswered > unanswered) reconciler?.absences.trouble()
+      if (searched === 0 && directory.unanswered > unanswered) reconciler?.absences.trouble()
       this.arrivals.granted(clientId, token, from, (claimed) => {
         if (claimed._tag !== "Granted") return done(claimed)
         const { state } = claimed
         const isMissing = state === null || state.row.outdated === true
+        // The node that has answered a search may have given the session to another claimant first.
+        const maySearch = searched === 0 || (from !== "" && searched < mostSearches)
         const searches = isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
-        if (searches && directory.search(clientId, answered(false))) {
+        if (searches && directory.search(clientId, answered(searched + 1))) {
           if (state !== null) this.arrivals.adopt(state, claimed.token)
           return
         }
@@ -235,7 +244,7 @@ export class Takeover implements BusPart, RemoteSessions {
     }
     const ask = () => {
       if (reconciler?.isSuperseded(clientId, askedAt) === true) done({ _tag: "Superseded" })
-      else directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, answered(true))
+      else directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, answered(0))
     }
     this.post(() => {
       if (this.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {

@@ -2,11 +2,15 @@
 import { execFile } from "node:child_process"
 import { describe, expect, it } from "vitest"
 
-const simulate = (variables: Record<string, string>) =>
+const simulate = (variables: Record<string, string>, file = "main.ts") =>
   new Promise<{ code: unknown; text: string }>((resolve) => {
     const options = { env: { PATH: process.env["PATH"], ...variables }, maxBuffer: 2 ** 26 }
-    execFile("node_modules/.bin/bun", ["test/cluster/simulator/main.ts"], options, (error, out, errors) =>
-      resolve({ code: error === null ? 0 : error.code, text: out + errors }))
+    execFile(
+      "node_modules/.bin/bun",
+      [`test/cluster/simulator/${file}`],
+      options,
+      (error, out, errors) => resolve({ code: error === null ? 0 : error.code, text: out + errors })
+    )
   })
 
 // The result does not depend on the runtime of the tests, so one of the two runs is enough.
@@ -16,6 +20,12 @@ describe.runIf(process.versions["bun"] !== undefined)("a simulated cluster", { t
     expect(code, text).toBe(0)
     expect(text).toContain("200 seeds, 0 with a violation")
     expect(text).not.toMatch(/ 0 {2}fault:/)
+  })
+
+  it("passes the scripted scenarios", async () => {
+    const { code, text } = await simulate({}, "scenarios.ts")
+    expect(code, text).toBe(0)
+    expect(text).toContain("passed: ")
   })
 
   it.each([

@@ -1,0 +1,87 @@
+// Three simulated nodes for a scripted run (scenarios.ts). Its clients connect only where the script sends them.
+import "../../../src/app/cluster/joinCluster.ts"
+import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
+import { Client } from "./Client.ts"
+import { Machine } from "./Machine.ts"
+import { Network } from "./Network.ts"
+import { simulated } from "./platform.ts"
+import { RunHistory } from "./RunHistory.ts"
+import { World } from "./World.ts"
+
+const names = ["a", "b", "c"]
+
+export class Stage {
+  readonly world: World
+  readonly network: Network
+  readonly history: RunHistory
+  readonly machines: ReadonlyArray<Machine>
+  readonly a: Machine
+  readonly b: Machine
+  readonly c: Machine
+
+  constructor(world: World) {
+    this.world = world
+    this.network = simulated.network = new Network(world)
+    simulated.epochs.clear()
+    this.history = new RunHistory(world)
+    this.machines = names.map((name) => new Machine(name, names, this.network, this.history))
+    ;[this.a, this.b, this.c] = this.machines
+  }
+
+  /** The retained status of the device on each running node. */
+  get statuses(): ReadonlyArray<string> {
+    return this.machines.flatMap(({ broker }) => broker ? String(broker.services.retainer.get("status")?.payload) : [])
+  }
+
+  /** Returns the two other machines. The first one keeps the wills of this one. */
+  executorFirst(machine: Machine): ReadonlyArray<Machine> {
+    const others = this.machines.filter((other) => other !== machine)
+    return rendezvous(others.map(({ name }) => name), machine.name) === others[0].name ? others : others.reverse()
+  }
+
+  client(id = "sub0"): Client {
+    return Object.assign(new Client(id, this.network, names), { reconnects: false, keepAliveSeconds: 12 })
+  }
+
+  /** It publishes a retained "online" on each connection, and has a retained will "offline". */
+  device(): Client {
+    const device = this.client("dev0")
+    device.terms = { ...device.terms, willTopic: "status" }
+    device.onAccepted = () => device.publish("status", "online", 1, true)
+    return device
+  }
+
+  /** The client abandons its connection and connects to this machine. Then the given time passes. */
+  visit(client: Client, { name }: Machine, millis = 1_000): Promise<void> {
+    client.leave("vanish")
+    client.connect(name)
+    return this.world.advance(millis)
+  }
+
+  /** The process pauses again and again, as on a machine with many busy processes. */
+  starve({ process }: Machine, mostMillis: number): void {
+    const { world } = this
+    const pause = () => {
+      process.frozen = []
+      world.after(world.spread(1, mostMillis), () => {
+        world.thaw(process)
+        world.after(world.spread(1, 30), pause)
+      })
+    }
+    pause()
+  }
+
+  async restart(machine: Machine): Promise<void> {
+    machine.kill()
+    await this.world.advance(100)
+    machine.start()
+    await this.world.advance(500)
+  }
+}
+
+export const openStage = async (seed: number, print?: (line: string) => void): Promise<Stage> => {
+  const stage = new Stage(new World(seed, print))
+  for (const machine of stage.machines) machine.start()
+  await stage.world.advance(3_000)
+  return stage
+}

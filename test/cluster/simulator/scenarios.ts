@@ -1,0 +1,119 @@
+// Scripted runs of three simulated nodes. Each one shows a defect that random runs meet only rarely.
+// simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
+import assert from "node:assert/strict"
+import { replacePlatform } from "./platform.ts"
+import type { Stage } from "./Stage.ts"
+
+/** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
+const blindDirectory = ({ machines }: Stage): void => {
+  for (const { broker: { clusteredNode: { later } } } of machines) {
+    later.takeover.directory.table.holder = () => undefined
+    later.takeover.directory.table.announce = () => {}
+    later.reconciler.absences.trouble()
+  }
+}
+
+const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "an executor that misses the facts keeps an old will from a later status": async (stage) => {
+    const { a } = stage
+    const [executor, other] = stage.executorFirst(a)
+    const device = stage.device()
+    await stage.visit(device, a)
+    await stage.restart(a)
+    stage.network.cut([[other.name, executor.name]])
+    await stage.restart(a)
+    await stage.visit(device, other, 60_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
+  "a will that has moved still replaces the status of its own connection": async (stage) => {
+    const { a, b, world } = stage
+    const device = stage.device()
+    await stage.visit(device, a)
+    device.onAccepted()
+    await world.advance(500)
+    await stage.restart(a)
+    a.run(a.broker.clusteredNode.leave(["c"]), () => a.kill())
+    await world.advance(500)
+    await stage.restart(b)
+    assert.deepEqual(stage.statuses, ["online", "online"])
+    await world.advance(5_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline"])
+  },
+
+  "a search waits for a session that is between two nodes": async (stage) => {
+    const { a, b, c } = stage
+    const client = stage.client()
+    blindDirectory(stage)
+    await stage.visit(client, a)
+    a.disk.slowness = 1_000
+    await stage.visit(client, b, 50)
+    await stage.visit(client, c, 10_000)
+    assert.ok(client.visit.sessionPresent)
+  },
+
+  "a search follows a session that another search has taken": async (stage) => {
+    const { a, b, c } = stage
+    const client = stage.client()
+    blindDirectory(stage)
+    await stage.visit(client, a)
+    b.disk.slowness = 1_000
+    await stage.visit(client, b, 50)
+    await stage.visit(client, a, 50)
+    await stage.visit(client, c, 10_000)
+    assert.ok(client.visit.sessionPresent)
+  },
+
+  "two busy nodes leave together and lose no message": async (stage) => {
+    const { a, b, c, world } = stage
+    const publishers = ["pub0", "pub1", "pub2"].map((id) => stage.client(id))
+    const subscribers = ["sub0", "sub1", "sub2", "sub3"].map((id) => stage.client(id))
+    for (const subscriber of subscribers) subscriber.topicFilter = "data"
+    for (const client of [...publishers, ...subscribers]) {
+      await stage.visit(client, world.pick([a, b]), 100)
+      Object.assign(client, { reconnects: true, nodes: [c.name] })
+    }
+
+    for (const machine of stage.machines) stage.starve(machine, 500)
+    for (const machine of [a, b]) {
+      world.after(1_000, () => machine.run(machine.broker.clusteredNode.leave(["a", "b"]), () => {}))
+    }
+    for (let serial = 0; serial < 100; serial++) {
+      const publisher = world.pick(publishers)
+      publisher.publish("data", `${publisher.id}#${serial}`, world.pick([1, 2]))
+      await world.advance(40)
+    }
+    await world.advance(30_000)
+    const owed = publishers.flatMap(({ sent }) => sent).filter(({ acknowledgedAt }) => acknowledgedAt < Infinity)
+    assert.equal(owed.length, 100)
+    for (const { id, received, visits } of subscribers) {
+      const lost = owed.filter((sent) => !received.some(({ payload }) => payload === sent.payload))
+      assert.equal(lost.length, 0, `${id} lacks ${lost.map(({ payload }) => payload)}`)
+      assert.ok(visits.at(-1).sessionPresent, `${id} has lost its session`)
+    }
+    assert.deepEqual([a, b].map(({ broker }) => broker.sessions.size), [0, 0])
+  }
+}
+
+replacePlatform(undefined)
+const { openStage } = await import("./Stage.ts")
+const chosen = process.argv.slice(2)
+const { SEED, SEEDS, TRACE } = process.env
+const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
+let failed = 0
+for (const [name, play] of Object.entries(scenarios)) {
+  if (chosen.length > 0 && !chosen.some((part) => name.includes(part))) continue
+  const before = failed
+  for (const seed of seeds) {
+    try {
+      const stage = await openStage(seed, TRACE ? console.log : undefined)
+      await play(stage)
+      assert.deepEqual(stage.history.errors, [])
+    } catch (error) {
+      failed++
+      console.log(`FAILED with seed ${seed}: ${name}: ${error.message}`)
+    }
+  }
+  if (failed === before) console.log(`passed: ${name}`)
+}
+process.exit(failed > 0 ? 1 : 0)
