@@ -38,6 +38,7 @@ export const FrameKind = {
   Gaps: 0x34,
   GapsTold: 0x35,
   GapsFilled: 0x36,
+  EarlyCopy: 0x37,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
   ClaimAnswer: 0x41,

@@ -1,5 +1,6 @@
 // Starts the directory of sessions and the take-over. They let sessions follow their clients between the nodes of a
 // cluster. Their records are read from the store before the first link is up.
+import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import { Directory } from "../../cluster/sessions/Directory.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -79,7 +80,14 @@ export const startTakeover = (
       return directory
     }
   )
-  cluster.add(takeover)
+  const earlyCopies = new EarlyCopies({
+    topics: services.topics,
+    now,
+    clientsOf: (keys) => routes.gaps.clientsOf(keys),
+    renewReceipts: (clientId) => sessions.get(clientId)?.move.renewReceipts() === true,
+    deliver: (message, clientIds, place) => routes.fillGap(message, clientIds, place)
+  })
+  cluster.add(takeover, earlyCopies)
   takeover.begin()
   prepareStopping(clusteredNode, takeover, sessions, services)
   sessions.remote = takeover

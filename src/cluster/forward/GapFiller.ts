@@ -8,6 +8,7 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"
 import { Entry, isAfter, nowhere, type Position, type Target } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 import type { Forwarder } from "./Forwarder.ts"
@@ -46,6 +47,8 @@ interface Job {
   source: string | undefined
   from: Position
   readonly copies: Array<{ readonly entry: Entry; readonly isStored: boolean }>
+  /** The copies whose originals wait for no commit. Only these may leave before they are stored themselves. */
+  readonly sendable: Set<Entry>
   readonly targets: Map<string, ReadonlyArray<Target>>
 }
 
@@ -158,6 +161,7 @@ export class GapFiller implements BusPart, MembersListener {
       source: undefined,
       from: nowhere,
       copies: [],
+      sendable: new Set(),
       targets: new Map()
     }
   }
@@ -178,7 +182,7 @@ export class GapFiller implements BusPart, MembersListener {
   private copy(job: Job, source: string, entry: Entry): void {
     const { given } = entry
     if (given === undefined || !entry.target.routes || !entry.isOwed) return
-    const { bus, deliverTo, matches, names, topics } = this.options
+    const { bus, deliverTo, journal, matches, names, topics } = this.options
     const number = names.numberOf(source)
     for (let at = entry.start, place = entry.sequence; at < entry.end; place++) {
       const { buffer, end, epoch, expiresAt, publisher, receivedAt, shape } = entry
@@ -205,6 +209,7 @@ export class GapFiller implements BusPart, MembersListener {
         const position = { epoch, sequence: place }
         const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, given)
         job.copies.push({ entry: copy, isStored })
+        if (entry.storedIn <= journal.committed) job.sendable.add(copy)
       }
     }
   }
@@ -224,12 +229,16 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   private finish(job: Job): void {
-    const { counts, forwarder, journal } = this.options
-    const { copies, gaps, node } = job
+    const { bus, counts, forwarder, journal, now } = this.options
+    const { copies, gaps, node, sendable } = job
     this.jobs.delete(node)
     copies.sort(({ entry: one }, { entry: other }) => isAfter(one, other) ? 1 : -1)
     for (const { entry } of copies) counts.forward_filled_total += entry.count
-    if (copies.length > 0) forwarder.stream(node).insert(copies, () => forwarder.nextSequence())
+    if (copies.length > 0) {
+      const stream = forwarder.stream(node)
+      stream.insert(copies, () => forwarder.nextSequence())
+      sendEarly(bus, node, overtakenCopies(stream.unsent).filter((copy) => sendable.has(copy)), now())
+    }
     const filled = this.filledBy(node)
     for (const { id } of gaps) {
       filled.set(id, true)

@@ -189,6 +189,11 @@ export class PeerStream {
     this.bytes += entry.bytes
   }
 
+  /** The entries that were not sent on this link. */
+  get unsent(): ReadonlyArray<Entry> {
+    return this.entries.slice(this.next).filter((entry) => entry !== undefined)
+  }
+
   /** Returns at most `most` entries after this position. */
   entriesAfter(position: Position, most: number): ReadonlyArray<Entry> {
     let low = this.first

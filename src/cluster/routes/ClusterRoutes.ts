@@ -440,7 +440,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
   }
 
-  private fillGap(message: Message, clientIds: ReadonlySet<string>, place: Place | undefined): void {
+  fillGap(message: Message, clientIds: ReadonlySet<string>, place: Place | undefined): void {
     this.placed = message
     this.place = place
     this.router.publishTo(message, clientIds)

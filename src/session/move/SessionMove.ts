@@ -143,6 +143,12 @@ export class SessionMove {
     this.receipts.save()
   }
 
+  /** Keeps the receipts as long as after a move. Returns false if there are none. It may be called in any turn. */
+  renewReceipts(): boolean {
+    if (this.receipts !== null) this.keepReceipts()
+    return this.receipts !== null
+  }
+
   endReceipts(): void {
     if (this.receipts === null) return
     this.services.cluster.reconciler?.receipts.remove(this)

@@ -121,7 +121,15 @@ export class Run {
       this.stir(5, 12, 30)
       await world.advance(world.spread(2, 20))
     }
-    this.faults.begin(fault, world.pick(this.machines))
+    const machine = world.pick(this.machines)
+    if (fault === "lost machine") this.loseDeviceWith(machine)
+    this.faults.begin(fault, machine)
+  }
+
+  /** One device of this machine never connects again, so another node has to publish its will. */
+  private loseDeviceWith({ name }: Machine): void {
+    const device = this.devices.find(({ isConnected, visit }) => isConnected && visit.node === name)
+    if (device !== undefined) device.reconnects = false
   }
 
   private async keepBusy(millis: number, goesOn = () => true): Promise<void> {

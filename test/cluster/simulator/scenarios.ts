@@ -64,6 +64,31 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "a message that the new node has passed still comes before the next one": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const [mover, stayer, publisher] = ["sub0", "sub1", "pub0"].map((id) => stage.client(id))
+    mover.topicFilter = stayer.topicFilter = "data"
+    await stage.visit(mover, a)
+    await stage.visit(stayer, b)
+    await stage.visit(publisher, c)
+    // Only b gets the first message, and no node gets the second one.
+    const heals = []
+    for (const [payload, { name }] of [["first", a], ["second", b]] as const) {
+      heals.push(network.cut([[c.name, name]]))
+      publisher.publish("data", payload, 2)
+      await world.advance(100)
+    }
+    c.losePower()
+    for (const heal of heals) heal()
+    await world.advance(10_000)
+    await stage.visit(mover, b)
+    c.start()
+    await world.advance(5_000)
+    for (const { received } of [mover, stayer]) {
+      assert.deepEqual(received.map(({ payload }) => payload), ["first", "second"])
+    }
+  },
+
   "two busy nodes leave together and lose no message": async (stage) => {
     const { a, b, c, world } = stage
     const publishers = ["pub0", "pub1", "pub2"].map((id) => stage.client(id))

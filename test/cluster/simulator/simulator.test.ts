@@ -31,7 +31,9 @@ describe.runIf(process.versions["bun"] !== undefined)("a simulated cluster", { t
   it.each([
     ["no-facts", "crash", /: (revived|status) /],
     ["no-executor", "lost machine", /: status .* wrongly online/],
-    ["no-receipts", "freeze", /: duplicate /]
+    ["no-receipts", "freeze", /: duplicate /],
+    ["early-ack", "crash", /: lost /],
+    ["late-wills", "split", /: status .* wrongly offline/]
   ])("breaks them with the deliberate fault %s", async (SABOTAGE, FAULTS, violation) => {
     const { code, text } = await simulate({ SEEDS: "100", SABOTAGE, FAULTS })
     expect(text).toMatch(violation)

@@ -1,0 +1,72 @@
+// A copy for a gap goes to the end of its stream if the peer has passed its position (mergeCopies.ts). Later messages of
+// its publisher would overtake it there. So the origin also sends it at once, outside the stream. A part of the cluster.
+// Invariant: only sessions with receipts take an early copy, because they recognise the copy in the stream.
+import type { Message } from "../../mqtt/Message.ts"
+import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import type { Place } from "../../router/RemoteRoutes.ts"
+import { BodyWriter } from "../BodyWriter.ts"
+import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { type Entry, isAfter, nowhere, originalPosition } from "./Entry.ts"
+import { beginMessages, readMessages, writeRun } from "./forwardFrames.ts"
+
+const placeOf = (entry: Entry) => originalPosition(entry.target.groups, entry)
+
+/** Returns the copies that stand behind a later message of their publisher. `unsent` is the rest of a stream. */
+export const overtakenCopies = (unsent: ReadonlyArray<Entry>): ReadonlyArray<Entry> => {
+  const firsts = new Map<string, Entry>()
+  return unsent.filter((entry) => {
+    const first = firsts.get(entry.publisher)
+    if (first === undefined) firsts.set(entry.publisher, entry)
+    return first !== undefined && isAfter(placeOf(first), placeOf(entry))
+  })
+}
+
+/** Stops when the link is congested. The other copies then arrive only in the stream. */
+export const sendEarly = (bus: Bus, peer: string, copies: ReadonlyArray<Entry>, now: number): void => {
+  const writer = new BodyWriter()
+  for (const copy of copies) {
+    beginMessages(writer, placeOf(copy))
+    writeRun(writer, copy, 0, now)
+    if (bus.isCongested(peer) || !bus.send(peer, FrameKind.EarlyCopy, writer.written())) return
+  }
+}
+
+export interface EarlyCopiesOptions {
+  readonly topics: TopicTable
+  readonly now: () => number
+  /** Returns the client ids that have a gap with one of these keys. */
+  readonly clientsOf: (keys: ReadonlyArray<string>) => ReadonlySet<string>
+  /** Returns true if the session has receipts. It then keeps them as long as after a move. */
+  readonly renewReceipts: (clientId: string) => boolean
+  readonly deliver: (message: Message, clientIds: ReadonlySet<string>, place: Place) => void
+}
+
+export class EarlyCopies implements BusPart {
+  readonly kinds = [FrameKind.EarlyCopy]
+  private readonly options: EarlyCopiesOptions
+
+  constructor(options: EarlyCopiesOptions) {
+    this.options = options
+  }
+
+  linkUp(): void {}
+  linkDown(): void {}
+
+  /** A frame has one run. */
+  receive({ name }: Peer, _: FrameKind, body: Buffer): void {
+    const { clientsOf, deliver, now, renewReceipts, topics } = this.options
+    let next = nowhere
+    let clientIds: ReadonlySet<string> | undefined
+    readMessages(body, topics, now(), {
+      run: (epoch, sequence) => {
+        next = { epoch, sequence }
+        return true
+      },
+      message: (message, { groups }) => {
+        clientIds ??= new Set([...clientsOf(groups)].filter(renewReceipts))
+        deliver(message, clientIds, { node: name, ...next })
+        next = { epoch: next.epoch, sequence: next.sequence + 1 }
+      }
+    })
+  }
+}
