@@ -99,6 +99,7 @@ export class Arrivals {
    */
   granted(clientId: string, token: number, from: string, answer: (claimed: Claimed) => void): void {
     if (this.unanswered.get(clientId) === token) return answer({ _tag: "Granted", token, state: null })
+    if (from === "" && this.afterOffer(clientId, () => answer({ _tag: "Granted", token, state: null }))) return
     // The session may arrive before the answer, because the answer comes from another node. Or the answer was lost when
     // a member died, and the new responsible member does not know the session.
     const unclaimed = this.moves.of(clientId).filter((move) => move.phase === "receiving" && move.answer === null)
@@ -111,6 +112,23 @@ export class Arrivals {
     if (move === undefined) answer({ _tag: "Granted", token, state: null })
     // The former holder has just died, and the responsible member did not know it yet.
     else if (!this.options.bus.peers.has(move.peer)) this.moves.fire(move, "failed")
+  }
+
+  /**
+   * This node may have claimed the session before, because a leaving node has offered it. A new responsible member does
+   * not know of that move. Returns true if `run` waits until the registry gets the session, or the move fails.
+   */
+  private afterOffer(clientId: string, run: () => void): boolean {
+    for (const move of this.moves.of(clientId)) {
+      const { answer } = move
+      if (answer === null) continue
+      move.answer = (claimed) => {
+        answer(claimed)
+        run()
+      }
+      return true
+    }
+    return false
   }
 
   onPart(peer: string, part: SessionPart): void {

@@ -1,5 +1,4 @@
 // Three simulated nodes for a scripted run (scenarios.ts). Its clients connect only where the script sends them.
-import "../../../src/app/cluster/joinCluster.ts"
 import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { Client } from "./Client.ts"
 import { Machine } from "./Machine.ts"
@@ -80,6 +79,8 @@ export class Stage {
 }
 
 export const openStage = async (seed: number, print?: (line: string) => void): Promise<Stage> => {
+  // A module may draw random numbers when it is loaded. So all are loaded before the first run.
+  await import("../../../src/app/cluster/joinCluster.ts")
   const stage = new Stage(new World(seed, print))
   for (const machine of stage.machines) machine.start()
   await stage.world.advance(3_000)

@@ -89,6 +89,20 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     }
   },
 
+  "a client waits for its offered session when the responsible member leaves too": async (stage) => {
+    const { a, b, c, world } = stage
+    const { view } = a.broker.clusteredNode.later.takeover.directory
+    const client = stage.client([..."stuvwxyz"].find((id) => view.memberFor(id) === b.name))
+    await stage.visit(client, a)
+    a.disk.slowness = 3_000
+    for (const machine of [a, b]) {
+      machine.run(machine.broker.clusteredNode.leave(["a", "b"]), () => {})
+      await world.advance(700)
+    }
+    await stage.visit(client, c, 11_000)
+    assert.ok(client.visit.sessionPresent)
+  },
+
   "two busy nodes leave together and lose no message": async (stage) => {
     const { a, b, c, world } = stage
     const publishers = ["pub0", "pub1", "pub2"].map((id) => stage.client(id))
