@@ -13,7 +13,7 @@ import { Answer, type Source } from "../../publish/Source.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { storedSubject, subjectText, withNode } from "./storedSubject.ts"
+import { storedNode, storedSubject, subjectText, withNode } from "./storedSubject.ts"
 import type { WillCopy } from "../move/Reconciler.ts"
 
 /**
@@ -72,7 +72,7 @@ export class LastWill {
     )
     if (message === undefined) return null
     const { payload, properties, qos, retain, topic } = message
-    const { mountpoint, node, subject } = storedSubject(row.by ?? "", clientId)
+    const { mountpoint, subject } = storedSubject(row.by ?? "", clientId)
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
@@ -81,7 +81,7 @@ export class LastWill {
     )
     will.packet = row.packet
     will.dueAt = row.dueAt
-    will.node = node ?? from
+    will.node = storedNode(row.by ?? "") ?? from
     return will
   }
 

@@ -31,10 +31,15 @@ const nodeField = 8
 export const withNode = (text: string, node: string | undefined): string =>
   node === undefined ? text : JSON.stringify(Object.assign([...fieldsOf(text)], { [nodeField]: node }))
 
+export const storedNode = (text: string): string | undefined => {
+  const node = fieldsOf(text)[nodeField]
+  return typeof node === "string" ? node : undefined
+}
+
 export const storedSubject = (
   text: string,
   clientId: string
-): { readonly subject: Subject; readonly mountpoint: string; readonly node: string | undefined } => {
+): { readonly subject: Subject; readonly mountpoint: string } => {
   const fields = fieldsOf(text)
   const at = (index: number) => {
     const field = fields[index]
@@ -50,7 +55,7 @@ export const storedSubject = (
     rules: typeof fields[6] === "boolean" ? decided(fields[6]) : undefined,
     by: at(7)
   }
-  return { subject, mountpoint: at(5) ?? "", node: at(nodeField) }
+  return { subject, mountpoint: at(5) ?? "" }
 }
 
 /**
