@@ -15,5 +15,5 @@ const reader = (decode: typeof decodeText) =>
 /** Gives undefined if the setting is "". */
 export const readText = reader(decodeText)
 
-/** Does the same for certificates and keys. */
+/** Like `readText`, for certificates and keys. */
 export const readPem = reader(decodePem)

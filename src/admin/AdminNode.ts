@@ -1,6 +1,6 @@
 // The interface between the management API and the node. app/admin/adminNode.ts implements it, and webHandler.ts calls
 // it.
-// Invariant: a request that only reads never waits for an actor, and no actor waits for it.
+// Invariant: a request that only reads never waits for an actor, and no actor waits for such a request.
 import type { Effect } from "effect"
 import type { ListenerFailed } from "../listener/transport.ts"
 import type {

@@ -41,7 +41,7 @@ export const ListenerStatus = Schema.Struct({
 })
 
 /** A limit that is reached. The node refuses new clients because of it. */
-export const OverloadMark = Schema.Struct({
+export const ReachedLimit = Schema.Struct({
   /** The key of the setting. */
   setting: Schema.String,
   since: Schema.Finite,
@@ -63,7 +63,7 @@ export const Status = Schema.Struct({
   /** Connections that have no CONNACK yet. */
   handshakes: Schema.Int,
   event_loop_lag_ms: Schema.Int,
-  overload: Schema.Array(OverloadMark),
+  overload: Schema.Array(ReachedLimit),
   /**
    * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. Neither
    * makes `health.ok` false, because a restart would not help.
@@ -123,7 +123,7 @@ export type Ban = typeof Ban.Type
 export type BansPage = typeof BansPage.Type
 export type NewBan = typeof NewBan.Type
 export type ListenerStatus = typeof ListenerStatus.Type
-export type OverloadMark = typeof OverloadMark.Type
+export type ReachedLimit = typeof ReachedLimit.Type
 export type Status = typeof Status.Type
 export type JointStatus = typeof JointStatus.Type
 export type Counts = typeof Counts.Type

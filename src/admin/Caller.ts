@@ -1,6 +1,6 @@
 // Describes the callers of the management API and the rights of each role. The admin socket and the HTTP listener say
 // who the caller is; the API checks its role before each endpoint.
-// Invariant: an endpoint that changes something is for administrators, unless it says otherwise.
+// Invariant: an endpoint that changes something is for administrators, unless the endpoint names other roles.
 import { Context, Effect, Layer, Schema } from "effect"
 import { HttpServerRequest } from "effect/http"
 import { HttpApiMiddleware } from "effect/http-api"

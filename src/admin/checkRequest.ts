@@ -1,5 +1,5 @@
 // Checks path, query and body of a request against the definition of its endpoint, before the endpoint runs. The answer
-// names the field and the value. Also gives a message to the answers that Effect sends without one.
+// names the field and the value. If an error answer of Effect has no message, this file adds one.
 // Invariant: every error of the management API has the form {_tag, message}, and a request with a fault changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
@@ -59,7 +59,7 @@ const unknownName = (what: "field" | "parameter", name: string): string =>
 /** `curl -d` says that it sends a form, unless it is told otherwise. */
 const typeOfCurl = "application/x-www-form-urlencoded"
 
-/** A body without a type counts as JSON. So does a form, if the endpoint expects none. */
+/** A body without a type counts as JSON. A form also counts as JSON, unless the endpoint expects a form. */
 const mediaType = (header: string | undefined, { payload }: HttpApiEndpoint.Top): string => {
   const type = (header ?? "application/json").split(";")[0]?.trim().toLowerCase() ?? ""
   return type === typeOfCurl && !payload.has(type) ? "application/json" : type
@@ -121,7 +121,7 @@ const messageOf = (what: "field" | "parameter", issue: SchemaIssue.Issue, root: 
   if (message === "missing") return `the ${what} ${name} is missing`
   if (message === "unknown") return unknownName(what, name)
   if (path.length === 0) return `the body is wrong. ${message}.`
-  // The message may end up in the log of a program.
+  // The message leaves a secret value out, because a program may write the message into its log.
   if (/password|secret/.test(name)) return `the ${what} ${name} is wrong. ${message}.`
   const value = path.reduce<unknown>((at, key) => Object(at)[key], root)
   return `the ${what} ${name} is ${shortened(JSON.stringify(value) ?? "nothing")}. ${message}.`
@@ -150,7 +150,7 @@ const allRoutes = (): ReadonlyArray<Route> => {
   return found
 }
 
-/** Gives a message to an error without one: for an unknown path, a wrong method, or a failure of the broker. */
+/** Adds a message to an error that has none: an unknown path, a wrong method, or a failure of the broker. */
 export const withMessage = (response: Response, request: Request): Response => {
   if (response.status < 400 || response.headers.get("content-type")?.includes("json") === true) return response
   const { pathname } = new URL(request.url)

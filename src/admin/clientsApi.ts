@@ -133,7 +133,7 @@ export const ClientDetails = Schema.Struct({
     }))
   }),
   will: Schema.NullOr(ClientWill),
-  /** The topics of the last messages of the client, while the node counts messages for the topic tree. */
+  /** The topics of the client's last messages. The node knows them only while it counts messages for the topic tree. */
   published_to: Schema.optional(Schema.Array(Schema.String)),
   /** The events of this client id on this node, oldest first. */
   events: Schema.Array(ClientEvent)

@@ -58,7 +58,7 @@ export const ClusterStatus = Schema.Struct({
   sessions: Schema.Struct({ held: Schema.Int, known: Schema.Int, moving: Schema.Int }),
   /** The digest of the cluster's retained messages. Nodes that agree have the same digest. */
   retained_digest: Schema.String,
-  /** Settings that should be the same on all living members and are not, with the members that have each value. */
+  /** Settings that differ between the living members although they should be equal. Each value lists its members. */
   different_settings: Schema.optionalKey(Schema.Array(Schema.Struct({
     key: Schema.String,
     values: Schema.Array(Schema.Struct({ value: Schema.String, nodes: Schema.Array(Schema.String) }))

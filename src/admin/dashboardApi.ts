@@ -1,5 +1,5 @@
 // The part of the management API for people with a browser. Api.ts includes it.
-// Invariant: only administrators can make a link, because a link makes its user an administrator.
+// Invariant: only administrators can make a link, because a link logs the browser in as an administrator.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"

@@ -19,7 +19,7 @@ export const ListedMessageRule = Schema.Struct({
   written: Schema.Int,
   /** Attempts that have failed because of the sink. */
   retried: Schema.Int,
-  /** Results that the sink refuses for good. They are kept until somebody tries them again or deletes them. */
+  /** Results that the sink refuses permanently. They are kept until somebody tries them again or deletes them. */
   set_aside: Schema.Int,
   /** Messages for which the rule had no result. */
   without_result: Schema.Int,

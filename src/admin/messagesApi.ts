@@ -40,7 +40,7 @@ export const PublishedMessage = Schema.Struct({
   /** The name of the reason code of MQTT 5, such as "Success" or "Not Authorized". */
   reason: Schema.String,
   reason_code: Schema.Int,
-  /** The sessions of this node and the other nodes that got the message. */
+  /** Counts the receivers of the message: sessions on this node, and other nodes. */
   receivers: Schema.Int
 })
 

@@ -1,5 +1,5 @@
-// The part of the management API for the metrics of one process. The first worker of a node asks the others for theirs
-// here. Prometheus reads /metrics instead (web/metrics/). Api.ts includes this file.
+// The part of the management API for the metrics of one process. The first worker of a node uses it to get the metrics
+// of the other workers. Prometheus reads /metrics instead (web/metrics/). Api.ts includes this file.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"

@@ -15,7 +15,7 @@ const costOfRow = 8
 
 const costOfPart = 40
 
-/** Joins the parts in steps, because a system needs time to provide memory for a large page. */
+/** Joins the parts in steps, because the operating system needs time to provide memory for a large page. */
 export function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
   const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0

@@ -1,5 +1,5 @@
-// The part of the management API for plugins. Api.ts includes it. This file has no server code. Invariant: a request can
-// name a plugin, but never brings its code.
+// The part of the management API for plugins. Api.ts includes it. This file has no server code. Invariant: a request
+// can name a plugin, but never contains plugin code.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"

@@ -1,5 +1,5 @@
 // The part of the management API for the topics on which messages are published. Api.ts includes it.
-// Invariant: no answer has all topics or all messages, however many there are.
+// Invariant: the size of an answer is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"

@@ -128,7 +128,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
   return async (request, caller) => {
     callers.set(request, caller)
     const response = await handler(request)
-    // The server logs it and answers with 500.
+    // The server logs the defect and answers with 500.
     if (defects.has(request)) throw defects.get(request)
     return withMessage(response, request)
   }

@@ -36,7 +36,7 @@ export const memoryGuard = (
 
 /**
  * Returns the limit in bytes for messages that wait in sessions. The default leaves room for other data, so memory
- * stays below the mark at which the broker refuses new clients.
+ * stays below the limit at which the broker refuses new clients.
  */
 export const queueMemory = ({ node, queue }: Settings, limit = ownMemory(node)): number =>
   queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : limit * (node.memoryHighWatermark || 1) / 3

@@ -1,6 +1,6 @@
 // The clock of a node ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a pause of
-// the whole process (a snapshot, a migration, a slow disk) the sockets are read first, because the clients were not
-// silent. One pause is not an overload.
+// the whole process (a snapshot, a migration, a slow disk) the sockets are read first, so that clients do not seem to
+// have been silent. One pause is not an overload.
 import { Effect } from "effect"
 import type { Overload } from "../listener/Overload.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"

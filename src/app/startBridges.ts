@@ -1,5 +1,5 @@
-// Starts the bridges to other brokers before clients can publish. So each message that a bridge has to carry is in its
-// session. The code of the bridges is loaded only if the settings have one.
+// Starts the bridges to other brokers before clients can publish. So the session of a bridge gets every message that
+// the bridge has to carry. The code of the bridges is loaded only if the settings have one.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Result, type Scope, Semaphore } from "effect"
 import type { Bridges } from "../bridge/Bridges.ts"

@@ -55,7 +55,10 @@ export const changeLogLevel = (level: LevelSetting): void => {
   lowest = levels[level]
 }
 
-/** Replaces Effect's own logger, which writes to standard output. That is reserved for the results of commands. */
+/**
+ * Replaces Effect's own logger, which writes to standard output. Standard output is reserved for the results of
+ * commands.
+ */
 export const logLayer = ({ format, level }: LogSettings): Layer.Layer<never> => {
   const write = formatter(format)
   changeLogLevel(level)

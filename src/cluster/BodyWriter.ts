@@ -1,4 +1,4 @@
-// Writes the body of a frame between nodes: big-endian numbers, and texts with their length in bytes before them (16
+// Writes the body of a frame between nodes: big-endian numbers, and texts. Each text follows its length in bytes (16
 // bits). A writer is reused.
 // Invariant: the result of `written` is valid until the next write. `Bus.send` copies it.
 const encoder = new TextEncoder()

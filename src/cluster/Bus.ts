@@ -1,9 +1,9 @@
 // The interface through which the parts of the cluster (membership, routes, forwarder, directory, replicas) exchange
 // frames with other nodes. Links.ts implements it over TCP, and test/cluster/MemoryBus.ts in memory. Plain code, called
 // in the turns of the cluster's actors.
-// Invariants: while a link is up, frames to one peer arrive once and in order, except that frames of links and
-// membership may overtake others. After a broken link, parts get `linkDown` and then `linkUp`, and no earlier frame
-// arrives after that.
+// Invariants: while a link is up, frames to one peer arrive once and in order. Only frames of links and membership may
+// overtake others. After a broken link, parts get `linkDown` and then `linkUp`, and no earlier frame arrives after
+// that.
 
 /**
  * The byte after the length of a frame. Each kind belongs to one part. A peer ignores unknown kinds, so that versions

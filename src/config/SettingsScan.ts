@@ -7,8 +7,8 @@ import { backslashAdvice } from "./syntaxAdvice.ts"
 export const maxDepth = 32
 
 /**
- * This is over ten times the length of the longest settings key. Longer paths get no line, so that each key below them
- * stays cheap.
+ * This is over ten times the length of the longest settings key. Longer paths get no line, so that the keys below them
+ * cost little time.
  */
 const longestPath = 1_024
 

@@ -1,5 +1,5 @@
-// Checks of `[bridges.<name>]` that need several settings: missing ones, topics that cannot work or would loop, and what
-// the cloud service at the far end refuses. Pure; used only by decodeSettings.
+// Checks of `[bridges.<name>]` that need several settings. They find missing settings, topics that cannot work or would
+// loop, and values that a cloud service refuses. Pure; used only by decodeSettings.
 import { Redacted } from "effect"
 import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
@@ -16,8 +16,8 @@ import type { Path } from "./SettingsSource.ts"
 const mostTopics = 1000
 
 /**
- * `causes` are other keys that contribute to the fault. The fault is reported for one of them if the user did not write
- * the main key.
+ * `causes` are other keys that contribute to the fault. If the user did not write the main key, the fault names one of
+ * these keys.
  */
 type Report = (key: string, message: string, ...causes: ReadonlyArray<string>) => void
 
@@ -202,7 +202,8 @@ const checkTopicOfService = (
   const { maximumQoS, service } = limits
   const remote = remotePrefix + filter
   if (qos > maximumQoS) report("qos", `${service} accepts at most QoS ${maximumQoS}`)
-  // An outgoing "a/#" also matches "a", so its "#" does not count as a level. The peer gets an incoming filter whole.
+  // An outgoing "a/#" also matches "a", so its "#" does not count as a level. For incoming messages the peer gets the
+  // whole filter, so its "#" counts.
   const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
   if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
   if (peer !== "azure-iot-hub" || clientId === "") return

@@ -9,8 +9,8 @@ import type { Settings } from "./Settings.ts"
 const aroundMessage = 256 * 1024
 
 /**
- * Lowers the default packet size to the largest that other nodes also accept. A frame between nodes has less room than
- * the default for a single node.
+ * Lowers the default packet size to the largest size that other nodes also accept. A frame between nodes has less room
+ * than the default for a single node.
  */
 export const fitPacketSize = (settings: Settings): Settings => {
   const { cluster, connection, node } = settings

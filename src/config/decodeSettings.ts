@@ -166,7 +166,7 @@ export const decodeSettings = (
   }
 }
 
-/** Says whether the key is only missing because another one in its table has a typing error. */
+/** Says whether the key is missing only because the user has misspelt it. */
 const isMisspelt = (path: Path, faulty: ReadonlySet<string>): boolean => {
   const table = path.slice(0, -1).map((level) => `${level}.`).join("")
   const wanted = path.at(-1) ?? ""

@@ -7,7 +7,7 @@ export const enabledHttpListeners = ({ http, http_listeners: others }: Settings)
 
 /**
  * Returns how many connections each HTTP listener may have. All together use at most an eighth of the files that the
- * process may open, because MQTT clients need the others. `openFiles` is that number.
+ * process may open, because MQTT clients need the others. `openFiles` is the limit of open files.
  */
 export const httpConnections = (settings: Settings, openFiles: number): number => {
   const listeners = Math.max(1, enabledHttpListeners(settings).length)

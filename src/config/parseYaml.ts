@@ -37,8 +37,8 @@ const tryYaml = (text: string): Result.Result<unknown, string> =>
   })
 
 /**
- * Some messages of the parser have no line. Such a fault is within one value. This finds the first entry that has the
- * unknown alias, or that gives the same message when it is parsed alone.
+ * Some messages of the parser have no line. Such a fault is within one value. This function finds the first entry with
+ * the unknown alias. For other faults, it parses each entry alone until one gives the same message.
  */
 const faultOf = (text: string, entries: ReadonlyArray<number>, message: string): SyntaxFault => {
   const [, fault, line] = /^(.*) at (?:YAML )?line (\d+)$/s.exec(message) ?? []
@@ -72,7 +72,10 @@ const pathOfValue = (root: unknown, number: number): string | undefined => {
   return left.at(-1)?.[0]
 }
 
-/** The line of the nearest table or list that has one. Values that come from an alias have no line. */
+/**
+ * Returns the line of the nearest enclosing table or list whose line is known. Values that come from an alias have no
+ * line.
+ */
 const lineAbove = (path: string, positions: ReadonlyMap<string, number>): number | undefined => {
   for (let at = path; at !== ""; at = at.slice(0, Math.max(0, at.lastIndexOf(".")))) {
     const line = positions.get(at)

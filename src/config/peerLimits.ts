@@ -1,5 +1,5 @@
-// The documented limits of the cloud services to which bridges connect. The check of the settings refuses what can
-// never work, and the connection of a bridge respects the rest. Plain data without I/O.
+// The documented limits of the cloud services to which bridges connect. The broker refuses settings that can never work
+// with a service. The connection of a bridge respects all other limits. Plain data without I/O.
 // Invariant: if an MQTT 5 peer names a lower limit in CONNACK, the bridge follows that one.
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePeer } from "./sections/bridges.ts"

@@ -26,8 +26,8 @@ const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_. ]/g,
 const longestSlip = 64
 
 /**
- * The most similar word of `known`, if it is close enough for a typing error: a third of its letters differ at most, or
- * one word contains the other.
+ * The most similar word of `known`, if it is close enough for a typing error. This means that at most a third of its
+ * letters differ, or that one word contains the other.
  */
 export const nearest = (word: string, known: Iterable<string>): string | undefined => {
   if (word.length > longestSlip) return undefined

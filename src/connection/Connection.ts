@@ -168,7 +168,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.idle.stop()
       if (this.ended) this.listener.closed(this)
     } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
-      // No DISCONNECT can be waiting here. When thousands of clients leave at once, the broker first serves the
+      // No unread DISCONNECT is left here. When thousands of clients leave at once, the broker first serves the
       // remaining clients.
       this.detach()
       this.wakeLast()
@@ -538,9 +538,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.wakeLast()
   }
 
-  /**
-   * Tells the session at once, so that it knows before the client's next connection comes. A second call does nothing.
-   */
+  /** Tells the session at once, before the client's next connection can arrive. A second call does nothing. */
   private detach(): void {
     const { expiryMillis, publishWill } = this.ending
     this.session?.command({ _tag: "Detach", connection: this, publishWill, expiryMillis })

@@ -8,7 +8,7 @@ export interface ListenerHandle<Connection> {
   readonly limits: LimitsSettings
   /** The client has got its CONNACK. Its handshake is over. */
   admitted(connection: Connection): void
-  /** The connection is over. Another client can have its place, although its socket may still be open. */
+  /** The connection is over. Another client can have its slot, although its socket may still be open. */
   left(connection: Connection): void
   /** The socket is closed too. */
   closed(connection: Connection): void

@@ -4,7 +4,7 @@
 // read its answers fills only the kernel's buffers.
 import { GrowingBytes } from "../platform/GrowingBytes.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
-import { BodyReader } from "./BodyReader.ts"
+import { RequestBodyReader } from "./RequestBodyReader.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import { endOfHead } from "../platform/httpHead.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
@@ -50,7 +50,7 @@ export class HttpConnection {
   /** True once the first byte of a request is there. */
   private hasBegun = false
   private request: HttpRequest | undefined
-  private body: BodyReader | undefined
+  private body: RequestBodyReader | undefined
   /** Bytes of the body that the server has counted. */
   private held = 0
   /** Ends the work on the present request if the client goes away. */
@@ -159,8 +159,8 @@ export class HttpConnection {
     if (request.version === "1.1" && request.headers.get("host")?.length !== 1) {
       return this.refused({ status: 400, reason: "the request must have one Host header" })
     }
-    const body = BodyReader.of(request, maxBodyBytes)
-    if (body !== undefined && !(body instanceof BodyReader)) return this.refused(body)
+    const body = RequestBodyReader.of(request, maxBodyBytes)
+    if (body !== undefined && !(body instanceof RequestBodyReader)) return this.refused(body)
     this.skip(bytes, end)
     this.request = request
     this.body = body
@@ -184,7 +184,7 @@ export class HttpConnection {
   }
 
   /** Returns false if the body is incomplete, or was refused. */
-  private readBody(body: BodyReader): boolean {
+  private readBody(body: RequestBodyReader): boolean {
     const bytes = this.input.bytes
     const taken = body.take(bytes)
     if (typeof taken !== "number") return this.refused(taken)
@@ -223,7 +223,7 @@ export class HttpConnection {
     const answered = this.server.answer(request, body?.body ?? nothing, this.socket, signal)
     void answered.then((response) => this.write(request, response, signal)).then(
       (isKept) => this.finish(isKept),
-      // The client has gone, or the stream of the answer has failed. Then a half answer must not look like a whole one.
+      // The client has gone, or the stream of the answer has failed. An incomplete answer must not look complete.
       () => this.socket.destroy()
     )
   }

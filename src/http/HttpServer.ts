@@ -1,6 +1,6 @@
 // Serves HTTP/1 on the sockets of platform/Tcp.ts, with web standard requests and responses. So TLS, the PROXY protocol
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
-// Invariant: the number of connections, of requests at the same time, and the bytes of a request are limited.
+// Invariant: there are limits for connections, for concurrent requests and for the size of a request.
 import { isLoopback } from "../access/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"

@@ -13,7 +13,7 @@ type Upgrade = (socket: TcpSocket) => Upgraded
 
 const upgrades = new WeakMap<Response, Upgrade>()
 
-/** The handler has to return this very object, and not a copy. */
+/** The handler has to return the same object, not a copy. */
 export const upgradeAnswer = (upgrade: Upgrade): Response => {
   const response = new Response(null, { status: 426 })
   upgrades.set(response, upgrade)

@@ -1,5 +1,5 @@
-// Counts connections that have not got a successful CONNACK yet, in all and by network. Plain. The listeners update it,
-// and Overload.ts reads it.
+// Counts connections that have not got a successful CONNACK yet, in total and by network. Plain. The listeners update
+// it, and Overload.ts reads it.
 // Invariant: the counts include exactly the connections that `begin` added and `end` has not removed.
 
 export class Handshakes {

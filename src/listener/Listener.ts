@@ -42,10 +42,10 @@ const closingMillis = 500
 export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle<Connection> {
   settings: ListenerSettings
   readonly connections = new Set<Connection>()
-  /** Connections that have ended but whose sockets may still be open. Their places are free. */
+  /** Connections that have ended but whose sockets may still be open. Their slots are free. */
   private readonly leaving = new Set<Connection>()
-  /** Number of places in use, at most `maxConnections`. */
-  private places = 0
+  /** Number of slots in use, at most `maxConnections`. */
+  private slots = 0
   private readonly newcomers = new Newcomers(
     () => !this.isFull,
     (newcomer) => newcomer.enter(() => this.begin(newcomer.socket))
@@ -178,8 +178,8 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     services.counters.connections_opened_total++
     const connection = new Connection(socket, services, refusal, this)
     if (refusal === undefined) {
-      this.places++
-      overload.places++
+      this.slots++
+      overload.slots++
       overload.connections++
       overload.handshakes.begin(connection, network)
     } else {
@@ -201,7 +201,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   }
 
   close(owner: SocketOwner | null): void {
-    // The connection may handle this event only later, so its place is freed here.
+    // The connection may handle this event only later, so its slot is freed here.
     if (owner instanceof Connection) this.left(owner)
     owner?.onSocketClosed()
   }
@@ -210,10 +210,10 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     if (this.leaving.has(connection)) return
     this.leaving.add(connection)
     if (connection.refusal !== undefined) return
-    this.places--
-    this.options.overload.places--
+    this.slots--
+    this.options.overload.slots--
     if (this.leaving.size <= this.settings.maxConnections) return
-    // Freed places must not let open sockets pile up, so the oldest ended connection is closed.
+    // Freed slots must not let open sockets pile up, so the oldest ended connection is closed.
     for (const { socket } of this.leaving) return socket.destroy()
   }
 
@@ -257,13 +257,13 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     collectYoung()
   }
 
-  /** True if all places of this listener or of the node are in use. */
+  /** True if all slots of this listener or of the node are in use. */
   private get isFull(): boolean {
-    return this.hasNoPlace || this.options.overload.isFull
+    return this.hasNoSlot || this.options.overload.isFull
   }
 
-  private get hasNoPlace(): boolean {
-    return this.places >= this.settings.maxConnections
+  private get hasNoSlot(): boolean {
+    return this.slots >= this.settings.maxConnections
   }
 
   /** True if no further socket may wait for its refusal. */
@@ -278,7 +278,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     const now = this.services.scheduler.refresh()
     const closed = closedBecause()
     if (closed !== undefined) return closed
-    if (this.hasNoPlace) {
+    if (this.hasNoSlot) {
       return overload.refuse(now, `listeners.${name}.max_connections`, ReasonCode.QuotaExceeded)
     }
     // For TLS the rate was checked before the handshake.

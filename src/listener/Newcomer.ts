@@ -1,6 +1,6 @@
-// Holds a new socket for which the listener has no free place. Another client may have closed its socket a moment
+// Holds a new socket for which the listener has no free slot. Another client may have closed its socket a moment
 // before, and the runtime reports such events in any order. So the newcomer waits for a few rounds of the event loop.
-// Then it becomes a connection, which either has a place or is refused.
+// Then it becomes a connection, which either has a slot or is refused.
 // Invariant: no data of the client is lost in the meantime, and at most one chunk is held.
 import type { TcpSocket } from "../platform/Tcp.ts"
 
@@ -55,12 +55,12 @@ export class Newcomer implements SocketOwner {
 /** All waiting newcomers of a listener, in order of arrival. */
 export class Newcomers {
   private waiting: Array<{ readonly newcomer: Newcomer; left: number }> = []
-  private readonly hasPlace: () => boolean
+  private readonly hasSlot: () => boolean
   private readonly enter: (newcomer: Newcomer) => void
 
-  /** `enter` is called once for each newcomer: when a place is free, or after the last round. */
-  constructor(hasPlace: () => boolean, enter: (newcomer: Newcomer) => void) {
-    this.hasPlace = hasPlace
+  /** `enter` is called once for each newcomer: when a slot is free, or after the last round. */
+  constructor(hasSlot: () => boolean, enter: (newcomer: Newcomer) => void) {
+    this.hasSlot = hasSlot
     this.enter = enter
   }
 
@@ -84,7 +84,7 @@ export class Newcomers {
     const all = this.waiting
     this.waiting = []
     for (const one of all) {
-      if (--one.left > 0 && !this.hasPlace()) this.waiting.push(one)
+      if (--one.left > 0 && !this.hasSlot()) this.waiting.push(one)
       else this.enter(one.newcomer)
     }
     if (this.waiting.length > 0) setImmediate(() => this.goRound())

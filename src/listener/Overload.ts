@@ -21,7 +21,7 @@ export interface OverloadOptions {
 }
 
 /** A limit that currently keeps new clients out. */
-export interface Mark {
+export interface ReachedLimit {
   readonly setting: string
   readonly since: number
   readonly refused: number
@@ -42,19 +42,19 @@ const calmMillis = 10_000
 /** For memory and the event loop the time is shorter, because these limits refuse all new clients. */
 const conditionCalmMillis = 1_000
 
-const memoryMark = "node.memory_high_watermark"
-const lagMark = "overload.max_event_loop_lag"
+const memoryLimit = "node.memory_high_watermark"
+const lagLimit = "overload.max_event_loop_lag"
 /** This is a limit of the system and not a setting. The operator raises it in the shell or the systemd unit. */
-const openFileMark = "limit of open files (ulimit -n)"
+const openFileLimit = "limit of open files (ulimit -n)"
 /** The limits of the whole node. Listeners have more. */
 export const nodeLimits: ReadonlyArray<string> = [
-  memoryMark,
-  lagMark,
-  openFileMark,
+  memoryLimit,
+  lagLimit,
+  openFileLimit,
   "overload.max_connections",
   "overload.max_handshakes"
 ]
-const conditions: ReadonlySet<string> = new Set([memoryMark, lagMark])
+const conditions: ReadonlySet<string> = new Set([memoryLimit, lagLimit])
 
 export class Overload {
   /** Open connections of all listeners, without refused ones. The listeners count them. */
@@ -63,7 +63,7 @@ export class Overload {
    * Connections that have not ended. An ended connection keeps its socket until the client closes it. The listeners
    * count them.
    */
-  places = 0
+  slots = 0
   /** Connections that wait for their refusal. The listeners count them. */
   refusing = 0
   /** How many files the system limit leaves for `connections` and `refusing`. */
@@ -97,10 +97,10 @@ export class Overload {
    */
   judge(now: number, network: string): Refusal | undefined {
     const { QuotaExceeded, ServerBusy } = ReasonCode
-    if (this.entered.has(memoryMark)) return this.refused(memoryMark, ServerBusy)
-    if (this.entered.has(lagMark)) return this.refused(lagMark, ServerBusy)
-    if (this.hasNoPlace) return this.refuse(now, "overload.max_connections", QuotaExceeded)
-    if (this.hasNoFile) return this.refuse(now, openFileMark, QuotaExceeded)
+    if (this.entered.has(memoryLimit)) return this.refused(memoryLimit, ServerBusy)
+    if (this.entered.has(lagLimit)) return this.refused(lagLimit, ServerBusy)
+    if (this.hasNoSlot) return this.refuse(now, "overload.max_connections", QuotaExceeded)
+    if (this.hasNoFile) return this.refuse(now, openFileLimit, QuotaExceeded)
     return this.judgeHandshake(now, network)
   }
 
@@ -115,7 +115,10 @@ export class Overload {
     return true
   }
 
-  /** Returns the network for `judge`. Reading the address of a socket takes time, so it is "" if no limit needs it. */
+  /**
+   * Returns the network for `judge`. Reading the address of a socket takes time, so the result is "" if no limit needs
+   * the network.
+   */
   networkOf(peer: { readonly remoteAddress: string }): string {
     const wanted = this.options.settings.overload.maxHandshakesPerAddress > 0 || !this.addressRates.isOff
     return wanted ? networkKey(peer.remoteAddress) : ""
@@ -134,32 +137,32 @@ export class Overload {
     // the limit itself.
     const most = maxEventLoopLagMillis > 0 ? maxEventLoopLagMillis * 4 : Infinity
     this.eventLoopLagMillis += (Math.min(Math.max(0, late), most) - this.eventLoopLagMillis) / 4
-    if (maxEventLoopLagMillis > 0 && this.eventLoopLagMillis > maxEventLoopLagMillis) this.reached(now, lagMark)
-    if (this.options.memoryIsHigh(now)) this.reached(now, memoryMark)
-    for (const [setting, mark] of this.entered) {
+    if (maxEventLoopLagMillis > 0 && this.eventLoopLagMillis > maxEventLoopLagMillis) this.reached(now, lagLimit)
+    if (this.options.memoryIsHigh(now)) this.reached(now, memoryLimit)
+    for (const [setting, limit] of this.entered) {
       const calm = conditions.has(setting) ? conditionCalmMillis : calmMillis
-      if (now - mark.reachedAt < calm) continue
+      if (now - limit.reachedAt < calm) continue
       this.entered.delete(setting)
       this.options.log.info("overload ended: new clients are accepted", {
         limit: setting,
-        refused: mark.refused,
-        seconds: Math.round((now - mark.since) / 1000)
+        refused: limit.refused,
+        seconds: Math.round((now - limit.since) / 1000)
       })
     }
   }
 
-  get marks(): ReadonlyArray<Mark> {
+  get reachedLimits(): ReadonlyArray<ReachedLimit> {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
   }
 
   /** True if no listener can accept another connection. */
   get isFull(): boolean {
-    return this.hasNoPlace || this.hasNoFile
+    return this.hasNoSlot || this.hasNoFile
   }
 
-  private get hasNoPlace(): boolean {
+  private get hasNoSlot(): boolean {
     const { maxConnections } = this.options.settings.overload
-    return maxConnections > 0 && this.places >= maxConnections
+    return maxConnections > 0 && this.slots >= maxConnections
   }
 
   private get hasNoFile(): boolean {
@@ -179,9 +182,9 @@ export class Overload {
   }
 
   private reached(now: number, setting: string): void {
-    const mark = this.entered.get(setting)
-    if (mark !== undefined) {
-      mark.reachedAt = now
+    const limit = this.entered.get(setting)
+    if (limit !== undefined) {
+      limit.reachedAt = now
       return
     }
     this.entered.set(setting, { since: now, reachedAt: now, refused: 0 })
@@ -190,15 +193,15 @@ export class Overload {
   }
 
   private refused(setting: string, reasonCode: number): Refusal {
-    const mark = this.entered.get(setting)
-    if (mark !== undefined) mark.refused++
+    const limit = this.entered.get(setting)
+    if (limit !== undefined) limit.refused++
     this.options.counters.overload_refused_total++
     return { reasonCode: this.redirected(setting, reasonCode), reason: `${setting} reached` }
   }
 
   /**
    * Redirects refused clients to another server if one is configured. A client that is too fast is not redirected,
-   * because it would only do the same there.
+   * because it would be too fast there too.
    */
   private redirected(setting: string, reasonCode: number): number {
     const { connection, overload } = this.options.settings

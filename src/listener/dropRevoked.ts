@@ -15,8 +15,8 @@ export const dropRevoked = Effect.fnUntraced(function* (
   let looked = 0
   for (const connection of [...listener.connections]) {
     if (++looked % atATime === 0) yield* Effect.sleep(0)
-    const mark = connection.socket.peerCertificate?.mark
-    if (mark === undefined || !revoked.has(mark)) continue
+    const id = connection.socket.peerCertificate?.id
+    if (id === undefined || !revoked.has(id)) continue
     const reason = "its certificate was revoked"
     connection.services.counters.connections_revoked_total++
     connection.services.log.warning("client disconnected: not allowed any more", {

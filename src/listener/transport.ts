@@ -25,7 +25,7 @@ export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
 
 export interface Transport {
   readonly tcp: Tcp
-  /** The marks of the client certificates that are currently revoked (platform/revocation.ts). */
+  /** The ids of the client certificates that are currently revoked (platform/revocation.ts). */
   readonly revoked: () => ReadonlySet<string>
   /** When the certificates and revocation lists in force expire. */
   readonly expiries: () => ReadonlyArray<Expiry>
@@ -34,7 +34,7 @@ export interface Transport {
    * force.
    */
   readonly reload: Effect.Effect<boolean, ListenerFailed>
-  /** The same, but only if a file has changed since the last check. */
+  /** Like `reload`, but only if a file has changed since the last check. */
   readonly reloadChanged: Effect.Effect<boolean, ListenerFailed>
 }
 

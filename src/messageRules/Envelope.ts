@@ -1,4 +1,4 @@
-// A result of a rule on its way through the rule's session: it is the payload of a message that only this session gets.
+// Wraps a result of a rule for the rule's session. The result is the payload of a message that only this session gets.
 // So it is stored, ordered and limited like any other message.
 import { Buffer } from "node:buffer"
 import { Message } from "../mqtt/Message.ts"
@@ -37,7 +37,7 @@ export const sealed = ({ clientId, fields, hops, id, topic }: Envelope, now: num
     now
   })
 
-/** Bytes that are not a result become an empty one, so that they do not stop the others. */
+/** Invalid bytes become an empty result, so that they do not block the other results. */
 export const opened = (payload: Buffer): Envelope => envelopeOf(parseOwnJson(payload.toString("utf8")) ?? null)
 
 export const envelopeOf = (value: Value): Envelope => {

@@ -93,7 +93,7 @@ export class MessageRules {
   private lastColumns: Columns | undefined
   private readonly json = new JsonMemo()
   private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
-  /** The hops of the message that is being routed. A plugin may have put another object in its place. */
+  /** The hops of the message that is being routed. A plugin may have replaced the message object. */
   private currentHops = 0
 
   constructor(parts: MessageRulesParts) {
@@ -142,7 +142,7 @@ export class MessageRules {
     })
   }
 
-  /** Events cost nothing while no rule is about them. */
+  /** Events cost nothing while no rule selects them. */
   private followEvents(): void {
     const { services: { counters, scheduler, settings }, sessions } = this.parts
     const byEvent = new Map<EventName, Array<Active>>()
@@ -209,7 +209,7 @@ export class MessageRules {
       const topicFilters = topicFiltersOf(parsed.sources, settings.bridges)
       const hasSameTopics = isDeepStrictEqual(present?.readers?.parts.topicFilters, topicFilters)
       if (present !== undefined && hasSameTopics && isSame(present, one, sink)) {
-        // The operator may have mended the target.
+        // The operator may have repaired the target.
         present.writer?.tryNow()
         return undefined
       }

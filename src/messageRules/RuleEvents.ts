@@ -1,4 +1,4 @@
-// Gives events to the rules that are about them. Events of the rules' own sessions are left out, because a rule would
+// Gives events to the rules that select them. Events of the rules' own sessions are left out, because a rule would
 // otherwise feed itself.
 import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"

@@ -66,7 +66,8 @@ export class RuleReaders {
   private look(): void {
     const { rule, ruleSessions } = this.parts
     if (!this.readers.has(this.clientId)) {
-      // This node may be leaving its cluster. With the same client id it would fetch the results back.
+      // This node may be leaving its cluster. If it used the same client id again, it would fetch the results back from
+      // other nodes.
       if (ruleSessions.get(this.clientId) === undefined) this.clientId = `${this.firstClientId}:${Date.now()}`
       this.readOwn(() => {})
     }

@@ -1,5 +1,5 @@
-// Makes the sessions of message rules on this node, and knows them. Every node has this, even one without rules: its store
-// or another node may bring such a session, and a reload may bring its rule later.
+// Makes the sessions of message rules on this node, and keeps a list of them. Every node has this, even one without
+// rules: its store or another node may bring such a session, and a reload may bring its rule later.
 import type { Sessions } from "../session/Sessions.ts"
 import { type ResultsOf, RuleSession } from "./RuleSession.ts"
 

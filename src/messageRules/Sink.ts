@@ -6,7 +6,7 @@ import type { Envelope } from "./Envelope.ts"
 
 /**
  * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that the
- * target refuses at least one result for good. "setting" means that an operator has to change the settings or the
+ * target refuses at least one result permanently. "setting" means that an operator has to change the settings or the
  * target, for example add a missing table. The writer then tries again after its longest pause.
  */
 export type SinkTrouble = "passing" | "data" | "setting"

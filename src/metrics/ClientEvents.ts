@@ -1,6 +1,6 @@
 // The latest events of each client, for the question "why is this client gone?". The code that writes a reason into the
 // log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
-// sentences when somebody reads. Events of sockets that have sent no client id are kept by address.
+// sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
 // Invariant: clients, events of one client and memory have limits. Beyond them the oldest events go first.
 
 export const eventNames = [
@@ -62,7 +62,7 @@ const eventBytes = 200
 const subjectBytes = 200
 /** The share of the memory that the events of addresses may take. */
 const addressShare = 0.25
-/** An event may equal one of the last few, if two reasons alternate. */
+/** A new event is compared with this many earlier events, because two reasons may alternate. */
 const comparedEvents = 3
 
 const textBytes = ({ by, peer, reason, topic }: EventFacts): number =>

@@ -71,9 +71,9 @@ export class Counters {
   rule_answers_awaited_total = 0
   /** Requests that were not sent: too many were waiting, or the service was paused after failures. */
   http_backend_refused_total = 0
-  /** CONNECTs allowed because the same one was allowed a moment before. */
+  /** CONNECTs allowed because an equal CONNECT was allowed a moment before. */
   authentication_cache_hits_total = 0
-  /** CONNECTs rejected because the same one was rejected a moment before. */
+  /** CONNECTs rejected because an equal CONNECT was rejected a moment before. */
   authentication_refusals_repeated_total = 0
   /** Rejected without a check, after too many wrong passwords from this address or for this client id. */
   authentications_paused_total = 0
@@ -183,7 +183,10 @@ export class Counters {
 
   /** How often the broker stopped reading from a client until the store had saved its changes. */
   connections_held_total = 0
-  /** Delivered but not retained, because of retain.mailbox_capacity, or of store.max_pending while the store fails. */
+  /**
+   * Messages that were delivered but not retained. They exceeded retain.mailbox_capacity, or store.max_pending during a
+   * failure of the store.
+   */
   retained_rejected_total = 0
   /** Batches of changes that were committed, or that had become empty. */
   store_groups_total = 0
@@ -219,7 +222,10 @@ export class Counters {
   forward_dropped_qos0_total = 0
   /** Dropped because the outbox was full (cluster.outbox_messages, cluster.outbox_size). */
   forward_dropped_full_total = 0
-  /** QoS 1 and 2 messages for a dead node, dropped because their sessions there had ended with their connections. */
+  /**
+   * QoS 1 and 2 messages for a dead node, dropped because their receivers had only sessions that end with the
+   * connection.
+   */
   forward_dropped_dead_total = 0
   /** Dropped because they exceed cluster.max_frame. */
   forward_dropped_too_long_total = 0

@@ -1,4 +1,4 @@
-// Message rules can be about events, such as a client that connects. The code where something happens tells the follower
+// Message rules can be about events, such as a client that connects. The code that causes an event tells the follower,
 // if there is one. Without such a rule this costs one comparison. Invariant: a follower never throws and never waits.
 import type { Message } from "../mqtt/Message.ts"
 

@@ -18,8 +18,8 @@ export type LogSink = (level: LogLevel, message: string, fields: LogFields) => v
 const linesPerWindow = 10
 const maximumKinds = 1_000
 /**
- * Limits for `about`: lines with the same message in one window for all subjects together, and the number of subjects
- * remembered.
+ * The limits for `about`. The first counts the lines with the same message in one window, for all subjects together.
+ * The second counts the remembered subjects.
  */
 const aboutPerWindow = 200
 const maximumSubjects = 10_000

@@ -3,8 +3,8 @@
 // would cost more than counting it. At most one message every 10 ms is measured, so the cost does not grow with the
 // load, and a quiet broker still measures nearly every message. Measuring every 64th message or turn would give
 // thousands of samples a second on a busy broker, and hardly one an hour on a quiet one. The times begin when the
-// runtime hands over the received bytes. Time in which the event loop was busy before that is in the histogram of the
-// event loop delay.
+// runtime hands over the received bytes. If the event loop was busy before that, the histogram of the event loop delay
+// shows it.
 import type { Message } from "../mqtt/Message.ts"
 import { Histogram } from "./Histogram.ts"
 

@@ -28,7 +28,7 @@ const labelled: ReadonlyArray<
   [/^forward_dropped_(\w+)_total$/, "forward_dropped_total", ["reason"], "Messages that another node did not get."]
 ]
 
-/** These are the sums of a family. */
+/** Each of these counters is only the sum of a family with labels. */
 const sums: ReadonlySet<string> = new Set(["packets_received_total", "packets_sent_total"])
 
 export const counterFamilies = (snapshot: Readonly<Record<string, number>>): ReadonlyArray<Family> => {

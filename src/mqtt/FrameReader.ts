@@ -138,7 +138,7 @@ const tooLarge = (size: number, maximum: number): ProtocolError =>
   )
 
 /**
- * Length of the fixed header of a packet of `size` bytes in all. The encoding is minimal, so the size determines it.
+ * Length of the fixed header of a packet of `size` bytes in total. The encoding is minimal, so the size determines it.
  */
 export const headerLength = (size: number): number => size <= 129 ? 2 : size <= 16_386 ? 3 : size <= 2_097_155 ? 4 : 5
 

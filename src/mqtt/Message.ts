@@ -30,7 +30,7 @@ export interface Frame {
   readonly end: number
 }
 
-/** The place of a message in the store: its batch, its number, and how many deliveries of that batch need it. */
+/** The record of a message in the store: its batch, its number, and how many deliveries of that batch need it. */
 export interface Recorded {
   readonly batch: number
   readonly number: number
@@ -163,7 +163,7 @@ export class Message implements Frame, PublishBytes {
     this.ownExtras.recorded = recorded
   }
 
-  /** The id of the message and the brokers that it has crossed. Undefined: no bridge has had it. */
+  /** The id of the message and the brokers that it has crossed. Undefined: the message has not passed a bridge. */
   get mark(): Mark | undefined {
     return this.extras === undefined ? undefined : this.extras.mark
   }

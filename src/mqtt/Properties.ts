@@ -40,7 +40,7 @@ export const Property = {
 } as const
 
 /**
- * Each bit stands for a place that can have properties: a packet of a client, or the will in CONNECT. PublishDecoder
+ * Each bit stands for something that can have properties: a packet of a client, or the will in CONNECT. PublishDecoder
  * checks the properties of PUBLISH.
  */
 export const PacketKind = {

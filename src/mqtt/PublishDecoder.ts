@@ -37,7 +37,7 @@ export class PublishDecoder {
   private topicAlias: number
   private expiryInterval: number
   private propertiesAt: number
-  /** The mark of bridges, and the place of its property. */
+  /** The mark of bridges, and the offset of its property. */
   private mark: Mark | undefined
   private markFrom: number
   private markTo: number

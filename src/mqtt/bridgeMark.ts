@@ -3,9 +3,10 @@
 // properties. In memory it is kept apart from the bytes, in `Message.mark`. So other clients neither see it nor pay for
 // it.
 //
-// Its text is the series of a broker process (8 characters), the number of the message in this series (12 hexadecimal
-// digits), and a space and a name for each broker: "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8". The fixed lengths let the
-// functions here read and write four bytes at a time, because readInt32LE compiles to a plain load.
+// The text has three parts. First comes the series of a broker process (8 characters), then the number of the message
+// in this series (12 hexadecimal digits). Then each broker adds a space and its name: "k3J9x0Qa0000000000b8 7f3a9c01
+// e5f6a7b8". The fixed lengths let the functions here read and write four bytes at a time, because readInt32LE compiles
+// to a plain load.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "./copyBytes.ts"
 import { Property } from "./Properties.ts"

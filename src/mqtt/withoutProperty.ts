@@ -5,12 +5,12 @@ import type { Frame } from "./Message.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
 // Copies share blocks of memory, as received packets do, because a buffer for each would cost more than the copy.
-// `Message.detach` takes a message out of its block if it is kept for long.
+// `Message.detach` takes a message out of its block if it is kept for a long time.
 const blockSize = 64 * 1024
 let block = Buffer.allocUnsafeSlow(0)
 let position = 0
 
-/** The place of a copy in the block. All calls share it: read it at once. */
+/** The range of a copy in the block. All calls share this object, so read it at once. */
 const copied = { buffer: block, start: 0, end: 0 }
 
 /**

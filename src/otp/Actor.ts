@@ -82,7 +82,10 @@ export abstract class Actor implements Task {
     this.scheduler.enqueueNext(this)
   }
 
-  /** Called by the scheduler. Does nothing if the actor has already run through a more urgent entry, or has ended. */
+  /**
+   * Called by the scheduler. Does nothing if the actor has ended, or if a more urgent entry in the queue has already
+   * run it.
+   */
   run(): void {
     if (this.queueing === idle) return
     this.queueing = idle
@@ -148,7 +151,7 @@ export abstract class Actor implements Task {
         this.over = true
         return resume(Effect.die(defect))
       }
-      // `restarted` may have ended the actor, which sets `unreported`.
+      // The call of `restarted` may have ended the actor, which sets `unreported`.
       const ended: Effect.Effect<void> | undefined = this.unreported
       if (ended !== undefined) {
         this.unreported = undefined

@@ -231,7 +231,8 @@ export class Scheduler {
         return this.queued.length > 0
       }
       const millis = task === undefined ? 0 : this.runTask(task)
-      // After a task that overran its time limit, the next one may take as long. The turn ends if there is no time for it.
+      // After a task that overran its time limit, the next task might take just as long. So the turn ends unless that
+      // much time is left.
       if (this.now + (millis > this.taskMillis ? millis : 0) >= deadline) return false
     }
   }

@@ -145,7 +145,8 @@ export class Supervisor {
   }
 
   /**
-   * Stops a child for good. Finishes when its life has ended or was abandoned. Does nothing if there is no such child.
+   * Stops a child permanently. Finishes when its life has ended or was abandoned. Does nothing if there is no such
+   * child.
    */
   terminateChild(id: ChildId): Effect.Effect<void> {
     return Effect.suspend(() => {
@@ -194,8 +195,8 @@ export class Supervisor {
 
   /**
    * The program that a parent supervises. It sleeps until the children crash too often, and fails after they were
-   * stopped. An interruption stops the children too. Run it again to start them again, except temporary children and
-   * those that ended for good.
+   * stopped. An interruption stops the children too. A new run starts the children again, except temporary children and
+   * those that have ended permanently.
    */
   get run(): Effect.Effect<never, IntensityExceeded> {
     return Effect.callback<never, IntensityExceeded>((resume) => {
@@ -232,7 +233,7 @@ export class Supervisor {
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
     if (!(start instanceof Actor)) this.startFiber(child, Effect.scoped(start))
-    // Most actors never crash and are never interrupted. A fiber would only sleep for them, and take 600 bytes.
+    // Most actors never crash and are never interrupted. Their fibers would only sleep, and each would take 600 bytes.
     else if (start.watch(child)) child.onWatchedEnd = this.onWatchedEnd
     else this.startFiber(child, start.life)
   }
@@ -282,8 +283,8 @@ export class Supervisor {
     const steady = Math.max(this.options.intensity.withinMillis, this.backoff.maxMillis)
     if (now - recovery.startedAt > steady) recovery.failures = 0
     const atOnce = recovery.failures === 0
-    // A life that ends at its start would restart itself in an ever deeper stack. A sleep from the second restart on
-    // prevents that.
+    // If a child ends during its start, each restart would make the stack deeper. To prevent that, the supervisor
+    // sleeps before the second restart and all later ones.
     const random = (this.options.random ?? Math.random)()
     const delayMillis = atOnce ? 0 : Math.max(1, backoffDelay(this.backoff, recovery.failures, random))
     recovery.restarts++
@@ -333,7 +334,7 @@ export class Supervisor {
       const delays = [...this.crashedMeanwhile.values()]
       this.crashedMeanwhile.clear()
       if (delays.length === 0 || this.phase !== "up") return
-      // The first child that waits for its start need not be one that crashed. Its group includes all others that wait.
+      // The first waiting child may not have crashed itself. Its group includes all other waiting children.
       const first = [...this.byId.values()].find(({ status }) => status === "restarting")
       if (first !== undefined) this.regroup(first, Math.max(...delays))
     })

@@ -16,7 +16,7 @@ export interface PeerCertificate {
   /** In the form of RFC 4514. Undefined if the runtime does not give an unambiguous name. */
   readonly distinguishedName: string | undefined
   /** Issuer and serial number, see revocation.ts. */
-  readonly mark: string
+  readonly id: string
 }
 
 /**

@@ -50,7 +50,7 @@ export interface TlsOptions extends TlsPolicy {
 export interface Tls extends Tcp {
   /** Replaces the certificates for all later handshakes. If this fails, the old ones stay in force. */
   readonly exchange: (certificates: TlsCertificates) => Effect.Effect<void, TlsInvalid>
-  /** The marks of the client certificates that are currently revoked, see revocation.ts. */
+  /** The ids of the client certificates that are currently revoked, see revocation.ts. */
   readonly revoked: () => ReadonlySet<string>
 }
 
@@ -238,7 +238,7 @@ const tlsServer = <S>(
     }
     const accepted = new TlsNodeSocket(socket, client)
     // The revocation list may have changed since the handshake began.
-    if (contexts().revoked.has(accepted.peerCertificate?.mark ?? "")) {
+    if (contexts().revoked.has(accepted.peerCertificate?.id ?? "")) {
       options.onFailed("client certificate: revoked", client?.address ?? socket.remoteAddress ?? "")
       socket.on("error", () => {})
       socket.destroy()

@@ -35,7 +35,7 @@ export class TlsInvalid extends Data.TaggedError("TlsInvalid")<{ readonly messag
 export interface TlsContexts {
   readonly usual: SecureContext
   readonly of: (serverName: string) => SecureContext
-  /** The marks of revoked client certificates, see revocation.ts. */
+  /** The ids of revoked client certificates, see revocation.ts. */
   readonly revoked: ReadonlySet<string>
 }
 

@@ -2,6 +2,6 @@
 // and no core is free for that work. Bun reads these options only from the environment, and Deno ignores them.
 import { availableParallelism } from "node:os"
 
-/** The most expensive compiler then takes a function 16 times later. */
+/** With these options, a function has to run 16 times as much before the most expensive compiler optimises it. */
 export const compilerEnvironment = (workers: number): Readonly<Record<string, string>> =>
   workers > availableParallelism() ? { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1024000" } : {}

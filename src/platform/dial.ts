@@ -1,6 +1,6 @@
 /**
- * Opens the connection from this broker to the peer of a bridge. The handlers get MQTT bytes, as those of a listener do.
- * `emqttd bridge test` uses it too, and watches the steps.
+ * Opens the connection from this broker to the peer of a bridge. The handlers get MQTT bytes, like the handlers of a
+ * listener. `emqttd bridge test` uses it too, and watches the steps.
  * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
  */
 import { connect as connectPlain, type Socket } from "node:net"
@@ -40,17 +40,17 @@ export interface DialWatch {
  * before `dial` has returned.
  */
 export const dial = <S>(
-  place: PeerPlace,
+  target: PeerPlace,
   handlers: TcpHandlers<S>,
   failed: (failure: DialFailure) => void,
   watch: DialWatch = {}
 ): () => void => {
-  const address = dialAddress(place.address)
+  const address = dialAddress(target.address)
   if (typeof address === "string") return failSoon({ step: "name", code: "ERR_INVALID_URL", reason: address }, failed)
-  if (address.path === undefined) return dialSocket(place, address, handlers, failed, watch)
-  const wish = { host: hostHeader(address), path: address.path, timeoutMillis: place.timeoutMillis }
+  if (address.path === undefined) return dialSocket(target, address, handlers, failed, watch)
+  const wish = { host: hostHeader(address), path: address.path, timeoutMillis: target.timeoutMillis }
   const webSocket = openWebSocket(wish, handlers, failed)
-  const cancel = dialSocket(place, address, webSocket.handlers, failed, watch)
+  const cancel = dialSocket(target, address, webSocket.handlers, failed, watch)
   return () => {
     cancel()
     webSocket.cancel()

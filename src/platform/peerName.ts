@@ -2,7 +2,7 @@
 // Invariant: if a name cannot be read with certainty, there is no name.
 import { X509Certificate } from "node:crypto"
 import { type Element, elementsIn, signedFields } from "./der.ts"
-import { certificateMark } from "./revocation.ts"
+import { certificateId } from "./revocation.ts"
 import type { PeerCertificate } from "./Tcp.ts"
 import { onBun } from "./TlsContext.ts"
 
@@ -41,7 +41,7 @@ const needsEscape = /[,+"\\<>;\0-\x1f]|^[ #]| $/
 
 /**
  * The whole subject as in RFC 4514, most specific part first: `CN=pump-7,O=Example`. The runtime returns one line for
- * each part, least specific first. Bun escapes the parts as the RFC requires. Deno does not, so there a subject that
+ * each part, least specific first. Bun escapes the parts as the RFC requires. Deno does not, so on Deno a subject that
  * needs escapes has no name.
  */
 const distinguishedNameOf = (subject: string, attributes: ReadonlyArray<Attribute>): string | undefined =>
@@ -56,7 +56,7 @@ export const peerNameOf = (raw: Uint8Array): PeerCertificate | undefined => {
     return {
       commonName: attributes.find(({ isCommonName }) => isCommonName)?.value,
       distinguishedName: distinguishedNameOf(new X509Certificate(raw).subject, attributes),
-      mark: certificateMark(raw)
+      id: certificateId(raw)
     }
   } catch {
     return undefined

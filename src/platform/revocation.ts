@@ -11,16 +11,16 @@ const sequence = 0x30
 const utcTime = 0x17
 const generalizedTime = 0x18
 
-const issuerMark = (der: Uint8Array, { end, start }: Element): string =>
+const issuerId = (der: Uint8Array, { end, start }: Element): string =>
   createHash("sha256").update(der.subarray(start, end)).digest("base64").slice(0, 22)
 
-const serialMark = (der: Uint8Array, { content, end }: Element): string =>
+const serialId = (der: Uint8Array, { content, end }: Element): string =>
   Buffer.from(der.buffer, der.byteOffset + content, end - content).toString("base64")
 
 /** Issuer and serial number of a certificate as a short text, or "" if the bytes are not a certificate. */
-export const certificateMark = (der: Uint8Array): string => {
+export const certificateId = (der: Uint8Array): string => {
   const [serial, , issuer] = signedFields(der)
-  return serial?.tag !== integer || issuer === undefined ? "" : `${issuerMark(der, issuer)} ${serialMark(der, serial)}`
+  return serial?.tag !== integer || issuer === undefined ? "" : `${issuerId(der, issuer)} ${serialId(der, serial)}`
 }
 
 interface RevocationList {
@@ -76,18 +76,20 @@ export const listExpiries = (
     return Number.isNaN(at) ? [] : [{ authority: nameOf(der, issuer), at }]
   })
 
-/** Reading this many entries takes some milliseconds. Then other work runs, because a list may have a million. */
+/**
+ * Reading this many entries takes some milliseconds. Then other work runs, because a list may have a million entries.
+ */
 const entriesAtATime = 5_000
 
-/** The marks of all certificates in the lists of `pem`. */
+/** The ids of all certificates in the lists of `pem`. */
 export const revokedIn = Effect.fnUntraced(function* (pem: string | undefined) {
   const revoked = new Set<string>()
   for (const { der, entries, issuer } of listsIn(pem)) {
     if (entries === undefined) continue
-    const mark = issuerMark(der, issuer)
+    const issuerPart = issuerId(der, issuer)
     for (const entry of elementsIn(der, entries)) {
       const serial = elementAt(der, entry.content, entry.end)
-      if (serial?.tag === integer) revoked.add(`${mark} ${serialMark(der, serial)}`)
+      if (serial?.tag === integer) revoked.add(`${issuerPart} ${serialId(der, serial)}`)
       if (revoked.size % entriesAtATime === 0) yield* Effect.yieldNow
     }
   }

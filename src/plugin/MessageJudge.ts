@@ -1,6 +1,6 @@
 // Takes each message to the plugins that want its topic, one after the other. The publish step calls it.
 // Invariants: a publisher gets its answers in the order of its messages, because it waits for each of them. Topics that
-// no plugin wants cost one look at the topic name.
+// no plugin wants cost only one read of a cached field.
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -51,7 +51,7 @@ export class MessageJudge implements MessageHooks {
     this.parts = parts
   }
 
-  /** In the order in which they get messages. */
+  /** The plugins get messages in the order of this list. */
   use(plugins: ReadonlyArray<HostedPlugin>): void {
     this.all = plugins.filter((plugin) => plugin.has("onMessage"))
     this.none = new Hooked(this.all, [])

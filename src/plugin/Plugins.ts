@@ -1,6 +1,6 @@
-// All plugins of this node: it loads them from their directory, again after a reload, and one by one for an
-// administrator. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for the
-// others.
+// Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
+// single plugins. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for
+// the others.
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
@@ -86,7 +86,7 @@ export class Plugins {
     })
   }
 
-  /** It stays unloaded until it is loaded by name. Returns false if there is no such plugin. */
+  /** The plugin stays unloaded until it is loaded by name. Returns false if there is no such plugin. */
   unload(name: string): Promise<boolean> {
     return this.inOrder(async () => {
       const entry = this.entries.get(name)
@@ -213,7 +213,7 @@ export class Plugins {
     const { log, scheduler } = this.parts.services
     switch (deed._tag) {
       case "Log":
-        // One kind of line for each plugin, so that one cannot hide the lines of the others.
+        // Each plugin has its own log message, so that a noisy plugin cannot suppress the lines of other plugins.
         return log[deed.level](`plugin ${name}`, { text: deed.text })
       case "State":
         return this.states.set(name, deed.key, deed.json)

@@ -1,5 +1,6 @@
 // Checks what a hook has returned. Plain functions.
-// Invariant: an invalid result becomes a failure with its reason, so the broker never publishes half of it.
+// Invariant: an invalid result becomes a failure with its reason, so the broker never publishes a partly changed
+// message.
 import { Buffer } from "node:buffer"
 import { isSystemTopic, validateTopicName } from "../mqtt/Topic.ts"
 import { type Change, failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"

@@ -111,7 +111,7 @@ export class BridgeMarks implements Marks {
     return longer
   }
 
-  /** The publisher of a message that was withdrawn sends it again, so it must not count as seen. */
+  /** A withdrawn message must not count as seen, because its publisher will send it again. */
   private forgetLost(): void {
     const { committed } = this.parts.journal
     const { uncommitted } = this

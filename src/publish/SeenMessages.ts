@@ -51,14 +51,15 @@ export class SeenMessages {
       const block = this.blockOf(series, first + layer)
       const known = block[at] ?? 0
       if (known !== 0 && known >>> 2 !== entry >>> 2 && layer < layers - 1) continue
-      // A copy with QoS 0 may have been dropped on its way to a subscriber, so one with QoS 1 or 2 still counts as new.
+      // A copy with QoS 0 may have been dropped on its way to a subscriber, so a copy with QoS 1 or 2 still counts as
+      // new.
       if (known >>> 2 === entry >>> 2 && known >= entry) return false
       block[at] = entry
       return true
     }
   }
 
-  /** The message was refused after all. */
+  /** Forgets a message that the broker has refused after `add`. */
   forget(name: string, number: number, topic: number): void {
     const series = this.series.get(name)
     const first = Math.floor(number / blockSize) * layers

@@ -1,5 +1,5 @@
-// Publishes a message and says when it is safe: when the PUBACK or PUBREC of a client would have left. For publishers
-// without a socket, such as the HTTP API.
+// Publishes a message and reports when it is safe. That is the moment at which a client would get PUBACK or PUBREC. For
+// publishers without a socket, such as the HTTP API.
 // Invariant: a message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
 // the store fails first, the message is withdrawn and refused.
 import type { Decision } from "../access/rules/Rule.ts"

@@ -1,6 +1,6 @@
 // A Forward stands for the other nodes that a message with QoS 1 or 2 went to. The acknowledgement of the message waits
-// for it. The cluster makes it. Invariant: it is settled once, when each of these nodes has the message or this node
-// has stored the message for it.
+// for the Forward, which the cluster makes. Invariant: a Forward is settled once. By then, each of these nodes has the
+// message, or this node has stored a copy for that node.
 
 export interface ForwardWaiter {
   wake(): void

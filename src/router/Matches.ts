@@ -1,6 +1,6 @@
 // The subscribers of one topic. The RouteTable makes it, the TopicName keeps it, and the packet path reads it.
-// Invariant: while `table` is set, this is what that table would answer now. Afterwards it is empty, so that an unused
-// topic keeps no session in memory.
+// Invariant: while `table` is set, this is what that table would answer now. After `table` is cleared, the answer is
+// empty, so that an unused topic keeps no session in memory.
 import type { Route } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 

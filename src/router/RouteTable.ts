@@ -32,7 +32,7 @@ export interface FilterUse {
   readonly subscribers: number
   /** The members of all shared groups of this filter. */
   readonly sharedSubscribers: number
-  /** One of the subscriptions. It stays the same while none ends. */
+  /** One of the subscriptions. It stays the same until a subscription of this filter ends. */
   readonly first: Route | undefined
 }
 

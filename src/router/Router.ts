@@ -87,8 +87,9 @@ export interface RouterOptions {
   readonly random?: Random
   readonly marks?: Marks
   /**
-   * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the reason for the new
-   * table, unless a supervisor has reported that reason. In that case it is the first error of a failed subscription.
+   * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the error that caused
+   * the new table. If a supervisor has already reported that error, `defect` is the first error of a failed
+   * subscription.
    */
   readonly onRebuild?: (
     report: { readonly subscriptions: number; readonly failed: number; readonly defect: unknown }

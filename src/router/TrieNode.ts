@@ -1,7 +1,7 @@
-// One node of the TopicTrie. Its label has all levels down to the next place where filters differ or one ends. So a
-// filter with a hundred levels is one node, if it shares no level with other filters. One child is kept in a field,
-// several are in a hash table with linear probing that is at most three quarters full. Invariant: the children of a
-// node differ in their first level.
+// One node of the TopicTrie. Its label has all levels until two filters differ or a filter ends. So a filter with a
+// hundred levels is one node, if it shares no level with other filters. One child is kept in a field, several are in a
+// hash table with linear probing that is at most three quarters full. Invariant: the children of a node differ in their
+// first level.
 import { hashOf, slash, type TopicLevels, withLevel } from "./TopicLevels.ts"
 
 const plusSign = 43
@@ -195,8 +195,8 @@ export class TrieNode<V> {
 }
 
 /**
- * Compares the label with filter[start..end), level by level. Returns how many characters their common levels have, or
- * -1 if the first levels differ.
+ * Compares the label with filter[start..end), level by level. Returns the number of characters in their common levels,
+ * or -1 if the first levels differ.
  */
 export const sharedLevels = (label: string, filter: string, start: number, end: number): number => {
   let shared = -1

@@ -4,8 +4,8 @@
 import type { DurableState } from "./DurableState.ts"
 
 /**
- * Up to this number, each identifier has its own time. Further ones take one bit each (8 KiB for all that are possible)
- * and share one time.
+ * Up to this number, each identifier has its own time. Further ones take one bit each (8 KiB for all possible
+ * identifiers) and share one time.
  */
 const timedAtMost = 256
 

@@ -1,5 +1,5 @@
 // The interfaces between a connection and its session, and the messages between them. The session declares both,
-// because it cannot import the connection above it. Besides these messages the session only appends bytes to the
+// because it cannot import the connection above it. Apart from these messages, the session only appends bytes to the
 // connection's outlet.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
@@ -117,8 +117,8 @@ export type SessionCommand =
     readonly reasonCodes: ReadonlyArray<number>
   }
   /**
-   * The client has connected to another node, and the session moves there. The reply is null if it ends instead,
-   * because there is nothing to move.
+   * The client has connected to another node, and the session moves there. The reply is null if the session ends
+   * instead, because there is nothing to move.
    */
   | { readonly _tag: "Depart"; readonly reply: (departure: SessionDeparture | null) => void }
   /** Runs one step of a move between nodes in the session's turn. */

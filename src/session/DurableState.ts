@@ -92,7 +92,7 @@ export class DurableState {
     return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, since)
   }
 
-  /** Ends the session in the store when no answer has to wait for the commit. */
+  /** Ends the session in the store. Use it if no answer has to wait for the commit. */
   leave(): void {
     if (this.over) return
     this.over = true

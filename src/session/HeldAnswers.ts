@@ -13,7 +13,7 @@ export interface HeldAnswer {
   readonly replays: ReadonlyArray<Subscription>
   /**
    * A refused CONNACK means that the connection never had its session. This command ends a session that was made for
-   * it.
+   * this connection.
    */
   readonly undo?: Extract<SessionCommand, { readonly _tag: "Detach" }>
 }

@@ -1,7 +1,7 @@
-// A mount point is a prefix that the broker puts before every topic that a client names, and removes from the topics
-// that the client gets. So clients of different mount points never get each other's messages. "" means none and costs
-// one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed only on
-// the way to the client.
+// A mount point is a prefix that the broker puts before every topic that a client sends. The broker removes it from the
+// topics that the client gets. So clients of different mount points never get each other's messages. "" means none and
+// costs one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed
+// only on the way to the client.
 import type { Settings } from "../config/Settings.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"

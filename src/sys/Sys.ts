@@ -105,7 +105,7 @@ export class Sys extends Actor implements Timed {
     this.wake()
   }
 
-  /** A bridge to another broker is connected or not. Undefined: this node does not run it any more. */
+  /** Takes the new state of a bridge: connected or not. Undefined means that this node no longer runs the bridge. */
   bridgeChanged(clientId: string, isConnected: boolean | undefined): void {
     if (this.mosquitto === null) return
     this.bridges.set(clientId, isConnected === undefined ? "" : isConnected ? "1" : "0")

@@ -1,5 +1,5 @@
-// Says which clients or messages a live trace follows. Messages are judged by their bytes, because a trace of topics sees
-// those of all clients.
+// Says which clients or messages a live trace follows. The filter compares bytes without decoding them, because a trace
+// of topics has to check the messages of all clients.
 import { Buffer } from "node:buffer"
 import { isWithin, networkOf, type Networks } from "../config/network.ts"
 import { matches, validateTopicFilter } from "../mqtt/Topic.ts"

@@ -34,7 +34,7 @@ export class TraceQueue {
     this.lines.push(line)
   }
 
-  /** Returns the waiting lines, with one at the end that says how many are missing. */
+  /** Returns the waiting lines, and a last line with the number of lost lines, if any. */
   take(now: number): ReadonlyArray<TraceLine> {
     const { lines, missing } = this
     this.lines = []

@@ -1,4 +1,4 @@
-// Writes the messages of a subscription as an endless answer: server-sent events, or a JSON object a line for
+// Writes the messages of a subscription as an endless answer: server-sent events, or one JSON object per line for
 // `accept: application/x-ndjson`.
 // Invariant: the next messages are taken when the client has read the former ones, so a slow client fills no memory.
 import { Buffer } from "node:buffer"
@@ -33,7 +33,7 @@ export const eventStream = (stream: OpenStream, asLines: boolean, signal: AbortS
       "content-type": asLines ? "application/x-ndjson" : "text/event-stream",
       "transfer-encoding": "chunked",
       "cache-control": "no-store",
-      // Without it, nginx collects the events before it passes them on.
+      // Without this header, nginx collects the events before it passes them on.
       "x-accel-buffering": "no"
     }
   })

@@ -15,7 +15,7 @@ export interface HealthChecks {
   readonly ready: () => ReadonlyArray<HealthCheck>
 }
 
-/** The event loop turns, because this code runs. */
+/** If this code runs, the event loop is alive. */
 const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", fault: undefined }]
 
 /** Returns undefined for other paths. */

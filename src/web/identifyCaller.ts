@@ -185,7 +185,7 @@ const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
   }
 }
 
-/** An MQTT user has the rights that it has as a client of the listener `http.users_of`. */
+/** An MQTT user has the same rights as on the listener `http.users_of`. */
 const callerWithPassword = async (
   chain: Authentication,
   credentials: Credentials,

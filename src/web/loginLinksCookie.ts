@@ -1,6 +1,6 @@
 // The cookie of a browser that is logged in, and the token that belongs to it.
-// Invariant: a cookie alone changes nothing, because browsers add it to the requests of other pages too. A change
-// needs the Origin of the broker, and the token, which only its own pages can read.
+// Invariant: a cookie alone changes nothing, because browsers add it to the requests of other pages too. A change needs
+// the Origin of the broker, and the token. Only the broker's own pages can read the token.
 import { createHmac } from "node:crypto"
 import { errorAnswer } from "./answers.ts"
 import { hashOf, type LoginLinks, sessionHours } from "./loginLinks.ts"
@@ -25,7 +25,7 @@ export const refuseCookie = (secret: string, request: Request): Response | undef
   const { headers, method } = request
   const origin = headers.get("origin")
   const isReading = (method === "GET" || method === "HEAD") && !headers.has("upgrade")
-  // A page cannot add headers to a WebSocket, so it offers the token as its last subprotocol.
+  // A page cannot add headers to a WebSocket, so the page offers the token as its last subprotocol.
   const token = headers.get(tokenHeader) ?? headers.get("sec-websocket-protocol")?.split(",").at(-1)?.trim() ?? ""
   const isOwn = origin === null ? isReading : isOwnPage(origin, request)
   return isOwn && (isReading || hashOf(token) === hashOf(tokenOf(secret)))

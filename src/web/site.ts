@@ -76,7 +76,7 @@ export const site = (parts: SiteParts): HttpHandler => {
 const notFound = (path: string): Response =>
   errorAnswer(404, "NotFound", `There is nothing at ${path}. /docs describes the API, which is below /api/v1/.`)
 
-/** The management API, the same that `emqttd ctl` uses. In a cluster the answers are those of all nodes. */
+/** The management API, which `emqttd ctl` uses too. In a cluster the answers are those of all nodes. */
 const apiPart = (api: ApiHandler): SitePart => ({ caller, request, url }) =>
   url.pathname.startsWith("/api/v1/")
     ? caller().then((found) => found instanceof Response ? found : api(request, found))

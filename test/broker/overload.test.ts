@@ -43,7 +43,7 @@ describe("overload", () => {
     await subscriber.receive("publish", { payload: "still served" })
     const { counters, overload } = broker.broker
     assert.deepInclude(counters.snapshot(), { overload_entered_total: 1, overload_refused_total: 3 })
-    assert.deepInclude(overload.marks[0], { setting: "overload.max_connections", refused: 3 })
+    assert.deepInclude(overload.reachedLimits[0], { setting: "overload.max_connections", refused: 3 })
     await publisher.disconnect()
     while (overload.connections > 1) await subscriber.ping()
     const next = await broker.connect(5)
@@ -84,7 +84,7 @@ describe("overload", () => {
     assert.deepStrictEqual([...new Set(refused)], [0x9f])
   })
 
-  it("handshakes: those whose CONNECT does not come fill the places, the next one is refused; a CONNECT frees its place", async () => {
+  it("handshakes: those whose CONNECT does not come fill the slots, the next one is refused; a CONNECT frees its slot", async () => {
     const broker = await start({ overload: { maxHandshakes: 2, maxHandshakesPerAddress: 0 } })
     const { handshakes } = broker.broker.overload
     const inside = await broker.connect(5)
@@ -119,16 +119,16 @@ describe("overload", () => {
     }))
     const { overload } = broker.broker
     const { scheduler } = broker.broker.services
-    await turnsUntil(() => overload.marks.length > 0)
-    assert.deepInclude(overload.marks[0], { setting: "node.memory_high_watermark", refused: 0 })
+    await turnsUntil(() => overload.reachedLimits.length > 0)
+    assert.deepInclude(overload.reachedLimits[0], { setting: "node.memory_high_watermark", refused: 0 })
     const five = await broker.open(5)
     five.sendConnect({ clientId: "five" })
     await five.expectConnectRefused(0x89)
     const four = await broker.open(4)
     four.sendConnect({ clientId: "four" })
     await four.expectConnectRefused([], 3)
-    assert.strictEqual(overload.marks[0]?.refused, 2)
-    assert.isAtMost(overload.marks[0]?.since ?? Infinity, scheduler.refresh())
+    assert.strictEqual(overload.reachedLimits[0]?.refused, 2)
+    assert.isAtMost(overload.reachedLimits[0]?.since ?? Infinity, scheduler.refresh())
   })
 
   it("an event loop that is held up is seen: late by as much, smoothed", async () => {
@@ -139,13 +139,13 @@ describe("overload", () => {
     await turnsUntil(() => {
       const from = scheduler.refresh()
       while (scheduler.refresh() - from < 250);
-      return overload.marks.length > 0
+      return overload.reachedLimits.length > 0
     })
-    assert.strictEqual(overload.marks[0]?.setting, "overload.max_event_loop_lag")
+    assert.strictEqual(overload.reachedLimits[0]?.setting, "overload.max_event_loop_lag")
     assert.isAbove(overload.eventLoopLagMillis, 10)
   })
 
-  it("a CONNECT that comes byte by byte has its place for connect_timeout and not longer, though it does not read or close", async () => {
+  it("a CONNECT that comes byte by byte has its slot for connect_timeout and not longer, though it does not read or close", async () => {
     const broker = await start({ connection: { connectTimeoutMillis: 300 } })
     const goOn = stopClock(broker.broker)
     const { overload, services } = broker.broker
@@ -167,7 +167,7 @@ describe("overload", () => {
     assert.isBelow(services.scheduler.refresh() - before, 5_000)
   })
 
-  it("TLS handshakes that are begun and not gone on with: counted, bounded by address, and their places come back", async (context) => {
+  it("TLS handshakes that are begun and not gone on with: counted, bounded by address, and their slots come back", async (context) => {
     context.skip(opensslMissing !== undefined, opensslMissing)
     const broker = await start({
       overload: { maxHandshakesPerAddress: 2 },

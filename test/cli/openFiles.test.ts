@@ -1,4 +1,4 @@
-// A broker that may open few files: the operator reads of it at the start, and its listeners share the places as clients need them.
+// A broker that may open few files: the operator reads of it at the start, and its listeners share the slots as clients need them.
 import { assert, describe, it } from "@effect/vitest"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"

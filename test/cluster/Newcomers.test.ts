@@ -26,7 +26,7 @@ describe("Newcomers", () => {
     assert.strictEqual(newcomers.size, 4)
   })
 
-  it("a new connection has time to send its Hello, as long as others have places", () => {
+  it("a new connection has time to send its Hello, as long as others have slots", () => {
     const newcomers = new Newcomers<number>(3, 6)
     for (let one = 1; one <= 6; one++) assert.isUndefined(newcomers.add(one, "a", one))
     assert.strictEqual(newcomers.add(7, "a", 7), 1)
@@ -35,7 +35,7 @@ describe("Newcomers", () => {
     assert.strictEqual(newcomers.size, 6)
   })
 
-  it("when all places are taken, the network with the most connections loses its oldest", () => {
+  it("when all slots are taken, the network with the most connections loses its oldest", () => {
     const newcomers = new Newcomers<string>(10, 6)
     for (const one of ["a1", "b1", "b2", "b3", "c1", "c2"]) assert.isUndefined(newcomers.add(one, one.slice(0, 1), 0))
     assert.strictEqual(newcomers.add("d1", "d", 0), "b1")

@@ -1,4 +1,4 @@
-// The queue for one peer: order, lanes, credit and limit. The test controls the socket.
+// The queue for one peer: order, urgent frames, credit and limit. The test controls the socket.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { FrameCutter } from "../../src/cluster/links/FrameCutter.ts"

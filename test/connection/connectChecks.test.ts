@@ -139,7 +139,7 @@ const both = (...changes: ReadonlyArray<Fault["put"]>) => (scene: Scene): Scene 
 /** In the order of the checks. A scene can have a fault and all later ones at the same time. */
 const faults: ReadonlyArray<Fault> = [
   {
-    check: "checkPlace",
+    check: "checkListener",
     put: (scene) => ({ ...scene, refusal: { reasonCode: 0x97, reason: "listeners.tcp.max_connections" } }),
     reasonCode: 0x97,
     reason: /^listeners\.tcp\.max_connections$/

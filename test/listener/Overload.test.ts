@@ -1,4 +1,4 @@
-// The judge at the doors: what is refused with which reason, and when a mark is entered and left.
+// Which clients the node refuses and with which reason, and when an overload begins and ends.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type OverloadSettings } from "../../src/config/Settings.ts"
 import { networkKey } from "../../src/access/addresses.ts"
@@ -31,14 +31,14 @@ const judge = (overload: Partial<OverloadSettings> = {}, serverReference = "") =
 describe("Overload", () => {
   it("connections: refuses only those above the limit", () => {
     const { judge: overload } = judge({ maxConnections: 2 })
-    overload.places = 1
+    overload.slots = 1
     assert.isUndefined(overload.judge(0, "a"))
-    overload.places = 2
+    overload.slots = 2
     assert.deepStrictEqual(overload.judge(0, "a"), {
       reasonCode: 0x97,
       reason: "overload.max_connections reached"
     })
-    overload.places = 1
+    overload.slots = 1
     assert.isUndefined(overload.judge(1, "a"))
   })
 
@@ -53,7 +53,7 @@ describe("Overload", () => {
 
   it("0 means no limit, and then addresses are not read", () => {
     const { judge: overload } = judge({ maxConnections: 0, maxHandshakesPerAddress: 0 })
-    overload.places = 10_000_000
+    overload.slots = 10_000_000
     assert.isUndefined(overload.judge(0, ""))
     const peer = {
       get remoteAddress(): string {
@@ -67,9 +67,9 @@ describe("Overload", () => {
     const { counters, judge: overload, lines } = judge()
     for (const now of [0, 5_000, 9_000]) overload.refuse(now, "listeners.x.max_connections", 0x97)
     overload.tick(18_999, 0)
-    assert.deepStrictEqual(overload.marks, [{ setting: "listeners.x.max_connections", since: 0, refused: 3 }])
+    assert.deepStrictEqual(overload.reachedLimits, [{ setting: "listeners.x.max_connections", since: 0, refused: 3 }])
     overload.tick(19_000, 0)
-    assert.deepStrictEqual(overload.marks, [])
+    assert.deepStrictEqual(overload.reachedLimits, [])
     assert.deepStrictEqual(lines, [
       "overload: new clients are refused: listeners.x.max_connections ",
       "overload ended: new clients are accepted: listeners.x.max_connections 3"

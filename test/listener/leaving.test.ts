@@ -1,4 +1,4 @@
-// Clients that leave: their places are free at once, and a client that keeps its socket open holds nobody up.
+// Clients that leave: their slots are free at once, and a client that keeps its socket open holds nobody up.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { defaultListener, type ListenerSettings, type Settings } from "../../src/config/Settings.ts"
@@ -31,7 +31,7 @@ const connected = async (clientId: string): Promise<[RawClient, string]> => {
   return [client, client.bytes.toString("hex")]
 }
 
-describe("when all places are taken", () => {
+describe("when all slots are taken", () => {
   it.each<readonly [string, Partial<ListenerSettings>, (settings: Settings) => Settings]>([
     ["of the listener", { maxConnections: 10 }, (same) => same],
     ["of the node", {}, (all) => ({ ...all, overload: { ...all.overload, maxConnections: 10 } })]
@@ -48,7 +48,7 @@ describe("when all places are taken", () => {
     assert.strictEqual(last.filter(([, connack]) => connack === "20020003").length, 1)
   })
 
-  it("a client that has sent DISCONNECT and keeps its socket open needs no place", async () => {
+  it("a client that has sent DISCONNECT and keeps its socket open needs no slot", async () => {
     await start({ maxConnections: 1 })
     for (let i = 0; i < 5; i++) {
       const [client, connack] = await connected(`c${i}`)

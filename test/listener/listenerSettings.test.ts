@@ -112,7 +112,7 @@ describe("the PROXY header", () => {
     assert.isTrue(broker.lines.some((line) => line.includes("too many connections are waiting for their PROXY header")))
     assert.isTrue(waiting.every((one) => !one.ended && !one.closed))
     for (const one of waiting) one.socket.destroy()
-    // Their places are free again.
+    // Their slots are free again.
     while (broker.broker.counters.proxy_headers_failed_total < 3) await new Promise((resolve) => setImmediate(resolve))
     assert.strictEqual(await untilClosed(port, "PROXY nonsense\r\n"), "")
     assert.isTrue(broker.lines.some((line) => line.includes("neither TCP4")))

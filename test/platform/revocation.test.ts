@@ -2,19 +2,19 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { X509Certificate } from "node:crypto"
-import { certificateMark, listExpiries, revokedIn } from "../../src/platform/revocation.ts"
+import { certificateId, listExpiries, revokedIn } from "../../src/platform/revocation.ts"
 import { type CertificateName, certificates, opensslMissing } from "../support/certificates.ts"
 
-const mark = (name: CertificateName) => certificateMark(new X509Certificate(certificates().text(`${name}.crt`)).raw)
+const idOf = (name: CertificateName) => certificateId(new X509Certificate(certificates().text(`${name}.crt`)).raw)
 
 describe.skipIf(opensslMissing !== undefined)("revocation lists", () => {
   it.effect("finds exactly the revoked certificates, also with several lists in one file", () =>
     Effect.gen(function* () {
       const [full, empty] = [certificates().text("crl.pem"), certificates().text("crl-empty.pem")]
-      assert.deepStrictEqual([...(yield* revokedIn(`${empty}\n${full}`))], [mark("revoked")])
+      assert.deepStrictEqual([...(yield* revokedIn(`${empty}\n${full}`))], [idOf("revoked")])
       assert.strictEqual((yield* revokedIn(empty)).size, 0)
       assert.strictEqual((yield* revokedIn(undefined)).size, 0)
-      assert.notStrictEqual(mark("client"), mark("server"))
+      assert.notStrictEqual(idOf("client"), idOf("server"))
     }))
 
   it("reads the authority and the next date of each list", () => {
@@ -38,7 +38,7 @@ describe.skipIf(opensslMissing !== undefined)("revocation lists", () => {
         const list = `-----BEGIN X509 CRL-----\n${cut}\n-----END X509 CRL-----`
         yield* revokedIn(list)
         listExpiries(list)
-        certificateMark(bytes.subarray(0, length))
+        certificateId(bytes.subarray(0, length))
       }
     }))
 })

@@ -1,5 +1,5 @@
-// Makes the authenticators from the settings, in the order of the chain, with one line for each type. Invariant: either
-// all are made, or none and every fault is reported. Their connections and files are closed with the scope.
+// Makes the authenticators from the settings, in the order of the chain. Invariant: either all are made, or none and
+// every fault is reported. Their connections and files are closed with the scope.
 import { Effect } from "effect"
 import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { forEachDatabase } from "../../config/sections/databases.ts"
@@ -58,7 +58,7 @@ const withOwnAuthentication = ({ listeners }: Settings) =>
 
 /**
  * Says whether anything on this node checks user names. If names are not checked, the rules for a name apply to every
- * client that gives it. If they are, an unchecked client must not get the rights of a checked one.
+ * client that gives it. If names are checked, an unchecked client must not get the rights of a checked one.
  */
 const checksUserNames = ({ auth_scram, authentication, listeners }: Settings): boolean =>
   [authentication.links, ...listeners.map((one) => one.authentication)].flat().some((type) => type !== "anonymous") ||

@@ -166,7 +166,10 @@ export class ConnectionPool<S extends DatabaseConnection> {
     return Effect.forEach(this.idle.splice(0), ({ scope }) => Scope.close(scope, Exit.void), { discard: true })
   }
 
-  /** Only a database that is away counts as a failure. After an error it can still answer other requests. */
+  /**
+   * Only an unreachable database counts as a failure. A database that answers with an error can still answer other
+   * requests.
+   */
   private judge(exit: Exit.Exit<unknown, BackendFailure>): void {
     const { counters, now } = this.options.host
     const failure = Exit.isFailure(exit)

@@ -16,7 +16,7 @@ const unescaped = (value: string): string =>
   )
 
 /**
- * Returns the attribute that is compared with `placeholder` alone in the template of a DN or filter, as in "uid=%u".
+ * Searches the template of a DN or filter for an attribute whose whole value is `placeholder`, such as uid in "uid=%u".
  * Returns undefined if there is none.
  */
 export const attributeOf = (template: string, placeholder: "%u" | "%c"): string | undefined => {

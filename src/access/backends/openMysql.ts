@@ -86,8 +86,9 @@ const isFatal = (error: { readonly fatal?: unknown; readonly code?: unknown; rea
   (typeof error.errno === "number" && sessionLost.has(error.errno))
 
 /**
- * Too many connections, shutting down, aborted, network errors, too many connections of this user, out of memory,
- * killed, idle too long (MySQL 8). The messages are in the server's language, so only codes count.
+ * The errors that end a connection: too many connections, shutting down, aborted, network errors, too many connections
+ * of this user, out of memory, killed, idle too long (MySQL 8). The messages are in the server's language, so only
+ * codes count.
  */
 const sessionLost: ReadonlySet<number> = new Set([
   1037,

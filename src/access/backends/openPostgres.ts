@@ -32,7 +32,7 @@ export const openPostgres = (
       }),
       (error) => backendFailure("away", `${name}: ${messageOf(error)}`)
     )
-    /** Queries whose parameter types the server cannot find out, as in concat($1, $2). */
+    /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
     const asText = new Set<string>()
     const ask = (sql: string, parameters: ReadonlyArray<string | null>) =>
       // Without a type, the server converts each value to the type of its column: uuid, integer, citext.

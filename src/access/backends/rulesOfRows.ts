@@ -11,7 +11,7 @@ const ofHash = Symbol("of a hash")
 /** allow, ipaddr, username, clientid, access, topic. */
 export type AclRow = { readonly [column: string]: unknown; readonly [ofHash]?: true }
 
-/** As in the original emqttd, a client that has a hash may do nothing that the hash does not allow. */
+/** As in the original emqttd, a client with a hash may do only what the hash allows. */
 const nothingElse: AclRow = { [ofHash]: true }
 const denial: Rule = {
   effect: "deny",

@@ -153,7 +153,8 @@ export class Bans {
     this.changedIn = this.parts.journal.putRecord(banRecords, banKey(ban), encodeBan(ban))
     const { by, kind, reason, until, value } = ban
     const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
-    // Clients can cause any number of bans for flapping, so only bans by administrators each get their own log line.
+    // Clients can cause any number of bans for flapping. So a ban gets its own log line only if an administrator made
+    // it.
     if (by === "flapping") this.parts.log.warning("banned", fields)
     else this.parts.log.answer("warning", "banned", fields)
   }

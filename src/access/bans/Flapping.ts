@@ -1,6 +1,6 @@
 // Counts how often client ids have disconnected lately, to find clients that connect and disconnect all the time.
 // Bans.ts asks it at each disconnect.
-// Invariant: the number of client ids is bounded, and the one whose window began first is forgotten first.
+// Invariant: the number of client ids is bounded. The client id with the oldest window is forgotten first.
 
 export interface FlappingLimits {
   /** This number of disconnects within the window counts as flapping. 0 turns the detection off. */

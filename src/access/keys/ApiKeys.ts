@@ -7,7 +7,7 @@ import { type ApiKey, hashSecret, hasSecret, keyKind, keyOf, storedKey } from ".
 /** Limit of keys in the store. Keys are for programs and not for devices, so few are needed. */
 const maximumKeys = 10_000
 
-/** An unknown name takes as long as a wrong secret. */
+/** Checking an unknown name takes as long as checking a wrong secret. */
 const nobody: ApiKey = {
   name: "",
   secretHash: hashSecret("?"),

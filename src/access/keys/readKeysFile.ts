@@ -1,5 +1,5 @@
-// Parses `http.keys_file`: a key a line, as key:secret or key:secret:role. EMQX uses the same format for its bootstrap
-// file. Empty lines and lines that begin with # are ignored. Pure.
+// Parses `http.keys_file`: one key on each line, as key:secret or key:secret:role. EMQX uses the same format for its
+// bootstrap file. Empty lines and lines that begin with # are ignored. Pure.
 import { type ApiKey, hashSecret, isKeyName, type KeyRole, keyRoles } from "./ApiKey.ts"
 
 export interface KeysFileFault {

@@ -1,5 +1,5 @@
-// SASLprep (RFC 4013) gives one form to a user name or password that can be written in several ways, so both ends of
-// SCRAM compute with the same bytes. Code points that are newer than Unicode 3.2 stay as NFKC leaves them.
+// SASLprep (RFC 4013) normalises user names and passwords that can be written in several ways. So both ends of SCRAM
+// compute with the same bytes. Code points that are newer than Unicode 3.2 stay as NFKC leaves them.
 
 /** U+00AD and the other characters that RFC 3454 table B.1 removes. */
 const takenAway =

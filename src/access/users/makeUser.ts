@@ -1,5 +1,5 @@
 // Makes a user from a password: the hash, and the keys for each SCRAM mechanism that is offered.
-// Invariant: the CPU time is spent beside the event loop, and the password goes no further than here.
+// Invariant: the CPU time is spent beside the event loop, and the password is neither stored nor passed on.
 import { Effect } from "effect"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { hashPassword } from "../authentication/passwords/verifyPassword.ts"
@@ -12,7 +12,7 @@ import type { User } from "./User.ts"
  */
 export const iterations = 100_000
 
-/** In bytes of UTF-8. MQTT allows no more, and a check has to process all of it. */
+/** The limit in bytes of UTF-8. MQTT allows no longer text, and a check has to process every byte. */
 const longestName = 65_535
 const longestPassword = 1_024
 
@@ -20,7 +20,7 @@ const longestPassword = 1_024
 export const userFault = (name: string, password: string): string | undefined => {
   if (name === "") return "an empty name"
   if (Buffer.byteLength(name) > longestName) return "a name has at most 65,535 bytes"
-  // A CONNECT cannot contain either.
+  // A CONNECT cannot contain U+0000 or invalid Unicode.
   if (name.includes("\0") || !name.isWellFormed()) return "a name is text without U+0000"
   if (password === "") return "an empty password"
   return Buffer.byteLength(password) > longestPassword ? "a password has at most 1,024 bytes" : undefined

@@ -1,6 +1,6 @@
 // Combines the answers of several nodes, or of the workers of one node, into one answer. Plain functions without I/O.
-// Invariant: figures that each node has for itself are added up. Values that are the same everywhere come from the
-// first one.
+// Invariant: the figures of the single nodes are added up. A value that is the same on all nodes comes from the first
+// answer.
 import type { ClusterMember, ClusterStatus } from "../clusterApi.ts"
 import type { Events } from "../eventsApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.ts"
@@ -69,7 +69,7 @@ export const combinedTree = (all: ReadonlyArray<readonly [worker: number | strin
   children: all.map(([worker, tree]) => ({ ...tree, name: `worker ${worker}` }))
 })
 
-/** The link to a member is up if all workers have one. A worker needs none to itself. */
+/** The link to a member is up if every worker has a link to that member. A worker needs no link to itself. */
 const combinedMember = (all: All<ClusterMember>): ClusterMember => {
   const down = all.find(({ link }) => link === "down")
   return {

@@ -16,7 +16,7 @@ export const eventsOfAll = (lost: (missing: Missing) => object): Way => ({
     const { answers, missing } = await askAll(question)
     const streams = answers.flatMap(({ answer: { stream }, node }) => stream === undefined ? [] : [{ node, stream }])
     const [first] = answers
-    // The request has a fault, or is not for this caller.
+    // The request is invalid, or the caller has no right to make it.
     const refused = first?.answer.stream === undefined ? first : undefined
     if (refused !== undefined) await Promise.all(streams.map(({ stream }) => stream.cancel()))
     const answer = refused?.answer ?? first?.answer

@@ -18,7 +18,7 @@ export const combinedLoad = (all: All<CurrentLoad>): CurrentLoad => ({
   connects: sum(all.map(({ connects }) => connects))
 })
 
-/** The lists are added from their ends, so the clocks of the nodes need not agree. */
+/** The lists are aligned at their last values and then added up. So the clocks of the nodes need not agree. */
 export const combinedHistory = (all: All<LoadHistory>): LoadHistory => {
   const length = Math.max(...all.map(({ clients }) => clients.length))
   return {

@@ -1,5 +1,5 @@
-// Combines what the nodes of a cluster, or the workers of a node, know about their plugins. Each of them runs its own.
-// The calls are added up, and the node with the most trouble decides the state. Pure.
+// Combines what the nodes of a cluster, or the workers of a node, know about their plugins. Each node or worker runs
+// its own plugins. The calls are added up, and the node with the most trouble decides the state. Pure.
 import type { ListedPlugin, PluginsList } from "../pluginsApi.ts"
 import type { All } from "./combine.ts"
 

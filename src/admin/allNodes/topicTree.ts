@@ -26,7 +26,7 @@ export const combinedBranches = (all: All<Branches>): Branches => {
 }
 
 export const combinedValues = (all: All<TopicValues>): TopicValues => {
-  // Nodes that have counted no message answer with their copy of the retained one.
+  // Nodes that have counted no message answer with their copy of the retained message.
   const counting = all.filter(({ messages }) => messages > 0)
   return counting.length === 0 ? all[0] : {
     messages: sum(counting.map(({ messages }) => messages)),

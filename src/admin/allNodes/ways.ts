@@ -1,5 +1,5 @@
 // The ways in which several nodes answer one request together. endpoints.ts says which endpoint uses which way.
-// Invariant: no way waits for a node longer than OtherNodes does, and every node without an answer is named.
+// Invariant: the time limit of OtherNodes applies to every request. The answer names each node that has not answered.
 import { Buffer } from "node:buffer"
 import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
@@ -31,7 +31,10 @@ export interface Way {
   readonly answer: (question: Question) => Promise<JointAnswer>
   /** The type of answer that the nodes are asked for. Without it, they answer as for a user. */
   readonly accept?: string
-  /** Selects the requests that go this way; by default all do. The asked node answers the others alone. */
+  /**
+   * Selects the requests that use this way. By default all requests do. The asked node answers the other requests
+   * alone.
+   */
   readonly when?: (question: Pick<Question, "body" | "query">) => boolean
 }
 
@@ -76,7 +79,7 @@ export const readAll = async (
   const { answers, missing } = await askAll(question)
   const [first] = answers
   if (first === undefined) return unavailable(missing, "No node has answered:")
-  // The request has a fault, or is not for this caller.
+  // The request is invalid, or the caller has no right to make it.
   if (!isOk(first.answer)) return { answer: first.answer, missing }
   const refused = answers.filter(({ answer }) => !isOk(answer))
   const there = answers.filter(({ answer }) => isOk(answer))

@@ -1,6 +1,6 @@
 // Keeps the permissions of callers of the HTTP API between their requests. Permissions hold answers of the access
 // rules, which would otherwise be fetched for every request.
-// Invariants: two requests at the same time never share permissions. The number of kept ones is limited.
+// Invariants: two requests at the same time never share permissions. The number of kept permissions is limited.
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"

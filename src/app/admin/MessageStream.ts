@@ -1,5 +1,5 @@
-// Subscribes at the router, without a session, for one event stream of the HTTP API. The messages wait here until the
-// reader has room.
+// Subscribes at the router for one event stream of the HTTP API. The stream has no session. The messages wait here
+// until the reader has room.
 // Invariants: the queue has a limit in bytes. Messages above it are dropped, and the reader learns how many messages
 // are missing and where. After a change of the access rules the subscriptions are checked again before the next message
 // is sent.
@@ -36,11 +36,11 @@ export class MessageStream implements Subscriber {
   readonly clientId: string
   readonly connected = true
   readonly subscriptions: ReadonlyArray<Subscription>
-  /** Says whether the reader may read this topic. Null if the rules allow all that the filters match. */
+  /** Says whether the reader may read this topic. Null if the rules allow every topic that the filters match. */
   mayRead: ((topic: string) => boolean) | null = null
   private readonly options: StreamOptions
   private readonly retained: Array<RetainedCursor> = []
-  /** Messages, and numbers of messages that were dropped at this place. */
+  /** The waiting messages. A number in the queue says how many messages were dropped at that point. */
   private queue: Array<Message | number> = []
   private taken = 0
   private bytes = 0
@@ -76,7 +76,7 @@ export class MessageStream implements Subscriber {
     this.retained.push(cursor)
   }
 
-  /** The reader gets this reason after the messages that wait. */
+  /** The reader gets the waiting messages first, and then this reason. */
   end(reason: string): void {
     this.endedBecause ??= reason
     this.arrived()

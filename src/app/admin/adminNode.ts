@@ -116,7 +116,10 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
         memory: { resident_bytes: process.memoryUsage.rss(), limit_bytes: memoryLimit() },
         handshakes: broker.overload.handshakes.size,
         event_loop_lag_ms: Math.round(broker.overload.eventLoopLagMillis),
-        overload: broker.overload.marks.map((mark) => ({ ...mark, since: scheduler.clock.toSystemTime(mark.since) })),
+        overload: broker.overload.reachedLimits.map((mark) => ({
+          ...mark,
+          since: scheduler.clock.toSystemTime(mark.since)
+        })),
         store: {
           failure: broker.services.journal.failing?.message ?? "",
           pending_bytes: broker.services.journal.pendingBytes

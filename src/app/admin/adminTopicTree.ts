@@ -14,7 +14,7 @@ import { shortValueBytes, type TopicNode } from "./traffic/Traffic.ts"
 import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
 
 /** A topic in both trees. The root has no topic. */
-interface Place {
+interface TopicEntry {
   readonly topic: string | undefined
   readonly counted: TopicNode | undefined
   readonly retained: RetainedNode | undefined
@@ -30,41 +30,41 @@ export const adminTopicTree = (
 ): AdminTopicTree => {
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
   const idOf = ({ at, number }: Sample) => `${settings.node.name}:${Math.round(at)}:${number}`
-  const retainedAt = ({ retained }: Place): Message | undefined =>
+  const retainedAt = ({ retained }: TopicEntry): Message | undefined =>
     retained !== undefined && (retained.expiresAt === 0 || retained.expiresAt > scheduler.now)
       ? retained.message
       : undefined
 
   /** The retained message may have come while nothing was counted. */
-  const lastAt = (place: Place, mostBytes?: number): Sample | undefined => {
-    const last = place.counted?.last
-    const retained = retainedAt(place)
+  const lastAt = (entry: TopicEntry, mostBytes?: number): Sample | undefined => {
+    const last = entry.counted?.last
+    const retained = retainedAt(entry)
     return retained === undefined || retained.receivedAt <= (last?.at ?? 0) ? last : sampleOf(retained, 0, mostBytes)
   }
 
-  const childOf = ({ counted, retained, topic }: Place, level: string): Place => ({
+  const childOf = ({ counted, retained, topic }: TopicEntry, level: string): TopicEntry => ({
     topic: topic === undefined ? level : `${topic}/${level}`,
     counted: counted?.children?.get(level),
     retained: (topic === undefined && level === "$SYS" ? retainer.systemRoot : retained)?.child(level)
   })
 
-  const find = (topic: string | undefined): Place =>
+  const find = (topic: string | undefined): TopicEntry =>
     (topic?.split("/") ?? []).reduce(childOf, { topic: undefined, counted: watch.look().root, retained: retainer.root })
 
   /** Yields undefined for a step that found nothing new. */
-  function* childrenOf(place: Place): Generator<Place | undefined, void> {
-    const counted = place.counted?.children
-    for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(place, level)
-    for (const node of place.topic === undefined ? [place.retained, retainer.systemRoot] : [place.retained]) {
+  function* childrenOf(entry: TopicEntry): Generator<TopicEntry | undefined, void> {
+    const counted = entry.counted?.children
+    for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(entry, level)
+    for (const node of entry.topic === undefined ? [entry.retained, retainer.systemRoot] : [entry.retained]) {
       for (const level of atMost(node?.childCount ?? 0, node?.levels() ?? [])) {
-        yield counted?.has(level) === true ? undefined : childOf(place, level)
+        yield counted?.has(level) === true ? undefined : childOf(entry, level)
       }
     }
   }
 
-  /** Finds the highest topics that contain the text. Those below them contain it too. */
-  function* matchesBelow(place: Place, search: string): Iterable<Place | undefined> {
-    const path = [childrenOf(place)]
+  /** Finds the highest topics that contain the text. All topics below them also contain the text. */
+  function* matchesBelow(entry: TopicEntry, search: string): Iterable<TopicEntry | undefined> {
+    const path = [childrenOf(entry)]
     for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
       const next = level.next()
       if (next.done === true) {
@@ -77,21 +77,21 @@ export const adminTopicTree = (
     }
   }
 
-  function* rowsOf(places: ReadonlyArray<Place>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
+  function* rowsOf(entries: ReadonlyArray<TopicEntry>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
     const rows: Array<Branch> = []
-    for (const place of places) {
-      const last = lastAt(place, shortValueBytes)
-      const at = Math.max(place.counted?.lastAt ?? 0, last?.at ?? 0)
-      const count = childCountOf(place)
-      const isInBoth = place.counted?.children !== undefined && (place.retained?.childCount ?? 0) > 0
+    for (const entry of entries) {
+      const last = lastAt(entry, shortValueBytes)
+      const at = Math.max(entry.counted?.lastAt ?? 0, last?.at ?? 0)
+      const count = childCountOf(entry)
+      const isInBoth = entry.counted?.children !== undefined && (entry.retained?.childCount ?? 0) > 0
       const compares = isInBoth && count <= mostBranches
       rows.push({
-        topic: place.topic ?? "",
-        children: compares ? [...childrenOf(place)].filter(Boolean).length : count,
+        topic: entry.topic ?? "",
+        children: compares ? [...childrenOf(entry)].filter(Boolean).length : count,
         children_exact: compares || !isInBoth,
-        messages_per_second: watch.rateOf(place.counted),
+        messages_per_second: watch.rateOf(entry.counted),
         last_at: at === 0 ? null : timeOf(at),
-        retained: retainedAt(place) !== undefined,
+        retained: retainedAt(entry) !== undefined,
         preview: withPayloads && last !== undefined ? previewOf(last) : null
       })
       yield costOfRow + (compares ? 2 * count : 0)
@@ -103,10 +103,10 @@ export const adminTopicTree = (
     branches: ({ parent, search = "" }, withPayloads) =>
       Effect.gen(function* () {
         yield* inSlices(() => watch.addKnownNames())
-        const place = find(parent)
+        const entry = find(parent)
         const { rows, total } = yield* inSlices(() =>
           makePage({ limit: mostBranches, search }, {
-            entries: search === "" ? childrenOf(place) : matchesBelow(place, search),
+            entries: search === "" ? childrenOf(entry) : matchesBelow(entry, search),
             nameOf: ({ topic = "" }) => topic,
             matches: () => true,
             rowOf: (child) => child
@@ -115,11 +115,11 @@ export const adminTopicTree = (
         return { total, branches: yield* inSlices(() => rowsOf(rows, withPayloads)), left_out: watch.look().leftOut }
       }),
     values: (topic) => {
-      const place = find(topic)
+      const entry = find(topic)
       const traffic = watch.look()
-      const node = place.counted ?? (place.retained === undefined ? undefined : traffic.add(topic))
+      const node = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(topic))
       if (node !== undefined) traffic.open(node)
-      const last = lastAt(place)
+      const last = lastAt(entry)
       const samples = node?.samples?.latest !== undefined ? node.samples.all : last === undefined ? [] : [last]
       return {
         messages: node?.messages ?? 0,
@@ -135,9 +135,9 @@ export const adminTopicTree = (
       }
     },
     payload: (topic, id) => {
-      const place = find(topic)
-      const { last, samples } = place.counted ?? {}
-      const retained = retainedAt(place)
+      const entry = find(topic)
+      const { last, samples } = entry.counted ?? {}
+      const retained = retainedAt(entry)
       if (last !== undefined && idOf(last) === id) {
         return (samples?.latest ?? (last.retain && retained?.receivedAt === last.at ? retained : undefined))?.payload
       }
@@ -146,7 +146,7 @@ export const adminTopicTree = (
   }
 }
 
-const childCountOf = ({ counted, retained }: Place): number =>
+const childCountOf = ({ counted, retained }: TopicEntry): number =>
   Math.max(counted?.children?.size ?? 0, retained?.childCount ?? 0)
 
 const previewOf = ({ bytes, start }: Sample): string => {

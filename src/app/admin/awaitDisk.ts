@@ -4,7 +4,7 @@ import { Refused } from "../../admin/faults.ts"
 import { awaitBatch } from "../../store/awaitBatch.ts"
 import type { Journal } from "../../store/Journal.ts"
 
-/** If this fails, the change is in force all the same, but a crash now would lose it. The administrator is told so. */
+/** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (journal: Journal, batch: number): Effect.Effect<void, Refused> =>
   Effect.mapError(
     awaitBatch(journal, batch),

@@ -1,5 +1,5 @@
-// Lets the management API ask the other nodes of the cluster, and answers their requests in the same way as those over
-// HTTP.
+// Lets the management API ask the other nodes of the cluster. It also answers their requests, in the same way as
+// requests over HTTP.
 // Invariant: an answer to another node concerns this node alone, so requests cannot loop.
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type CallerFacts, roles } from "../../admin/Caller.ts"
@@ -69,7 +69,7 @@ const callerOf = ({ caller, role }: ApiRequest): CallerFacts => ({
   mountpoint: ""
 })
 
-/** Reads the whole answer, until the other node no longer waits for it. Fails for one that is too long. */
+/** Reads the whole answer, but stops if the other node no longer waits. Fails if the answer is too long. */
 const answered = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiAnswer> => {
   const chunks: Array<Uint8Array> = []
   let bytes = 0

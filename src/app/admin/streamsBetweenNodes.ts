@@ -8,7 +8,7 @@ import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames
 
 /** The header with the number of a stream. Only other nodes see it. */
 const streamHeader = "emqttd-stream"
-/** These methods ask for the next part of a stream, and end it. No endpoint has them. */
+/** The request methods that fetch the next part of a stream and that end a stream. No endpoint uses them. */
 const next = "NEXT"
 const end = "END"
 const idleMillis = 10_000
@@ -81,7 +81,9 @@ export class SentStreams {
   }
 }
 
-/** Adds the stream to the answer that has opened it on another node. Other answers stay as they are. */
+/**
+ * If another node has opened a stream with this answer, adds that stream to the answer. Other answers stay unchanged.
+ */
 export const withStream = (ask: OtherNodes["ask"], node: string, answer: ApiAnswer): JointNodeAnswer => {
   const name = answer.headers.find(([header]) => header === streamHeader)?.[1]
   if (name === undefined) return answer

@@ -1,4 +1,4 @@
-// Makes the dashboard's test client a client of an MQTT listener of any type. It arrives as a WebSocket on the HTTP
+// Connects the dashboard's test client to an MQTT listener of any type. The client arrives as a WebSocket on the HTTP
 // port, and gets the authenticators, rules and limits of that listener.
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listener } from "../../listener/Listener.ts"

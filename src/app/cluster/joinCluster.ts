@@ -45,7 +45,7 @@ export const joinCluster = Effect.fn("joinCluster")(function* (
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {
     onTimer: () => {
-      // The wheel rounds up to its next tick, every 100 ms. A deadline in 100 ms would miss that tick.
+      // The timer wheel rounds up to its next tick, every 100 ms. A deadline in 100 ms would miss that tick.
       wheel.schedule(scheduler.now + 1, timer)
       cluster.onTimer()
     }

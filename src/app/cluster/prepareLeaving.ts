@@ -1,6 +1,7 @@
 // Lets a node leave its cluster, or stop. To leave, it refuses new clients, sends its clients to other nodes, and then
-// hands its sessions over. Its bridges go first. To stop, it waits for a moment, so that sessions can follow clients that connect to other
-// nodes. A session that no node takes stays in the store of this node, and the log says how many there are.
+// hands its sessions over. It hands its bridges over before all that. To stop, it waits for a moment, so that sessions
+// can follow clients that connect to other nodes. A session that no node takes stays in the store of this node, and the
+// log says how many there are.
 import { Effect } from "effect"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { Listeners } from "../../listener/Listeners.ts"
@@ -84,7 +85,9 @@ export const prepareLeaving = (
 }
 
 const lookMillis = 20
-/** While messages still flow, a node that leaves waits this many times `takeover_timeout` for the last ones. */
+/**
+ * If messages still flow, a leaving node waits for the last ones. The limit is this number times `takeover_timeout`.
+ */
 const mostDrainRounds = 6
 
 /** Called once the store has been read. */
@@ -100,7 +103,7 @@ export const prepareStopping = (
     const awaited = sessions.keptOfClients()
     cluster.post(() => {
       takeover.sayClosing()
-      // Wills that wait for the consultation are in memory only.
+      // Wills that wait for an answer of other nodes are only in memory.
       clusteredNode.later.reconciler?.consultation.end()
     })
     const mostMillis = Math.min(drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)

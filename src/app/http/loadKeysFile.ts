@@ -1,5 +1,5 @@
-// Reads `http.keys_file` at the start and at each reload. A fault ends the start, because a program with such a key
-// would otherwise be refused later, far from the cause.
+// Reads `http.keys_file` at the start and at each reload. A fault ends the start. Otherwise the broker would refuse a
+// program with such a key later, and the cause would be hard to find.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect } from "effect"
 import type { ApiKey } from "../../access/keys/ApiKey.ts"

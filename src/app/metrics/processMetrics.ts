@@ -52,7 +52,7 @@ export interface MetricsReader {
 export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
   const startedAt = Date.now()
   const fileLimit = openFileLimit()
-  const memoryMark = memoryMarkOf(broker)
+  const memoryMark = memoryWatermarkOf(broker)
   let files: number | undefined
   const readNow = (): ProcessMetrics => {
     const { counters } = broker.services
@@ -93,8 +93,8 @@ export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
   }
 }
 
-/** The mark of node.memory_high_watermark in bytes; Infinity if it is off. */
-const memoryMarkOf = ({ services: { settings: { node } } }: MeasuredBroker): number =>
+/** The value of node.memory_high_watermark in bytes; Infinity if it is off. */
+const memoryWatermarkOf = ({ services: { settings: { node } } }: MeasuredBroker): number =>
   node.memoryHighWatermark === 0 ? Infinity : Math.floor(ownMemory(node) * node.memoryHighWatermark)
 
 /** A limit that does not exist has no sample. */
@@ -104,7 +104,7 @@ const clientGauges = (
   { listeners, overload, services: { counters, settings } }: MeasuredBroker
 ): ReadonlyArray<Family> => {
   const list = listeners.list().filter(({ status }) => status === "running")
-  const reached = new Set(overload.marks.map(({ setting }) => setting))
+  const reached = new Set(overload.reachedLimits.map(({ setting }) => setting))
   const most = settings.overload.maxConnections || Infinity
   return [
     gauge(

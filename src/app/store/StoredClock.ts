@@ -23,7 +23,7 @@ export class StoredClock {
     this.behind = behind
   }
 
-  /** Returns by how many ms the system clock was set since the last call. 0 means that it was not set. */
+  /** Returns the jump of the system clock since the last call, in ms. 0 means that nobody has set the clock. */
   tick(): number {
     const { behind } = this.clock
     const change = behind - this.behind

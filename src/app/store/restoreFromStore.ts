@@ -43,8 +43,7 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
     yield* Effect.logInfo("reading the store", { sessions: sessionCount, retained })
   })
 
-  // The former process may have run until the next commit was due. A client that was connected then must not count as
-  // disconnected for longer than it was.
+  // The former process may have run until the next commit was due. So its clients count as connected until then.
   const livedUntil = services.scheduler.clock.fromSystemTime(Math.max(engine.highest.committedAt, aliveAt) + beatMillis)
   const committedAt = Math.min(livedUntil, services.scheduler.refresh())
   yield* eachRecord(engine, bridgeRecords, ({ key, value }) => sessions.bridges.load(key, value))

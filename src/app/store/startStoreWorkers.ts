@@ -1,4 +1,4 @@
-// Starts the fibers between the journal and the engine: one writes, one reads, one marks the time, one cleans up.
+// Starts the fibers between the journal and the engine: one writes, one reads, one records the time, one cleans up.
 // Without an engine there are none.
 import { Effect } from "effect"
 import type { Supervisor } from "../../otp/Supervisor.ts"

@@ -1,5 +1,5 @@
-// Shows the metrics of this process to Effect's exporter, which reads a registry of metrics. The values are read when it
-// asks, so nothing is copied between two exports.
+// Shows the metrics of this process to Effect's exporter, which reads a registry of metrics. The values are read when
+// the exporter asks, so nothing is copied between two exports.
 import type { Metric } from "effect"
 import type { Family, Sample } from "../../metrics/Family.ts"
 import { bucketMillis } from "../../metrics/Histogram.ts"

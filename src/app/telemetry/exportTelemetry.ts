@@ -54,7 +54,7 @@ const fetchWith = ({ direct, init: usual }: ReturnType<typeof fetchTrusting>): t
 
 /**
  * Derives each unit from the metric's name. Effect's exporter gives every metric the unit "1", which makes Prometheus
- * rename it.
+ * rename the metric.
  */
 const withUnits = (layer: typeof OtlpSerialization.layerJson): typeof OtlpSerialization.layerJson =>
   Layer.effect(OtlpSerialization.OtlpSerialization)(

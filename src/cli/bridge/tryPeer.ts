@@ -60,7 +60,10 @@ export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
   }
 })
 
-/** A session of the test leaves nothing behind at the peer. The session of the bridge keeps its settings. */
+/**
+ * The test's own session leaves no state at the peer. If the test uses the bridge's session, that session keeps its
+ * settings.
+ */
 const loginOfTrial = ({ isBridgesOwn }: PeerTrial, login: PeerLogin): PeerLogin =>
   isBridgesOwn ? login : { ...login, cleanStart: true, sessionExpirySeconds: 0 }
 
@@ -162,7 +165,7 @@ const subscribe = Effect.fnUntraced(function* (
   topicFilter: string,
   qos: QoS
 ) {
-  // Retained messages stay at the peer, because the test would drop them.
+  // The test does not ask for retained messages, because it would drop them.
   const options = SubscriptionOption.NoLocal | SubscriptionOption.RetainAsPublished | SubscriptionOption.NoRetained
   const packet = encodeSubscribe(version, identifier, { topicFilters: [topicFilter], qos, options, properties: [] })
   const granted = yield* dialogue.ask(packet, (reader) => subackOf(reader, version === 5, identifier)).pipe(
@@ -208,7 +211,7 @@ const publish = Effect.fnUntraced(function* (
     topicAlias: 0,
     omitTopic: false
   }, now)
-  // QoS 0 has no answer. If the peer still answers a PINGREQ, it has not closed the connection because of the message.
+  // QoS 0 has no answer. If the peer still answers a PINGREQ, the message has not made the peer close the connection.
   const packet = Buffer.concat([out.buffer.subarray(0, out.position), ...(qos === 0 ? [pingreq] : [])])
   const begun = performance.now()
   const code = yield* dialogue.ask(packet, (reader) => {

@@ -1,5 +1,4 @@
-// This program as an ordinary client of a broker: it connects, subscribes and publishes. `emqttd pub`, `sub`, `bench`
-// and `copy` use it.
+// An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it.
 // Invariant: each request gets exactly one answer or fails, at the latest when the broker has been silent for
 // `patienceMillis`.
 import type { Socket } from "node:net"
@@ -34,7 +33,7 @@ export type ClientSession = Omit<ClientConnect, "username" | "password">
 export interface ClientWatch {
   /** Gets a line for each packet, in the words of mosquitto's `-d`. */
   readonly trace?: ((line: string) => void) | undefined
-  /** Called for each message: with QoS 2 when its exchange is complete, else as it arrives. */
+  /** Called for each message when it arrives. With QoS 2, the call comes when the exchange is complete. */
   readonly onDelivery?: ((delivery: Delivery) => void) | undefined
   /** Called once if the connection ends without `close` after the broker has accepted the client. */
   readonly onLost?: ((failed: BrokerFailed) => void) | undefined

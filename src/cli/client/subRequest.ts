@@ -1,4 +1,4 @@
-// Turns the options of `emqttd sub` into what it has to do.
+// Turns the options of `emqttd sub` into a checked request.
 // Invariant: wrong usage throws a UsageFault here, before there is a connection.
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"

@@ -1,8 +1,8 @@
 // Reads all retained messages of a broker through subscriptions. `emqttd copy retained` uses it for the other broker
 // and for the running node. Mosquitto drops retained messages that do not fit into the client's queue
-// (max_queued_messages). With QoS 0 it drops what the connection cannot take at once. With QoS 1 and 2 it drops all
-// after the first 1,000. So the first step finds the topics with QoS 0, in several passes. The second step reads each
-// message with its own QoS, a few at a time.
+// (max_queued_messages). With QoS 0 it drops the messages that the connection cannot take at once. With QoS 1 and 2 it
+// drops all messages after the first 1,000. So the first step finds the topics with QoS 0, in several passes. The
+// second step reads each message with its own QoS, a few at a time.
 import type { Delivery } from "../../mqtt/Delivery.ts"
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -16,7 +16,7 @@ export type RetainedMessages = ReadonlyMap<string, Message>
 
 export interface Found {
   readonly messages: RetainedMessages
-  /** How many more retained messages the broker reports. 0 if it does not report a number. */
+  /** The number of retained messages that the broker reports but has not sent. 0 if it reports no number. */
   readonly missing: number
 }
 

@@ -1,5 +1,5 @@
 // `emqttd copy retained`: copies the retained messages of another broker to this node.
-// Invariant: without --replace, a retained message that this node already has stays, because it is newer.
+// Invariant: without --replace, this node keeps the retained messages that it already has, because they are newer.
 import { Console, Effect } from "effect"
 import { decodePem, decodeText } from "../../config/decodeText.ts"
 import { readTextFile } from "../../config/readTextFile.ts"

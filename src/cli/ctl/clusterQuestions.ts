@@ -87,7 +87,7 @@ export const clusterStatus = (target: Target): Told =>
     if (!answer.majority) return yield* exitWith(ExitCode.Refused, [])
   })
 
-/** Every worker joins, because each is a member of its own. */
+/** Every worker joins, because each worker is a separate member. */
 export const clusterJoin = (target: Target, address: string): Told =>
   Effect.gen(function* () {
     const [{ node }] = yield* askEach(target, (node) => node.cluster.join({ payload: { address } }))

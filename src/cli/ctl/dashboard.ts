@@ -3,7 +3,7 @@ import { Console, Effect } from "effect"
 import { ask, type Target } from "./askNode.ts"
 import { print, type Told } from "./questions.ts"
 
-/** The link alone is on stdout, so that another program can open it. */
+/** Prints only the link on stdout, so that another program can open it. */
 export const dashboard = (target: Target): Told =>
   Effect.gen(function* () {
     const { expires_at, path, url } = yield* ask(target, (node) => node.dashboard.link())

@@ -22,7 +22,7 @@ const combined = (all: ReadonlyArray<Events>): ReadonlyArray<ClientEvent> => {
     .sort((one, other) => one.at - other.at)
 }
 
-/** The events that the workers have of a client. */
+/** The events of one client, from all workers. */
 export const knownEvents = (target: Target, clientId: string) =>
   Effect.map(
     askThere(target, (node) => node.events.ofClient({ params: { clientId } })),

@@ -122,7 +122,8 @@ export const topicsList = (target: Target, query: TopicsQuery): Told =>
     target,
     query,
     (node) => Effect.map(node.topics.list({ query }), ({ topics, ...page }) => ({ ...page, rows: topics })),
-    // The node adds its name to the filter. This position comes after the filter on all workers.
+    // In a cursor, each worker adds its name to the filter. So this position has to come after the filter with any
+    // name.
     ({ topic_filter }) => at(query.order === "desc" ? topic_filter : `${topic_filter}\0\uffff`),
     {
       field: "topics",

@@ -1,4 +1,4 @@
-// Carries out `emqttd ctl publish`: sends one message to the node and prints how many got it.
+// Carries out `emqttd ctl publish`: sends one message to the node and prints the number of receivers.
 import { Buffer } from "node:buffer"
 import { Effect } from "effect"
 import { Refused } from "../../admin/faults.ts"

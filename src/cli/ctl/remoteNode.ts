@@ -70,7 +70,7 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
 export const overHttp = ({ authority, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
   Effect.gen(function* () {
     const client = yield* HttpClient.HttpClient
-    // The process ends after the command, and the connections with it.
+    // The process ends after the command, which closes the connections.
     const { init } = fetchTrusting(authority)
     return HttpClient.make((request) => {
       const failed = (cause: RemoteFailed) =>

@@ -50,7 +50,7 @@ export class Conversion {
     }
   }
 
-  /** Returns a valid name for a new bridge that is as close as possible to the given name. */
+  /** Returns a valid name for a new bridge. It is as close as possible to the given name. */
   bridgeName(given: string): string {
     const valid = given.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, 60) || "bridge"
     for (let number = 1;; number++) {
@@ -132,7 +132,7 @@ export class Conversion {
     this.#tree = withoutPaths(this.#tree, removed)
   }
 
-  /** The line of a setting, or of the table in which it is. */
+  /** Returns the source line of a setting, or else the line of its table. */
   #sourceOf(path: string): ForeignLine | undefined {
     for (let at = path; at !== ""; at = at.slice(0, Math.max(0, at.lastIndexOf(".")))) {
       const source = this.#sources.get(at)

@@ -122,7 +122,7 @@ const topicOf = (value: string): Topic | undefined => {
   return {
     filter: quoted ?? plain,
     ...(direction.toLowerCase() === "out" ? {} : { direction: direction.toLowerCase() }),
-    // Without a number, Mosquitto uses QoS 0 and loses messages. The default of emqttd does not.
+    // Without a number, Mosquitto uses QoS 0 and loses messages. The default QoS of emqttd loses none.
     ...(qos === undefined ? {} : { qos: Number(qos) }),
     ...(local === "" ? {} : { local_prefix: local }),
     ...(remote === "" ? {} : { remote_prefix: remote })

@@ -82,7 +82,7 @@ const types: ReadonlyMap<string, string> = new Map([
 const needless =
   /\b(?:acceptors|acceptor_pool|recbuf|sndbuf|buffer|tune_buffer|nodelay|reuseaddr|cookie|send_timeout\w*|enable_stats|force_gc\w*|smp|kernel_poll|async_threads|process_limit|max_ports|dist_\w+|max_ets_tables|fullsweep_after|crash_dump|pool_size|by_clientid|async)$/
 
-/** These parts use the same names as the broker, but their values apply to them alone. */
+/** These parts have settings with the same names as the broker's settings. The values apply only to the part itself. */
 const ofOtherPart = /^(?:mqtt\.)?(?:bridges?|connectors|actions|sources|gateway|cluster|dashboard|rpc|listeners?)\./
 /** Ordinary clients are in the zone "external" or "default". EMQX 4 comes with a zone "internal" that admits everybody. */
 const ofOtherZone = /^zones?\.(?!(?:external|default)\.)/

@@ -190,7 +190,7 @@ class Converter {
     }
   }
 
-  /** Remembers a line that protects listeners in a way that emqttd cannot take over. */
+  /** Remembers a line that protects listeners in a way that emqttd cannot convert. */
   #rememberProtection(line: MosquittoLine): void {
     const { option, value } = line
     const { security: own } = this.#listeners.at(-1) ?? this.#implied

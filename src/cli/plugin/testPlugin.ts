@@ -1,4 +1,5 @@
-// `emqttd plugin test`: gives one message to a plugin, in a thread as in the broker, and prints what it does.
+// `emqttd plugin test`: gives one message to a plugin, and prints the result. The plugin runs in a thread, as it does
+// in the broker.
 import { Console, Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { basename, extname, resolve } from "node:path"

@@ -43,7 +43,7 @@ export const tooManyHandshakes = {
 
 export interface LinksOptions {
   readonly settings: ClusterSettings
-  /** The configured secrets: one, or two while the secret is changed, or none. */
+  /** The configured secrets, if any. There are two during a change of the secret. */
   readonly secrets: ReadonlyArray<string>
   /** The secret that this node has created for other nodes of the same user. Used if no secret is configured. */
   readonly localSecret: LocalSecret
@@ -186,7 +186,10 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   // Called by the cluster's actor.
 
-  /** Sets the valid secrets. Links that use another secret are closed and opened again. Returns their number. */
+  /**
+   * Sets the valid secrets. Links that use another secret are closed and opened again. Returns the number of these
+   * links.
+   */
   useSecrets(secrets: ReadonlyArray<string>): number {
     this.secrets = secrets
     let count = 0
@@ -199,7 +202,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return count
   }
 
-  /** Sets the accepted protocol versions. Links with another version are closed. Returns their number. */
+  /** Sets the accepted protocol versions. Closes the links with another version, and returns how many it closed. */
   useVersions(versions: Versions): number {
     this.identity = { ...this.identity, versions }
     let count = 0

@@ -1,16 +1,16 @@
 // The unauthenticated connections to this node's cluster port. Every program can open them, so their number is limited
-// for each network and in all. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure.
-// Invariants: a new connection always gets a place. If there is none, the oldest connection of the network with the
+// for each network and in total. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure.
+// Invariants: a new connection always gets a slot. If no slot is free, the oldest connection of the network with the
 // most connections is closed. Within a network, silent connections are closed before those that are new or have sent a
 // Hello.
 
 /**
- * A node sends its Hello as soon as it is connected. When no place is free, a connection may be closed if it has been
+ * A node sends its Hello as soon as it is connected. When no slot is free, a connection may be closed if it has been
  * silent for longer than this, in ms. A real node connects again.
  */
 const silenceMillis = 500
 
-interface Place<C> {
+interface Slot<C> {
   readonly network: string
   readonly connection: C
   readonly since: number
@@ -18,8 +18,8 @@ interface Place<C> {
 }
 
 export class Newcomers<C> {
-  private readonly places = new Map<C, Place<C>>()
-  private readonly networks = new Map<string, Set<Place<C>>>()
+  private readonly slots = new Map<C, Slot<C>>()
+  private readonly networks = new Map<string, Set<Slot<C>>>()
   private readonly perNetwork: number
   private readonly inAll: number
 
@@ -29,34 +29,34 @@ export class Newcomers<C> {
   }
 
   get size(): number {
-    return this.places.size
+    return this.slots.size
   }
 
   /** Returns the connection that must be closed to make room. */
   add(connection: C, network: string, now: number): C | undefined {
     const toClose = this.toClose(network, now)
     if (toClose !== undefined) this.remove(toClose)
-    const place = { network, connection, since: now, isSilent: true }
-    this.places.set(connection, place)
-    const places = this.networks.get(network) ?? new Set()
-    this.networks.set(network, places.add(place))
+    const slot = { network, connection, since: now, isSilent: true }
+    this.slots.set(connection, slot)
+    const slots = this.networks.get(network) ?? new Set()
+    this.networks.set(network, slots.add(slot))
     return toClose
   }
 
   /** The connection has sent a valid Hello, which only nodes do. Its identity is not proved yet. */
   spoke(connection: C): void {
-    const place = this.places.get(connection)
-    if (place !== undefined) place.isSilent = false
+    const slot = this.slots.get(connection)
+    if (slot !== undefined) slot.isSilent = false
   }
 
   /** The connection was authenticated or has ended. */
   remove(connection: C): void {
-    const place = this.places.get(connection)
-    if (place === undefined) return
-    this.places.delete(connection)
-    const places = this.networks.get(place.network)
-    places?.delete(place)
-    if (places?.size === 0) this.networks.delete(place.network)
+    const slot = this.slots.get(connection)
+    if (slot === undefined) return
+    this.slots.delete(connection)
+    const slots = this.networks.get(slot.network)
+    slots?.delete(slot)
+    if (slots?.size === 0) this.networks.delete(slot.network)
   }
 
   private toClose(network: string, now: number): C | undefined {
@@ -65,22 +65,22 @@ export class Newcomers<C> {
       const oldest = oldestOf(own)
       if (oldest !== undefined && now - oldest.since >= silenceMillis) return oldest.connection
     }
-    return this.places.size < this.inAll ? undefined : oldestOf(this.largest())?.connection
+    return this.slots.size < this.inAll ? undefined : oldestOf(this.largest())?.connection
   }
 
-  private largest(): Set<Place<C>> {
-    let found = new Set<Place<C>>()
-    for (const places of this.networks.values()) if (places.size > found.size) found = places
+  private largest(): Set<Slot<C>> {
+    let found = new Set<Slot<C>>()
+    for (const slots of this.networks.values()) if (slots.size > found.size) found = slots
     return found
   }
 }
 
 /** Prefers a silent connection. */
-const oldestOf = <C>(places: Set<Place<C>>): Place<C> | undefined => {
-  let first: Place<C> | undefined
-  for (const place of places) {
-    if (place.isSilent) return place
-    first ??= place
+const oldestOf = <C>(slots: Set<Slot<C>>): Slot<C> | undefined => {
+  let first: Slot<C> | undefined
+  for (const slot of slots) {
+    if (slot.isSilent) return slot
+    first ??= slot
   }
   return first
 }

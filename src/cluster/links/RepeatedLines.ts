@@ -1,5 +1,5 @@
 // Logs warnings about other nodes and unknown programs, which may repeat with every connection. Each warning is logged
-// once in ten minutes, and its repetitions at level debug. Used for links and for their TLS handshakes.
+// once in ten minutes. Its repetitions are logged at level debug. Used for links and for their TLS handshakes.
 import type { EventLog } from "../../metrics/EventLog.ts"
 
 const againMillis = 600_000

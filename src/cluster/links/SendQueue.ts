@@ -1,13 +1,13 @@
-// The frames that wait for one peer, as blocks of whole frames in two lanes. Frames of the link itself and of
+// The frames that wait for one peer, as blocks of whole frames in two lists. Frames of the link itself and of
 // membership are sent first and need no credit, so that a busy peer does not look dead.
-// Invariant: each lane keeps the order of `push`. The waiting bytes exceed the limit by at most one frame. The bytes
+// Invariant: each list keeps the order of `push`. The waiting bytes exceed the limit by at most one frame. The bytes
 // sent without an answer exceed the peer's window by at most one block.
 import { FrameKind } from "../Bus.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
 import type { Writer } from "./Seal.ts"
 
 const blockBytes = 64 * 1024
-/** Limit of waiting bytes in the urgent lane, far more than its frames need. */
+/** Limit of waiting bytes in the urgent list, far more than its frames need. */
 const urgentBytes = 16 * 1024 * 1024
 
 /**
@@ -24,7 +24,7 @@ interface Block {
   length: number
 }
 
-class Lane {
+class BlockList {
   readonly blocks: Array<Block> = []
   bytes = 0
   private spare: Block | undefined = undefined
@@ -70,8 +70,8 @@ export class SendQueue {
   written = 0
   /** True if a frame was rejected, or the queue is more than half full. The parts are then told when there is space. */
   wanted = false
-  private readonly urgent = new Lane()
-  private readonly usual = new Lane()
+  private readonly urgent = new BlockList()
+  private readonly usual = new BlockList()
   private readonly limit: number
   private readonly window: number
   private spent = 0
@@ -100,7 +100,9 @@ export class SendQueue {
     return this.spent - this.handled
   }
 
-  /** Returns true once when there is space again and a part waits for it. */
+  /**
+   * Returns true if there is space again and a part waits for it. Further calls return false until a part waits again.
+   */
   takeRoom(): boolean {
     if (!this.wanted || this.usual.bytes > this.limit / 4) return false
     this.wanted = false
@@ -124,7 +126,7 @@ export class SendQueue {
     return true
   }
 
-  /** The peer has handled this number of bytes of the usual lane since the link was opened. */
+  /** The peer has handled this number of bytes of the usual list since the link was opened. */
   credit(handled: number): void {
     if (handled > this.spent) throw new RangeError(`credit for ${handled} bytes; ${this.spent} were sent`)
     this.handled = Math.max(this.handled, handled)
@@ -156,5 +158,5 @@ export class SendQueue {
   }
 }
 
-/** The receiver counts the same frames: those of the lane that needs credit. */
+/** The receiver counts the same frames: those of the list that needs credit. */
 export const needsCredit = (kind: number): boolean => kind >= FrameKind.RoutesDelta

@@ -8,7 +8,7 @@ import { FrameKind } from "../Bus.ts"
 export const burstWrites = 200
 /** A node that needs more writes than this in a millisecond, for all peers together, is under load. */
 const writesPerMilli = 0.25
-/** The pause grows with the number of peers, so the number of writes does not. */
+/** The pause grows with the number of peers. So more peers do not cause more writes. */
 const pauseMillisPerPeer = 1
 const longestPauseMillis = 25
 

@@ -1,5 +1,5 @@
-// The secret of a node without a configured one. The node writes it to its data directory and tells the file's path to
-// nodes on the same machine. Nodes of the same user can read the file and prove that they know the secret.
+// The secret that a node creates if none is configured. The node writes it to its data directory and tells the file's
+// path to nodes on the same machine. Nodes of the same user can read the file and prove that they know the secret.
 // Invariant: a node reads a file only if its own user created it for this purpose and no other user can read it. This
 // holds for any path that another process names.
 import { randomBytes } from "node:crypto"
@@ -23,8 +23,8 @@ const secretBytes = 32
 const textPattern = /^[0-9a-f]{64}\n$/
 
 /**
- * NFS may give the files of all users to one user, and some file systems have no permissions. There a file belongs to
- * this user if its attributes are those of the file that this node has written.
+ * NFS may give the files of all users to one user, and some file systems have no permissions. On such systems, a file
+ * counts as this user's if it has the same attributes as the file that this node has written.
  */
 const isOwn = (found: Stats, writtenAs: WrittenAs | undefined): boolean =>
   process.geteuid === undefined || (found.uid === process.geteuid() && (found.mode & 0o077) === 0) ||

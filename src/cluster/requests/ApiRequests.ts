@@ -1,7 +1,7 @@
 // Sends requests of the management API to other nodes, and returns their answers. Also answers such requests of other
 // nodes. A part of the cluster.
 // Invariants: `ask` always answers, at most one tick after its time limit. Requests go only over links that know the
-// secret of the cluster, because the other node trusts the role that this one names. After a pause, a node may read a
+// secret of the cluster, because the other node trusts the role that this node sends. After a pause, a node may read a
 // request together with its cancellation. It then skips the request.
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
@@ -158,7 +158,7 @@ export class ApiRequests implements BusPart {
     if (served === undefined) return
     const { id, limitMillis, request } = readRequest(body)
     if (served.working.size + served.answers.length >= mostForPeer) {
-      // The other node does not wait for its answers in order, so a short one may go before them.
+      // The other node accepts answers in any order, so a short answer may overtake the waiting ones.
       const busy = writeAnswer(textAnswer(503, "the node answers too many requests of this node already"))
       return void this.options.bus.send(peer, FrameKind.ApiAnswer, writePiece(id, true, busy))
     }
@@ -172,7 +172,7 @@ export class ApiRequests implements BusPart {
         this.sendPieces(peer)
       })
     served.working.add(id)
-    // In the next turn, so that a cancellation that has already arrived is read first.
+    // The answer begins in the next turn. So the node first reads a cancellation that has already arrived.
     this.options.post(() => {
       if (!isAwaited()) return
       void this.answer(request, limitMillis).then(

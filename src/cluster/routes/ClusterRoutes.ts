@@ -52,7 +52,7 @@ export interface ClusterRoutesOptions
   readonly random?: Random
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** How long this node keeps messages for a member from before its start, if that member gives no sign of life. */
+  /** How long this node keeps messages for a silent member that it knew before its own start. */
   readonly forgetAfterMillis: number
 }
 
@@ -73,7 +73,10 @@ export const peerKind = "cluster_peer"
 export const memberKind = "cluster_member"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
-/** A member that was known before this node started counts as dead after this time without a sign of life. */
+/**
+ * After its start, this node waits this long for a sign of life from each known member. A silent member then counts as
+ * dead.
+ */
 const silentMillis = 10_000
 /**
  * On a new link, messages with a position wait for the routes and gaps of all nodes. They wait at most this long, in
@@ -115,10 +118,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly startedAt: number
   /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
-  /** The message that is being delivered, if it has a place already, and that place. */
+  /** The message that is being delivered, and its place. They are set only if the message already has a place. */
   private placed: Message | undefined = undefined
   private place: Place | undefined = undefined
-  /** The message whose shared groups go to other nodes, with the node and the key of each group. */
+  /** The message for which shared groups have chosen other nodes, with the node and the key of each group. */
   private pickedFor: Message | undefined = undefined
   private readonly pickedNodes: Array<number> = []
   private readonly pickedKeys: Array<string> = []
@@ -214,7 +217,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /**
    * The store has a record of this shared group. Until its routes arrive, each expected peer counts as having a member.
-   * A peer without one passes the messages on.
+   * A peer without a member passes the messages on.
    */
   expectGroup(key: string): void {
     const { expected, routes } = this
@@ -455,7 +458,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   placesInTrouble(): ReadonlyArray<Place> | null {
     const { bus: { peers, self }, members } = this.options
-    // These are the names of `others`. Making that set for each SUBSCRIBE would cost too much.
+    // The loop visits the same names as `others` returns. Making that set for each SUBSCRIBE would cost too much.
     for (const names of [this.routes.peerNames(), this.expected, members.present]) {
       for (const name of names) if (!peers.has(name) && name !== self.name) return this.places()
     }
@@ -511,7 +514,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return true
   }
 
-  /** Hands on a message that came from another node. Returns what that node has to wait for. */
+  /**
+   * Hands on a message that came from another node. Returns what must finish before that node gets its acknowledgement.
+   */
   private hand(node: number, message: Message, target: Target, level: RouteLevel): Forward | null {
     const { forwarder } = this
     const stream = this.stream(node)
@@ -520,7 +525,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       return null
     }
     const sequence = forwarder.nextSequence()
-    // After a crash nothing repeats the message: this batch deletes its former record, or has its sender's position.
+    // Nobody sends the message again after a crash, because this batch deletes its former record or stores its sender's
+    // position.
     return forwarder.keep(stream, {
       message,
       target,
@@ -538,7 +544,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** Delivers a peer's message. Returns what the peer has to wait for. */
+  /** Delivers a peer's message. Returns what must finish before the peer gets its acknowledgement. */
   deliver(message: Message, { groups, hops, routes }: Target): Forward | null {
     if (routes) {
       this.spreading = true
@@ -560,7 +566,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return forward
   }
 
-  /** Gives a message of a peer that is down to other members. Returns null if no other node gets it. */
+  /**
+   * Gives a message that waited for an unreachable peer to other members of its group. Returns null if no other node
+   * gets it.
+   */
   giveBack(message: Message, groups: ReadonlyArray<string>, from: string): Forward | null {
     let forward: Forward | null = null
     const node = this.routes.numberOf(from)

@@ -1,8 +1,8 @@
 // Replicates the routes of all nodes. It sends changes of this node's set to the peers, and keeps their sets in the
-// RemoteTable. Plain code that is called in turns of the cluster's actor; the router reads `table`. Only a node itself
-// changes its set. It numbers the changes, and sends a digest on each new link and at intervals. If a peer sees in the
+// RemoteTable. Plain code that is called in turns of the cluster's actor; the router reads `table`. Each node changes
+// only its own set. It numbers the changes, and sends a digest on each new link and at intervals. If a peer sees in the
 // digest that changes are missing, it requests them or the complete set. Invariant: if a set does not change and the
-// link is up, the copy of the peer becomes equal to it, even if frames were lost before.
+// link is up, the peer's copy becomes equal to the set, even if frames were lost before.
 import { Buffer } from "node:buffer"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -36,11 +36,11 @@ export interface RoutesOptions {
   /** The interval at which each peer gets a digest, so that it notices missing changes. */
   readonly digestMillis?: number
   /**
-   * Called when a peer gets its first durable subscription or loses its last one. If it has one, messages have to be kept
-   * for it while it is down.
+   * Called when a peer gets its first durable subscription or loses its last one. This node keeps messages for an
+   * unreachable peer that has such a subscription.
    */
   readonly onDurable?: (name: string, hasDurable: boolean) => void
-  /** Called when this node has the set of a peer as it was when the link came up, or a later state. */
+  /** Called when this node's copy of a peer's set is at least as new as the link to that peer. */
   readonly onCurrent?: (name: string) => void
   /**
    * Returns true while this node does not know the current sets of all nodes. A filter that a peer removes may then
@@ -49,7 +49,9 @@ export interface RoutesOptions {
   readonly keepsRemoved?: () => boolean
 }
 
-/** Has two states: that of the peer's set on this node, and that of the transfer of this node's set to the peer. */
+/**
+ * The state of both directions: this node's copy of the peer's set, and the transfer of this node's set to the peer.
+ */
 interface PeerRoutes {
   readonly number: number
   readonly name: string
@@ -57,7 +59,7 @@ interface PeerRoutes {
   epoch: number
   /** -1: there is no set to which changes could be added. */
   version: number
-  /** True if the peer has had this set since the link came up. */
+  /** True if this copy of the peer's set is at least as new as the link. */
   isCurrent: boolean
   readonly digest: Digest
   rows: number
@@ -77,8 +79,8 @@ interface PeerRoutes {
     }
     | undefined
   /**
-   * Above 0 after a request, so that many changes after a gap cause only one request. The second digest after the
-   * request repeats it.
+   * Counts the digests until this node may repeat its request. A request sets it to 2, so that many changes after a gap
+   * cause only one request.
    */
   asked: 0 | 1 | 2
   /** The complete set of this node that is being sent to the peer. */
@@ -166,8 +168,8 @@ export class RouteExchange implements BusPart, MembersListener {
       if (writer.rows === 0) return
       const body = writer.take({ epoch: own.epoch, from, to: own.version, last: true })
       for (const name of this.bus.peers.keys()) {
-        // A peer that is getting the complete set gets these changes at its end. A peer whose link has no room notices
-        // the gap later.
+        // If the complete set is being sent to a peer, these changes follow after the set. A peer whose link has no
+        // room notices the gap later.
         if (this.peers.get(name)?.transfer === undefined) this.bus.send(name, FrameKind.RoutesDelta, body)
       }
       from = own.version
@@ -277,7 +279,7 @@ export class RouteExchange implements BusPart, MembersListener {
 
   private onDelta(peer: PeerRoutes, body: Buffer): void {
     const { epoch, from, last, to } = readRowsHead(body)
-    // Changes that are made while a complete set arrives are sent after it.
+    // The peer sends changes only after the complete set, even if it made them during the transfer.
     if (peer.whole !== undefined) return
     if (epoch !== peer.epoch || from !== peer.version) {
       if (epoch === peer.epoch && to <= peer.version) return
@@ -329,7 +331,7 @@ export class RouteExchange implements BusPart, MembersListener {
 
   /**
    * For a member that was in the cluster before this node started. Its durable sessions may need any message, so until
-   * its set arrives, every message is kept for it. A message that no session there needs is dropped there.
+   * its set arrives, every message is kept for it. The member drops the messages that none of its sessions needs.
    */
   expect(name: string): void {
     const peer = this.peer(name)
@@ -342,7 +344,9 @@ export class RouteExchange implements BusPart, MembersListener {
     return this.peers.get(name)?.isCurrent === true
   }
 
-  /** The names of all peers that have had a link since the start or are expected, and have not left. */
+  /**
+   * The names of all peers that are expected or have had a link since the start. Peers that have left are not included.
+   */
   peerNames(): IterableIterator<string> {
     return this.peers.keys()
   }

@@ -1,5 +1,5 @@
 // Lets new clients subscribe in batches while many of them connect to a large cluster. All routes of a batch reach each
-// peer in one frame. The SUBACK waits with its SUBSCRIBE, so the client does not count on a route that was not sent.
+// peer in one frame. The SUBACK is delayed too, so the client never relies on a route that was not sent.
 // Invariants: nobody waits on a quiet node or in a small cluster. Nobody waits for longer than `longestPauseMillis`.
 
 /** A node that has been quiet serves this many clients without a pause. */

@@ -31,8 +31,8 @@ export class FilterHash {
 }
 
 /**
- * The number of tables. Each of them grows alone, so even with ten million routes no turn takes more than a millisecond
- * longer.
+ * The number of tables. Each table grows separately. So growth adds at most a millisecond to a turn, even with ten
+ * million routes.
  */
 const shardCount = 256
 const smallest = 8
@@ -175,8 +175,8 @@ export class TopicHashTable {
   }
 
   /**
-   * Gives all routes of `node` that have this state and no mark to the node `to`. Both may have had the same route.
-   * Returns true if there was one.
+   * Moves the unmarked routes with this state from `node` to the node `to`, which may have some of them already.
+   * Returns true if there was such a route.
    */
   give(node: number, state: number, to: number): boolean {
     let any = false

@@ -3,7 +3,9 @@ import { duration, integer, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface BansSettings {
-  /** Limit of bans, 0 to 10,000,000. Above it a new ban is rejected, and one for flapping is only logged. */
+  /**
+   * Limit of bans, 0 to 10,000,000. Above it a new ban is rejected. A flapping client is then logged but not banned.
+   */
   readonly maxBans: number
   /** True if a new ban also disconnects connected clients. */
   readonly dropConnected: boolean

@@ -17,7 +17,9 @@ export type BridgePeer = (typeof bridgePeers)[number]
  * matches.
  */
 export interface BridgeTopic {
-  /** A topic filter without the prefixes. "" = the prefixes are whole topics, and one topic gets another name. */
+  /**
+   * A topic filter without the prefixes. With "" each prefix is a whole topic, so the entry maps one topic to another.
+   */
   readonly filter: string
   readonly direction: BridgeDirection
   readonly qos: 0 | 1 | 2
@@ -75,7 +77,7 @@ export interface BridgeSettings {
   /** "lazy" connects when this many messages wait, and disconnects after this time without a message. */
   readonly lazyMessages: number
   readonly lazyIdleMillis: number
-  /** The local user whose access rules apply to the bridge; "" = its topics are the only rule. */
+  /** The local user whose access rules apply to the bridge; "" = only the topics of the bridge limit its access. */
   readonly user: string
   /** The number of connections. Messages are spread over them by publisher. */
   readonly connections: number

@@ -23,8 +23,8 @@ export interface ConnectionSettings {
    */
   readonly keepAliveMultiplier: number
   /**
-   * In seconds, 0 to 65535; 0 = any. Replaces a longer or absent Keep Alive. MQTT 5 clients get it as Server Keep
-   * Alive.
+   * In seconds, 0 to 65535; 0 = any. This value replaces a longer or absent Keep Alive. MQTT 5 clients get it as Server
+   * Keep Alive.
    */
   readonly maxKeepAliveSeconds: number
   /** 1 to 1024. Deeper topics get DISCONNECT 0x90 Topic Name invalid (PUBLISH) or SUBACK 0x8F Topic Filter invalid. */

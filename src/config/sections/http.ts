@@ -31,7 +31,7 @@ export interface HttpSettings extends HttpListenerSettings {
   readonly origins: ReadonlyArray<string>
   /** The API's own pages may use plain HTTP under these host names. IP addresses and localhost are always allowed. */
   readonly hosts: ReadonlyArray<string>
-  /** A file with API keys, a line each: key:secret[:role]. Read at the start and at each reload; "" = none. */
+  /** A file with API keys, one on each line: key:secret[:role]. Read at the start and at each reload; "" = none. */
   readonly keysFile: string
   /**
    * MQTT users may publish and receive over HTTP as if they were clients of this MQTT listener: with its
@@ -112,8 +112,8 @@ export const httpDefaults: HttpSettings = {
 }
 
 /**
- * True if the settings configure nothing of the API except perhaps its address, as in the container image. Then an MQTT
- * listener on the same port takes precedence.
+ * True if the settings configure at most the address of the API, as the container image does. Then an MQTT listener on
+ * the same port takes precedence.
  */
 export const givesWay = (http: HttpSettings): boolean =>
   JSON.stringify({ ...http, address: "" }) === JSON.stringify({ ...httpDefaults, address: "" })

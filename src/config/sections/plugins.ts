@@ -1,5 +1,5 @@
 // `[plugins]`: the directory of plugins and what happens when one of them fails. `[plugin_settings.<name>]`: how one
-// plugin runs, and values that the broker does not know but the plugin reads.
+// plugin runs, and the plugin's own values.
 import { choice, codec, duration, filePath, integer, type SettingCodec, size } from "../settingCodecs.ts"
 import { isTree, type Tree } from "../SettingsSource.ts"
 import type { Fields } from "../table.ts"

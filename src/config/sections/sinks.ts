@@ -33,7 +33,7 @@ export interface SinkSettings {
   /** The file is renamed when it reaches this size, or when a new day begins. */
   readonly maxFileBytes: number
   readonly maxFiles: number
-  /** Results in one request, and the time that the first of them waits for others. */
+  /** The limit of results in one request, and how long the first result waits for more. */
   readonly batchSize: number
   readonly batchMillis: number
   /** A batch ends at this size, because servers limit their requests. A larger result goes alone. */

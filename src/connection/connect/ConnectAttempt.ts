@@ -47,7 +47,10 @@ export class ConnectAttempt {
   readonly listener: ListenerSettings
   /** The packet as the client sent it. A check may replace a name or the will topic. */
   connect: Connect
-  /** From the client, its certificate, the server or authentication, whichever came last. */
+  /**
+   * The client id. It comes from the client, its certificate, the server or authentication. The last source that sets
+   * it wins.
+   */
   clientId: string
   /** Undefined until authentication has checked a name. A name that the client only claims gives it no rights. */
   userName: string | undefined = undefined

@@ -124,7 +124,7 @@ export class EnhancedAuth {
     return this.services.settings.auth_users.key === "client_id"
   }
 
-  /** The proof was right. Returns a reason if it proves a name other than the client's. */
+  /** Called after a correct proof. Returns a reason for refusal if the proved name differs from the client's name. */
   private faultOf(name: string): string | undefined {
     const { connect: { username }, credentials: { clientId } } = this.claims
     // [MQTT5-4.12.1-2] A client keeps the name of its CONNECT.

@@ -1,6 +1,6 @@
 // Every CONNECT passes these checks, from top to bottom. A check returns the refusal that the client gets, or nothing.
-// It may also write into the attempt what later checks and the session need. The decoder has refused wrong protocol
-// names, levels and flags before (mqtt/decodeConnect.ts).
+// It may also store results in the attempt, for later checks and for the session. The decoder has refused wrong
+// protocol names, levels and flags before (mqtt/decodeConnect.ts).
 import { randomUUID } from "node:crypto"
 import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
@@ -20,7 +20,7 @@ export type CheckResult = Refusal | Awaited | AuthToSend | undefined
 type Check = (attempt: ConnectAttempt) => CheckResult
 
 export const connectChecks: ReadonlyArray<Check> = [
-  checkPlace,
+  checkListener,
   checkAddress,
   takeCertificateName,
   checkClientIdLength,
@@ -52,7 +52,7 @@ export const checkConnect = (attempt: ConnectAttempt): CheckResult => {
  * The listener has checked limits, overload and shutdown when it accepted the socket. If it refused the client, the
  * client gets the reason now.
  */
-function checkPlace({ connection }: ConnectAttempt): CheckResult {
+function checkListener({ connection }: ConnectAttempt): CheckResult {
   return connection.refusal
 }
 

@@ -1,5 +1,5 @@
 // Closes a connection whose first byte cannot begin a CONNECT. Otherwise an HTTP request, a TLS handshake or a port
-// scanner would keep its place until connection.connect_timeout.
+// scanner would keep its slot until connection.connect_timeout.
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"

@@ -56,7 +56,7 @@ export class AnswerGate {
     this.held.push(answer)
     answer.forward?.wait(this.owner)
     if (answer.batch > this.journal.committed) this.journal.wait(this.owner)
-    // The journal has reported the failure already: the owner refuses this answer in its next turn.
+    // The journal has already reported the failure. So the owner turns this answer into a refusal in its next turn.
     if (this.journal.failing !== null) this.owner.wake()
   }
 
@@ -88,8 +88,8 @@ export class AnswerGate {
   }
 
   /**
-   * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for it become refusals, which need not
-   * wait, and their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
+   * Called while the store accepts no changes. PUBACKs and PUBRECs that wait for the store become refusals, which need
+   * not wait. Their messages are withdrawn. A PUBCOMP has no reason code for that and still waits. Returns the packet
    * identifiers of the refused PUBRECs.
    */
   refuse(reasonCode: number): ReadonlyArray<number> {

@@ -1,5 +1,5 @@
 // The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
-// publishes it and acknowledges it, and makes sure that a QoS 2 message is published once. Plain code, owned by one
+// publishes it and acknowledges it. It also makes sure that a QoS 2 message is published once. Plain code, owned by one
 // Connection and called inside its turn. Invariant: acknowledgements leave in the order of the packets that they answer
 // [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
@@ -35,7 +35,7 @@ export interface Publisher {
   readonly asking: { readonly permissions: Permissions }
   /** Reads nothing until access rules and plugins have answered, then calls `onPublish` with the same frame. */
   awaitAnswers(source: Source): void
-  /** Takes the place of `authorization.deny_action`. */
+  /** Replaces `authorization.deny_action`. */
   onDenied?(): void
 }
 
@@ -199,7 +199,7 @@ export class Incoming implements RateOwner, Source {
     if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
       this.services.counters.pubrel_timed_out_total += awaitingPubrel.expire(now - limits.awaitPubrelTimeoutMillis)
       if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
-        // [MQTT5-3.3.4-7] The client has more QoS 2 messages open than it may.
+        // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
         const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
         throw new ProtocolError(
           ReasonCode.ReceiveMaximumExceeded,
@@ -241,7 +241,7 @@ export class Incoming implements RateOwner, Source {
     counters.messages_rate_refused_total++
     counters.messages_refused_total++
     counters.quota_exceeded_total++
-    // PUBACK and PUBREC of the older versions cannot say why.
+    // In MQTT 3, PUBACK and PUBREC have no reason code.
     if (this.limits.whenExceeded === "refuse" && (this.version === 5 || qos === 0)) return true
     throw new ProtocolError(
       ReasonCode.QuotaExceeded,

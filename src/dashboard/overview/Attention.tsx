@@ -1,4 +1,4 @@
-// Lists what needs attention. Each line leads to the row that says more. Without such lines the list is absent.
+// Lists what needs attention. Each line links to a row with the details. The list is hidden if it is empty.
 import { useState } from "preact/hooks"
 import type { Attention as Answer, Concern } from "../../admin/overviewApi.ts"
 import { useLive } from "../state/live.ts"
@@ -12,7 +12,7 @@ import { Name, Text, Time } from "../widgets/Text.tsx"
 const t = texts.attention
 const shownAtFirst = 3
 
-const places: Readonly<Record<Concern["kind"], PartName>> = {
+const partOfKind: Readonly<Record<Concern["kind"], PartName>> = {
   store: "log",
   limit: "settings",
   member: "cluster",
@@ -26,12 +26,12 @@ const places: Readonly<Record<Concern["kind"], PartName>> = {
   refused: "clients"
 }
 
-/** True if a part of the broker does not work. The other concerns are about clients, or about the future. */
+/** True if a part of the broker does not work. The other concerns are about clients, or warn of future problems. */
 export const isFault = ({ kind }: Concern): boolean =>
   ["store", "limit", "member", "bridge", "message_rule", "plugin"].includes(kind)
 
 export const openConcern = ({ client_id, kind, subject }: Concern): void => {
-  go(places[kind], places[kind] === "log" ? kind : client_id ?? subject)
+  go(partOfKind[kind], partOfKind[kind] === "log" ? kind : client_id ?? subject)
   // On a phone the opened part is below the visible area.
   const parts = document.querySelector("nav")
   if (parts !== null && parts.getBoundingClientRect().top > innerHeight * 0.6) parts.scrollIntoView()

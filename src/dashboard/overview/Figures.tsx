@@ -1,4 +1,4 @@
-// The four numbers with their curves of the last hour, and the same as a table.
+// Shows the four numbers with their curves of the last hour. A table has the same data.
 import { useState } from "preact/hooks"
 import type { CurrentLoad, LoadHistory } from "../../admin/overviewApi.ts"
 import { numberText, spanText, timeText } from "../format/numbers.ts"

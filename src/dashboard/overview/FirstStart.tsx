@@ -1,4 +1,4 @@
-// Shows how to connect until the broker gets its first client. Then it turns green.
+// Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useState } from "preact/hooks"
 import type { JointStatus, ListenerStatus } from "../../admin/Api.ts"
 import type { CurrentLoad } from "../../admin/overviewApi.ts"

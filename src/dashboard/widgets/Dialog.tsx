@@ -18,7 +18,7 @@ export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
 
 export const question = new Shared<Question | undefined>(undefined)
 
-/** A button that asks its question. Viewers do not get it. */
+/** A button that opens a confirmation dialog. Viewers do not see it. */
 export const Action = (asked: Question) =>
   mayChange() ? <button onClick={() => question.set(asked)}>{asked.words.verb}</button> : null
 
@@ -55,7 +55,7 @@ const OpenDialog = ({ children, isDangerous = false, run, subject, words }: Ques
         run={async (field) => {
           const asked = question.value
           await run(field)
-          // The change may have opened another question, which must stay open.
+          // The change may have opened another dialog, which must stay open.
           if (question.value !== asked) return
           close()
           tell(texts.page.done)

@@ -21,8 +21,8 @@ export interface UpgradeRules {
   /** True if X-Forwarded-For has the client's address. */
   readonly trustForwardedFor: boolean
   /**
-   * True if clients on this machine have more rights than others. Any web page can make a browser connect. So pages of
-   * other sites must then be in `allowedOrigins`.
+   * True if clients on this machine have more rights than others. Any web page can make a browser connect. So in this
+   * case, pages of other sites must be in `allowedOrigins`.
    */
   readonly favoursLoopback: boolean
 }

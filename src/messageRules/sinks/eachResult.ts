@@ -1,5 +1,5 @@
-// For sinks that need a request for each result. Results that the target refuses for their data do not stop the others.
-// Plain functions.
+// For sinks that need a request for each result. If the target refuses a result because of bad data, the other results
+// are still sent. Plain functions.
 import { Effect, Result } from "effect"
 import type { Envelope } from "../Envelope.ts"
 import { SinkFailed } from "../Sink.ts"
@@ -7,8 +7,8 @@ import { SinkFailed } from "../Sink.ts"
 type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
 
 /**
- * `failures` are in the order of their results. Results count as done up to the first failure that their data did not
- * cause.
+ * `failures` are in the order of their results. Results count as done up to the first failure that is not caused by bad
+ * data.
  */
 const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
   const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
@@ -23,7 +23,7 @@ const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>):
   )
 }
 
-/** Sends the results one after the other. Stops at the first failure that their data did not cause. */
+/** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */
 export const eachAlone = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
   Effect.gen(function* () {
     const failures: Array<readonly [number, SinkFailed]> = []

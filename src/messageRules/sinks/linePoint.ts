@@ -73,7 +73,7 @@ export const parseLine = (template: string): LineTemplate | string => {
   return { measurement, tags, fields, time: when } as LineTemplate // no part is a text
 }
 
-/** Receivers disagree about backslashes before a separator, so these are left out. */
+/** Receivers disagree about backslashes before a separator, so such backslashes are left out. */
 const escaped = (value: Value): string =>
   textOf(value).replace(/[\r\n]+/g, " ").replace(/(?<!\\)\\+(?=[,= ]|$)/g, "").replace(/[,= ]/g, "\\$&")
 

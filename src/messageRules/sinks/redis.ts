@@ -12,8 +12,8 @@ import { needsUrl, reach } from "./reach.ts"
 import { together } from "./eachResult.ts"
 
 /**
- * The code of an error is its first word, after the name of the sink. A value can cause only these two. The others,
- * such as OOM, READONLY and NOAUTH, concern all results.
+ * The code of an error is its first word, after the name of the sink. A value can cause only these two codes. The
+ * others, such as OOM, READONLY and NOAUTH, concern all results.
  */
 const aboutData = /^\S+ (?:WRONGTYPE|ERR) /
 

@@ -18,7 +18,8 @@ export interface HttpSend {
 const settingStatus: ReadonlySet<number> = new Set([401, 403, 404, 405, 407])
 
 const troubleOf = (status: number, { url }: SinkSettings): SinkTrouble => {
-  // The service may not know the name of one client. That must not block the results of all others.
+  // If the URL has a placeholder, a 404 may only mean that the service does not know one client. That must not block
+  // the results of other clients.
   if (status === 404 && url.includes("${")) return "data"
   if (status === 408 || status === 425 || status === 429 || status >= 500) return "passing"
   return status < 400 || settingStatus.has(status) ? "setting" : "data"

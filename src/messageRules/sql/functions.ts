@@ -1,6 +1,6 @@
 // The functions of the SQL of message rules. They have the same names and arguments as in EMQX, so its rules work here.
-// Invariant: no function throws. One that cannot answer, for example because an argument has the wrong type, returns
-// null.
+// Invariant: no function throws. A function returns null if it has no result, for example because an argument has the
+// wrong type.
 import { createHash, randomUUID } from "node:crypto"
 import { NamePattern } from "../../access/rules/NamePattern.ts"
 import { matches } from "../../mqtt/Topic.ts"

@@ -40,7 +40,7 @@ export class FrameDecoder {
   private readonly isMasked: boolean
   /** Bytes of the current frame's payload that have not arrived yet. */
   remaining = 0
-  /** The mask with its lowest byte first, rotated so that its lowest byte is the next one. */
+  /** The mask, rotated so that its lowest byte applies to the next byte of the payload. */
   private mask = 0
   /** Bytes of the current message so far; negative between two messages. */
   private message = -1

@@ -1,8 +1,8 @@
 // Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
-// client has resumed the session or the rules have changed: then it checks until no older message is left. Second, a
-// subscription is wider than Mosquitto's acl_file lets the client read: then it checks as long as the connection lasts.
-// Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to its topic alone, or if
-// it comes by a subscription that the rules allow as a whole.
+// client has resumed the session or the rules have changed: then the judge checks until no older message is left.
+// Second, a subscription is wider than Mosquitto's acl_file lets the client read: then the judge checks as long as the
+// connection lasts. Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to
+// exactly its topic, or if the rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"

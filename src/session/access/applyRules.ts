@@ -1,6 +1,6 @@
-// Applies the access rules to a session that exists already: when a client resumes it, and when the rules change while a
-// client is connected. The session calls this in its turn. Invariant: a subscription that is denied to the client is
-// removed, and messages that came by it are checked before they are sent.
+// Applies the access rules to a session that exists already: when a client resumes it, and when the rules change while
+// a client is connected. The session calls this in its turn. Invariant: a subscription that is denied to the client is
+// removed, and its waiting messages are checked before they are sent.
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"

@@ -47,8 +47,8 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
     const mayRead = !(caller instanceof Response) && readers.includes(caller.role)
     return startPage(mayRead ? parts.node.status() : undefined, parts.settings().http.frameAncestors)
   }
-  // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into one
-  // that deletes that user. So the page names the path of a change in the query, which proxies do not change.
+  // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into a
+  // request to delete the user ann. So the page names the path of a change in the query, which proxies do not change.
   const change = only(readers, async ({ request, url }, caller) => {
     const { headers, method } = request
     const target = `http://localhost/api/v1/${url.searchParams.get("path") ?? ""}`

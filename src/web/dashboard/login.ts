@@ -1,4 +1,4 @@
-// Logs browsers in, by a one-time link or with an API key, and out again.
+// Logs browsers in and out. A login needs a one-time link or an API key.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { CallerFacts, CallerRole } from "../../admin/Caller.ts"

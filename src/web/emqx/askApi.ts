@@ -1,4 +1,4 @@
-// Asks /api/v1 on behalf of a caller of /api/v5, where the answer concerns all nodes of a cluster.
+// Asks /api/v1 on behalf of a caller of /api/v5. Endpoints use it if their answer concerns all nodes of a cluster.
 import { Effect } from "effect"
 import { missingHeader } from "../../admin/allNodes/allNodes.ts"
 import { nodeHeader } from "../../admin/allNodes/ways.ts"

@@ -1,6 +1,6 @@
-// Serves the built-in rules of this broker through EMQX's endpoints for the access rules of its built-in database. EMQX
-// asks the rules of the client id first, then those of the user name, then those for all. Here the order of one list
-// decides, so this file puts each rule where it has the same effect.
+// Implements EMQX's endpoints for the access rules of its built-in database. They use the built-in rules of this
+// broker. EMQX asks the rules of the client id first, then those of the user name, then those for all. Here the order
+// of one list decides, so this file puts each rule where it has the same effect.
 import { Effect, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { NewRule } from "../../admin/accessApi.ts"

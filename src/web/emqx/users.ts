@@ -1,4 +1,4 @@
-// Serves the built-in users of this broker through EMQX's endpoints for the users of its built-in database.
+// Implements EMQX's endpoints for the users of its built-in database. They use the built-in users of this broker.
 import { Effect, Schema } from "effect"
 import type { KeptUser } from "../../admin/accessApi.ts"
 import type { AdminNode, AdminUsers } from "../../admin/AdminNode.ts"

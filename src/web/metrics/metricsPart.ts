@@ -1,5 +1,5 @@
-// Answers Prometheus: `/metrics` with the names of this broker, and the paths below `/api/v5/prometheus` with those of
-// EMQX.
+// Answers Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
+// names of EMQX.
 // Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
 import { isLoopback } from "../../access/addresses.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"

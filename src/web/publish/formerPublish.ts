@@ -175,7 +175,7 @@ const resultOf = ({ reasonCode }: MessageFault) => ({
   message: reasonName(reasonCode).toLowerCase().replaceAll(" ", "_")
 })
 
-/** Messages have no identifier here. Callers only log it. */
+/** Messages have no identifier in this broker. Callers only write this value into their log. */
 const identifier = (): string => randomUUID().replaceAll("-", "").toUpperCase()
 
 const isObject = (value: unknown): value is Fields =>

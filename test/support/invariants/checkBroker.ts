@@ -33,15 +33,15 @@ export const checkBroker = async (broker, location: string): Promise<void> => {
 
 /** Returns all connections. */
 const checkListeners = ({ listeners: { open }, overload }) => {
-  for (const { connections, leaving, places, refusing, settings } of open) {
+  for (const { connections, leaving, slots, refusing, settings } of open) {
     const accepted = [...connections].filter(({ refusal }) => refusal === undefined)
-    same(places, accepted.filter((one) => !leaving.has(one)).length, "the number of places of a listener")
+    same(slots, accepted.filter((one) => !leaving.has(one)).length, "the number of slots of a listener")
     same(refusing, connections.size - accepted.length, "the number of refusals of a listener")
-    rule(places <= settings.maxConnections, "max_connections holds")
+    rule(slots <= settings.maxConnections, "max_connections holds")
     rule([...leaving].every((one) => connections.has(one)), "a listener forgets a closed connection")
   }
   const all = open.flatMap(({ connections }) => [...connections])
-  same(overload.places, sum(open, ({ places }) => places), "the number of places of the node")
+  same(overload.slots, sum(open, ({ slots }) => slots), "the number of slots of the node")
   same(overload.refusing, sum(open, ({ refusing }) => refusing), "the number of refusals of the node")
   same(overload.connections, all.length - overload.refusing, "the number of connections of the node")
   const { counts, networks } = overload.handshakes

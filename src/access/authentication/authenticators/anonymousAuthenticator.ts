@@ -1,6 +1,6 @@
 // The authenticator "anonymous" lets clients in without a password if `access.anonymous` allows their address.
-// Invariant: if the chain has other authenticators, it lets in only clients without a user name, because the others are
-// there to check names.
+// Invariant: if the chain has other authenticators, this one allows only clients without a user name. The other
+// authenticators check the clients that give a name.
 import type { AnonymousAccess } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { isLoopback } from "../../addresses.ts"

@@ -1,5 +1,6 @@
 // The authenticator "password_file": users and password hashes of a file.
-// Invariants: an unknown user takes as long as a wrong password, and the client gets the same answer to both.
+// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same answer to
+// both.
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

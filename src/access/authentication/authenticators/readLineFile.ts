@@ -5,7 +5,7 @@ import { readTextFile } from "../../../config/readTextFile.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type FileFault, type LineParser, linesOfFile } from "./parsePasswordFile.ts"
 
-/** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand. */
+/** Reading this many lines takes a few ms. Then other work runs, because a file may have a hundred thousand lines. */
 const linesAtATime = 500
 
 /** `key` is the setting that names the file. */

@@ -1,5 +1,6 @@
 // The authenticator "users": the users in the node's own store.
-// Invariants: an unknown user takes as long as a wrong password, and the client gets the same answer to both.
+// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same answer to
+// both.
 import { Effect } from "effect"
 import type { AuthUsersSettings } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

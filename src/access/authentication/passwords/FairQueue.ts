@@ -35,8 +35,8 @@ export class FairQueue<A> {
   }
 
   /**
-   * Removes the latest item of a busier address, to make room for an item of `address`. That address must have at least
-   * two items more than `address`. Returns undefined if there is none.
+   * Removes the latest item of a busier address, to make room for an item of `address`. The busier address must have at
+   * least two items more than `address`. Returns undefined if there is none.
    */
   makeRoomFor(address: string): A | undefined {
     // Each address has one item, so none has to give way.

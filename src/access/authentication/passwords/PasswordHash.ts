@@ -162,7 +162,7 @@ const newSalt = (algorithm: Algorithm) => randomBytes(algorithm === "mosquitto" 
 const nothing = new Uint8Array(0)
 
 /**
- * Returns the parameters of a new hash, without its bytes. PBKDF2 takes some 10 to 40 ms here, scrypt (16 MiB) and
+ * Returns the parameters of a new hash, without its bytes. PBKDF2 takes some 10 to 40 ms here. scrypt (16 MiB) and
  * argon2id (19 MiB) take as long. "mosquitto" is the form that Mosquitto 2 reads. `iterations` is for PBKDF2.
  */
 export const templateFor = (algorithm: Algorithm, iterations: number): PasswordHash => {

@@ -50,7 +50,7 @@ function* ofNode({ broker, node }: ConcernParts): Iterable<Found> {
   } else if (used >= nearlyFull) {
     yield { kind: "store", subject: node.name, message: `The store is ${Math.round(used * 100)} % full.` }
   }
-  for (const { refused, setting, since } of broker.overload.marks) {
+  for (const { refused, setting, since } of broker.overload.reachedLimits) {
     const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
     yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
   }

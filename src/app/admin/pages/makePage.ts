@@ -1,6 +1,6 @@
 // Makes one page of a long list: it reads all entries once and keeps the first ones after the cursor. It runs in slices
 // (otp/inSlices.ts), so entries may come and go in between.
-// Invariant: a page has each name once. An entry that is there all the time is counted once.
+// Invariant: no name appears twice on a page. An entry that exists during the whole read is counted once.
 import { Effect } from "effect"
 import { Invalid } from "../../../admin/faults.ts"
 import {
@@ -88,8 +88,8 @@ export function* makePage<Entry, Row>(request: PageRequest, listing: Listing<Ent
 }
 
 /**
- * Returns at most as many entries as the collection has at the start. A Map or Set returns entries that are added while
- * it is read, so reading it could otherwise last for ever.
+ * Returns at most as many entries as the collection has at the start. The iterator of a Map or Set also returns entries
+ * that are added later, so it might never end.
  */
 export function* atMost<Entry>(count: number, entries: Iterable<Entry>): Iterable<Entry> {
   let left = count

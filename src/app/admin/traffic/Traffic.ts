@@ -1,5 +1,5 @@
 // Counts published messages by topic and by publisher, and keeps the last value of each topic. `count` runs for every
-// message while somebody looks (TrafficWatch.ts).
+// message while somebody asks for these figures (TrafficWatch.ts).
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
 import type { Message } from "../../../mqtt/Message.ts"
 import type { MessageCounter } from "../../../publish/MessageHooks.ts"
@@ -44,8 +44,8 @@ const mostUnsettled = 128
 const mostOpened = 32
 const openedMillis = 30_000
 /**
- * A message costs little if its topic has just had one. This is the limit for all other messages in one second. Above
- * it, only a random sample is counted, and each sampled message counts `sampleWeight` times.
+ * Counting a message is cheap if its topic has just had another message. This limits all other counted messages per
+ * second. Above it, only a random sample is counted, and each sampled message counts `sampleWeight` times.
  */
 const exactPerSecond = 20_000
 const sampleWeight = 32

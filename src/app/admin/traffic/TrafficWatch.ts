@@ -1,5 +1,6 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
-// Invariant: two minutes after the last request a message costs one comparison again. After an hour the memory is free.
+// Invariant: counting stops two minutes after the last request. A message then costs only one comparison. After an hour
+// the memory is free.
 import type { ConnectionServices } from "../../../connection/ConnectionServices.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Meter } from "./Meter.ts"
@@ -51,7 +52,7 @@ export class TrafficWatch {
     return this.traffic
   }
 
-  /** Adds the topics from the router's cache, which the router has seen while counting was off. */
+  /** Adds the topics in the router's cache. The router has seen them while counting was off. */
   *addKnownNames(): Work<void> {
     const traffic = this.look()
     if (this.namedSince === this.countsSince) return

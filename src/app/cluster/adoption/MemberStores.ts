@@ -1,7 +1,7 @@
 // Remembers where each member has its store in PostgreSQL. The records are in the store of this node, so it can also
 // adopt a member that does not return from a power failure of the whole cluster.
-// Invariant: each store records its own mark under the name of its node. So nobody adopts a schema of the same name in
-// another database, or a store that was adopted before.
+// Invariant: each store records its own random id (`storeMark`) under the name of its node. So nobody adopts a schema
+// of the same name in another database, or a store that was adopted before.
 import { Effect, Option, Schema } from "effect"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../../store/Engine.ts"

@@ -75,7 +75,7 @@ export const adoptDeadMembers = Effect.fnUntraced(function* (
   }
 })
 
-/** Tells the other members where the store of this node is, and keeps what they tell about theirs. */
+/** Tells the other members where the store of this node is, and records where their stores are. */
 const exchangeStores = Effect.fnUntraced(function* (
   { services: { journal, settings } }: Broker,
   { introductions, links, membership }: ClusteredNode,

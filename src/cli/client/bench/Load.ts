@@ -18,7 +18,7 @@ export interface LoadRequest {
   readonly topics: number
   readonly qos: QoS
   readonly sizeBytes: number
-  /** Messages a second of all publishers. Undefined = as fast as the broker delivers. */
+  /** The messages per second of all publishers together. Undefined means as fast as the broker delivers. */
   readonly rate: number | undefined
 }
 

@@ -15,7 +15,7 @@ const tooLarge = (maximum: number): RequestFault => ({
 /** The size limits for the line before a chunk, and for all lines after the last chunk. */
 const maximumLine = 1024
 
-export class BodyReader {
+export class RequestBodyReader {
   private readonly maximum: number
   private readonly isChunked: boolean
   /** Bytes that are missing in the body, or in the present chunk. */
@@ -35,7 +35,7 @@ export class BodyReader {
   }
 
   /** Returns undefined for a request without a body. */
-  static of(request: HttpRequest, maximum: number): BodyReader | RequestFault | undefined {
+  static of(request: HttpRequest, maximum: number): RequestBodyReader | RequestFault | undefined {
     const lengths = request.headers.get("content-length")
     const codings = request.header("transfer-encoding")
     if (codings !== undefined) {
@@ -44,12 +44,12 @@ export class BodyReader {
       if (codings.toLowerCase() !== "chunked" || request.version === "1.0") {
         return { status: 501, reason: "the only supported Transfer-Encoding is chunked" }
       }
-      return new BodyReader(maximum, "chunked")
+      return new RequestBodyReader(maximum, "chunked")
     }
     if (lengths === undefined) return undefined
     const [length = "", ...more] = lengths
     if (!/^\d{1,15}$/.test(length) || more.length > 0) return invalid("Content-Length must be one number")
-    return Number(length) > maximum ? tooLarge(maximum) : new BodyReader(maximum, Number(length))
+    return Number(length) > maximum ? tooLarge(maximum) : new RequestBodyReader(maximum, Number(length))
   }
 
   /** Returns how many bytes belong to the body, or a fault. Call it again with the remaining bytes and new ones. */
