@@ -20,7 +20,7 @@ export interface CallerFacts {
   readonly role: CallerRole
   /** The API key of the caller, if it has one. A key has a rate of its own for publishing. */
   readonly keyName?: string
-  /** The caller as the access rules see it when it publishes or subscribes. */
+  /** The access rules check this subject when the caller publishes or subscribes. */
   readonly subject: Subject
   /** The mount point of the caller's topics. It is empty if there is none. */
   readonly mountpoint: string

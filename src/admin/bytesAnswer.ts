@@ -1,5 +1,5 @@
-// Makes a response of bytes. The runtime and the HTTP server each copy a body, which would block the event loop if it
-// has megabytes. So a large body is streamed, one part in each round of the loop.
+// Makes a response of bytes. The runtime and the HTTP server each copy a body. Copying megabytes would block the event
+// loop. So a large body is streamed, one part in each round of the loop.
 import { setImmediate as nextRound } from "node:timers/promises"
 
 const longestWhole = 256 * 1024

@@ -29,7 +29,7 @@ export const ClientEvent = Schema.Struct({
 export type ClientEvent = typeof ClientEvent.Type
 
 export const Events = Schema.Struct({
-  /** The node that answers. It knows only what happened on it since its start. */
+  /** The node that answers. It knows only its own events since its start. */
   node: Schema.String,
   events: Schema.Array(ClientEvent)
 })

@@ -27,7 +27,10 @@ export const Branches = Schema.Struct({
   /** The number of topics that match. In a cluster there may be more. */
   total: Schema.Int,
   branches: Schema.Array(Branch),
-  /** Messages whose topics are not in the tree: it is full (`http.topic_tree_memory`), or they are too long. */
+  /**
+   * Messages whose topics are not in the tree. Either the tree is full (`http.topic_tree_memory`), or the topic is too
+   * long.
+   */
   left_out: Schema.Int,
   missing
 })

@@ -44,8 +44,8 @@ const formatter = (format: LogFormat): (record: LogRecord) => string => {
 }
 
 /**
- * The lowest level that is logged. It is global because a reload must change it for running fibers too, and these keep
- * the context they started with.
+ * The lowest level that is logged. It is global, because a reload must also reach running fibers. Fibers keep the
+ * context from their start.
  */
 let lowest: LogLevel.LogLevel = "Info"
 

@@ -1,5 +1,5 @@
-// Tells the other nodes about this node when a link comes up and after a change: its version, some of its settings and
-// the location of its store. A part of the cluster.
+// Tells the other nodes about this node when a link comes up and after a change. They get its version, some of its
+// settings and the location of its store. A part of the cluster.
 // Invariant: only members are stored here. A member that leaves or is forgotten is removed.
 import { BodyReader } from "./BodyReader.ts"
 import { BodyWriter } from "./BodyWriter.ts"

@@ -157,7 +157,8 @@ export const decodeSettings = (
       faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })
     }
     if (faults.length === 0) {
-      // Returns the same objects as `defaultSettings`, so that Listeners.ts knows that the user did not ask for them.
+      // Returns the same objects as `defaultSettings`. Listeners.ts then knows that the user did not configure these
+      // listeners.
       return Result.succeed(
         namesListeners(given) ? decoded.success : { ...decoded.success, listeners: defaultSettings.listeners }
       )

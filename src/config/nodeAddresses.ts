@@ -1,5 +1,5 @@
 // The addresses of a cluster node: where it listens, which address it gives to other nodes, and the name derived from
-// it.
+// that address.
 // Invariant: without a secret the node only listens on addresses that other machines cannot reach.
 import { networkInterfaces } from "node:os"
 import { clusterPort, isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"

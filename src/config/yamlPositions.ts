@@ -3,7 +3,7 @@
 // found so far. Keys merged from anchors have no line.
 import { joinPath, SettingsScan } from "./SettingsScan.ts"
 
-/** Each alias can stand for many values. A file with hundreds of listeners may need one for each of them. */
+/** Each alias can stand for many values. A file with hundreds of listeners may need one alias for each listener. */
 const maxAliases = 500
 
 /**

@@ -1,6 +1,6 @@
 // One client socket: it reads packets, passes them on, and writes answers and deliveries. The platform pushes chunks of
-// bytes and wakes the connection, its session posts events, and the connection handles all of it in its own turn. Its
-// parts are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
+// bytes and wakes the connection. The session posts events. The connection handles both in its own turn. Its parts are
+// the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
 // Invariants: packets are handled in the order in which they came, and none before CONNECT is answered.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import type { LimitsSettings } from "../config/Settings.ts"

@@ -1,4 +1,4 @@
-// The parts of the broker that connections use: all that sessions use, and access control. The app makes this record
+// The parts of the broker that connections use: the services of sessions, and access control. The app makes this record
 // once, and each listener gets a copy with the settings of its zone.
 import type { AuthenticationInForce } from "../access/authentication/Authentication.ts"
 import type { Bans } from "../access/bans/Bans.ts"

@@ -28,7 +28,7 @@ export interface ConnectionHost {
   readonly onRefused: (fault: RequestFault, socket: TcpSocket) => void
 }
 
-/** A connection waits for a request, or for the answer to one. At its end it ignores what it receives. */
+/** A connection waits for a request, or for the answer to one. While it ends, it ignores all input. */
 type State = "waiting" | "answering" | "ending"
 
 const nothing = Buffer.alloc(0)

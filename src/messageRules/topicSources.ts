@@ -1,5 +1,5 @@
-// The messages that a rule can name after FROM: those of a topic filter, and with "$bridges/mqtt:NAME" those that a bridge
-// brings in. Pure.
+// The message sources that a rule can name after FROM. A source is a topic filter, or "$bridges/mqtt:NAME" for the
+// incoming messages of a bridge. Pure.
 import { isOfBridge } from "../config/bridgeNames.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"

@@ -1,7 +1,7 @@
-// The mark of a message that goes from broker to broker: a user property with the id of the message and the names of
-// the brokers that it has crossed (publish/BridgeMarks.ts). Packets for bridges and for the store have it among their
-// properties. In memory it is kept apart from the bytes, in `Message.mark`. So other clients neither see it nor pay for
-// it.
+// The mark of a message that goes from broker to broker. It is a user property with the id of the message and the names
+// of the brokers that it has crossed (publish/BridgeMarks.ts). Packets for bridges and for the store have it among
+// their properties. In memory it is kept apart from the bytes, in `Message.mark`. So other clients neither see it nor
+// pay for it.
 //
 // The text has three parts. First comes the series of a broker process (8 characters), then the number of the message
 // in this series (12 hexadecimal digits). Then each broker adds a space and its name: "k3J9x0Qa0000000000b8 7f3a9c01

@@ -19,8 +19,8 @@ import {
 const needsMore = Shape.Version5 | Shape.TopicAlias | Shape.Expiry | Shape.OtherTopic | Shape.Marked
 
 /**
- * Size of the whole packet in bytes. Compare it with the client's Maximum Packet Size before you write: it can exceed
- * `noMaximumPacketSize`, which no fixed header can announce.
+ * Size of the whole packet in bytes. Compare the size with the client's Maximum Packet Size before you write. The size
+ * can exceed `noMaximumPacketSize`, which no fixed header can announce.
  */
 export const publishSize = (message: Message, hop: PublishHop): number => outgoingSize(message, hop)
 

@@ -1,8 +1,8 @@
 /**
  * A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
- * order. If they crash too often, it stops all of them and fails, and its parent decides what happens next. Its state
- * is plain and changes synchronously. So plain code can start children, and a crash is handled by the time the crashed
- * fiber has ended.
+ * order. If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
+ * The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
+ * by the time the crashed fiber has ended.
  * Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
  */
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
@@ -334,7 +334,7 @@ export class Supervisor {
       const delays = [...this.crashedMeanwhile.values()]
       this.crashedMeanwhile.clear()
       if (delays.length === 0 || this.phase !== "up") return
-      // The first waiting child may not have crashed itself. Its group includes all other waiting children.
+      // The first waiting child is not always one that has crashed. Its group includes all other waiting children.
       const first = [...this.byId.values()].find(({ status }) => status === "restarting")
       if (first !== undefined) this.regroup(first, Math.max(...delays))
     })

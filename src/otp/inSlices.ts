@@ -1,5 +1,5 @@
-// Runs long work of the control plane in slices, so that it never holds the event loop: one slice in each turn of the
-// scheduler, after the tasks that clients wait for. The work is a generator that yields the cost of each step.
+// Runs long work of the control plane in slices, so that it never holds the event loop. One slice runs in each turn of
+// the scheduler, after the tasks that clients wait for. The work is a generator that yields the cost of each step.
 // Invariant: a slice ends as soon as its steps cost `stepsPerSlice`, however long the work is.
 import { Effect } from "effect"
 import type { Scheduler, Task } from "./Scheduler.ts"

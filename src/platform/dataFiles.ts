@@ -1,7 +1,7 @@
 // Creates and opens the broker's own files in the data directory. Another user of the machine may put a symbolic link
 // there. If a broker that runs as root followed it, the broker would overwrite a file elsewhere.
 // The rule: the broker follows no link of another user, and creating a file never opens an existing file. SQLite opens
-// its files itself, after `checkDataFile`. It follows no link for its log and its journal.
+// its files itself, after `checkDataFile`. SQLite follows no link for its log and its journal.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { processFacts } from "../config/processFacts.ts"

@@ -1,7 +1,7 @@
 // Finds out which other users can change a directory, from its owner, its permissions and the links in it. Used for the
 // data directory. A broker that runs as root in another user's directory is often an old installation that must keep
-// working, so it only gets a warning. Symbolic links of that user are dangerous: they can make root write to other
-// files.
+// working. So such a broker only gets a warning. Symbolic links of that user are dangerous: they can make root write to
+// other files.
 import * as fs from "node:fs"
 import * as path from "node:path"
 

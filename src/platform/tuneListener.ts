@@ -1,5 +1,5 @@
-// Sets options of a listening socket that Bun does not offer, by calling libc: a backlog above 512, and TCP keep alive,
-// which accepted sockets inherit.
+// Calls libc to set two options of a listening socket that Bun does not offer: a backlog above 512, and TCP keep alive.
+// Accepted sockets inherit the keep alive.
 // Invariant: if this fails, the listener still works without these options.
 
 /** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */

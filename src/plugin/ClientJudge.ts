@@ -1,5 +1,5 @@
-// Asks the plugins about clients that connect or subscribe. Invariant: the first plugin that refuses decides, and the
-// next ones are not asked.
+// Asks the plugins about clients that connect or subscribe. Invariant: after one plugin has refused, the remaining
+// plugins are not asked.
 import type { Subject } from "../access/rules/Rule.ts"
 import type { ClientHooks } from "../connection/ClientHooks.ts"
 import type { Refusal } from "../connection/Refusal.ts"

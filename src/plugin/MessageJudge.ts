@@ -1,5 +1,5 @@
 // Takes each message to the plugins that want its topic, one after the other. The publish step calls it.
-// Invariants: a publisher gets its answers in the order of its messages, because it waits for each of them. Topics that
+// Invariants: a publisher gets its answers in the order of its messages, because it waits for each answer. Topics that
 // no plugin wants cost only one read of a cached field.
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"

@@ -63,7 +63,7 @@ export const unpackCalls = ({ messages, others, payloads }: Batch): ReadonlyArra
   const packed: ReadonlyArray<Packed> = JSON.parse(messages)
   let at = 0
   const calls = packed.map(({ clientId, id, length, qos, receivedAt, retain, topic, userName }): Call => {
-    // A plugin may keep or change its payload, so it gets bytes of its own.
+    // A plugin may keep or change its payload, so the plugin gets a copy.
     const payload = payloads.slice(at, at += length)
     const input = { topic, payload, qos, retain, clientId, userName, receivedAt, properties: null }
     return { id, question: { hook: "onMessage", input } }

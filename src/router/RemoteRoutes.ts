@@ -13,7 +13,8 @@ export const RouteLevel = {
   /** QoS 1 or 2, for sessions that end with their connection. */
   Assured: 2,
   /**
-   * QoS 1 or 2, for a session that outlives its connection: its node gets the message even if it was down in between.
+   * QoS 1 or 2, for a session that outlives its connection. The node of the session gets the message, even after an
+   * outage.
    */
   Durable: 3
 } as const
@@ -54,7 +55,8 @@ export interface RemoteRoutes {
   /**
    * Hands the message to each peer that has a matching filter, or a shared group without a member here. It never blocks
    * and never throws. The result is one object, used again for the next message: read it at once. `storeFirst`: the
-   * store gets a QoS 2 message before the peers do, as a crash of this node must neither lose it nor send it twice.
+   * store gets a QoS 2 message before the peers do. A crash of this node must neither lose the message nor send it
+   * twice.
    */
   publish(message: Message, storeFirst: boolean): ForwardResult
   /** Whether another node may have a filter under `$SYS`. Nodes that are gone may still count. */

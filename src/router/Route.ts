@@ -21,7 +21,7 @@ export interface Subscriber {
 
 /**
  * The shared group of a route, as a session sees it. The session gives back messages that it could not deliver.
- * `SharedGroup` implements it.
+ * `SharedGroup` implements this interface.
  */
 export interface Share {
   readonly name: string

@@ -82,8 +82,8 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Returns the member that gets the message. If no member is connected, it is one whose session queues the message.
-   * Undefined: there is no member, or a member on another node gets it.
+   * Returns the member that gets the message. If no member is connected, it returns an offline member, whose session
+   * queues the message. Undefined: there is no member, or a member on another node gets it.
    */
   pick(message: Message, except?: Subscriber): Route | undefined {
     return this.elsewhere === undefined ? this.pickHere(message, except) : this.elsewhere.pick(message)
@@ -102,9 +102,9 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Gives a message that `from` has not acknowledged to another connected member. Returns false if there is none: then
-   * `from` keeps the message. Do not call it for a QoS 2 message that was sent once, because that stays with its
-   * session [MQTT-4.8.2-5].
+   * `from` has not acknowledged the message, so another connected member gets it. Returns false if there is none: then
+   * `from` keeps the message. Do not call it for a QoS 2 message that was sent once, because such a message stays with
+   * its session [MQTT-4.8.2-5].
    */
   redispatch(message: Message, from: Subscriber): boolean {
     const route = this.pickConnected(message, from)
@@ -114,7 +114,7 @@ export class SharedGroup implements Share {
   }
 
   /**
-   * Gives a message that `from` may not read to another member of this node, if possible to a connected one. `refused`
+   * `from` may not read the message, so another member of this node gets it. Connected members come first. `refused`
    * has all members that may not read it, including `from`. Returns false if no other member is left.
    */
   passOn(message: Message, from: Subscriber, refused: ReadonlySet<Subscriber>): boolean {

@@ -1,6 +1,6 @@
 // The interfaces between a connection and its session, and the messages between them. The session declares both,
-// because it cannot import the connection above it. Apart from these messages, the session only appends bytes to the
-// connection's outlet.
+// because sessions may not import the code of connections. Apart from these messages, the session only appends bytes to
+// the connection's outlet.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"

@@ -1,5 +1,5 @@
-// Reports clients that connect and disconnect. `$SYS` implements it, and the connection calls it after CONNACK and
-// after its end. Invariant: each client that was reported as connected is reported once as disconnected.
+// Reports clients that connect and disconnect. `$SYS` implements it, and a connection calls it after CONNACK and when
+// the connection has ended. Invariant: each client that was reported as connected is reported once as disconnected.
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 
 export interface PresentClient {

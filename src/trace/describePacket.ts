@@ -147,7 +147,7 @@ const payloadText = (payload: string | Buffer, form: PayloadForm): string | unde
 const shownName = (name: string | undefined): string | undefined =>
   name !== undefined && /^ey[\w-]*\.[\w-]*\.[\w-]*$/.test(name) ? "(a token)" : name
 
-/** These properties may contain what a payload contains, or a secret. */
+/** These properties may contain a secret, or data as private as a payload. */
 const hidden: ReadonlySet<string> = new Set(["authenticationData", "correlationData", "userProperties"])
 
 const propertyFields = (properties: object, form: PayloadForm): Loose => {

@@ -44,7 +44,7 @@ class FailureTable {
   /** Returns true if the pause begins with this guess. */
   add(key: string, guess: string, now: number, limit: number, limits: FailureLimits): boolean {
     let found = this.entries.get(key)
-    // A pause may be longer than the window, and failures in it must not end it.
+    // A pause may be longer than the window. A failure during the pause must not end the pause.
     if (found === undefined || (now - found.since >= limits.failureWindowMillis && now >= found.pausedUntil)) {
       found = { since: now, guesses: new Set(), pausedUntil: 0 }
       this.entries.delete(key)

@@ -16,7 +16,7 @@ export interface UserRow {
   readonly salt: string | null
   /** The user name as the database spells it. Null: the row has none. Undefined: the query gives no such column. */
   readonly userName: string | null | undefined
-  /** The client id as the database spells it, if the user was found by it. */
+  /** The database's spelling of the client id, if the query has found the user by client id. */
   readonly clientId?: string | undefined
 }
 

@@ -1,6 +1,5 @@
-// Finds out how a directory spells a name that a client gave. Directories ignore case and repeated spaces, but access
-// rules, bans and sessions compare names exactly, so only one spelling may reach them. Used by the authenticator
-// "ldap".
+// Finds out how a directory spells a name that a client gave. Directories ignore case and repeated spaces. Access
+// rules, bans and sessions compare names exactly, so they must get only one spelling. Used by the authenticator "ldap".
 
 /** Splits a DN (RFC 4514) into its pairs `attribute=value`, and unescapes the values. */
 export const valuesOfName = (dn: string): ReadonlyArray<readonly [attribute: string, value: string]> =>

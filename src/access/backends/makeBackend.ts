@@ -1,5 +1,5 @@
-// Makes the back end of a database type from its table of settings. The library that talks to a database is loaded with
-// the first connection, so a broker that asks no database pays nothing for it.
+// Makes the back end of a database type from its table of settings. The library of a database is loaded with the first
+// connection, so an unused library costs nothing.
 import { Effect } from "effect"
 import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"
 import type { BackendHost, MakeBackend } from "./Backend.ts"

@@ -1,5 +1,5 @@
-// Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes that it concerns, and
-// combines their answers as endpoints.ts says. `?node=NAME` asks one node.
+// Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
+// their answers as endpoints.ts says. `?node=NAME` asks one node.
 // Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
 // know the role of a caller, and not its access rules.
 import { Effect } from "effect"

@@ -1,5 +1,5 @@
-// Combines what the nodes of a cluster, or the workers of a node, know about the bridges. Each of them lists all
-// bridges of its settings, but only the node that runs a bridge knows its state. After a split of the cluster two nodes
+// Combines what the nodes of a cluster, or the workers of a node, know about the bridges. Each node lists all bridges
+// of its settings. Only the node that runs a bridge knows the bridge's state. After a split of the cluster two nodes
 // may run a bridge. Then the list has both. Pure.
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
 import type { All } from "./combine.ts"

@@ -1,5 +1,6 @@
 // Lists, shows and deletes retained messages for the management API. To delete one, it publishes an empty retained
-// message, so the store and the other nodes learn of it in the usual way. The answer comes when that is on disk.
+// message. So the store and the other nodes learn of the deletion in the usual way. The answer comes when that is on
+// disk.
 // Invariant: a request never deletes a message that arrived after the request.
 import { Effect } from "effect"
 import type { AdminRetained } from "../../admin/AdminNode.ts"

@@ -1,4 +1,4 @@
-// The node as a member of its cluster, as the broker and its administrator see it. makeClusteredNode.ts makes it, only
+// The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
 // where there is a cluster.
 import type { Effect } from "effect"
 import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"

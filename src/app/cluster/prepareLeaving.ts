@@ -1,7 +1,7 @@
 // Lets a node leave its cluster, or stop. To leave, it refuses new clients, sends its clients to other nodes, and then
-// hands its sessions over. It hands its bridges over before all that. To stop, it waits for a moment, so that sessions
-// can follow clients that connect to other nodes. A session that no node takes stays in the store of this node, and the
-// log says how many there are.
+// hands its sessions over. The bridges move before the clients. To stop, it waits for a moment, so that sessions can
+// follow clients that connect to other nodes. A session that no node takes stays in the store of this node, and the log
+// says how many there are.
 import { Effect } from "effect"
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { Listeners } from "../../listener/Listeners.ts"

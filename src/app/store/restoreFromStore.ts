@@ -22,8 +22,8 @@ const retainedPageBytes = 4 * 1024 * 1024
 const progressMillis = 1_000
 
 /**
- * Returns the effect that starts the deadlines of the sessions. It has to run after the node has joined its cluster,
- * because it can publish wills.
+ * Returns the effect that starts the deadlines of the sessions. That effect can publish wills, so it has to run after
+ * the node has joined its cluster.
  */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   { services, sessions }: Core,

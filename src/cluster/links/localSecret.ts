@@ -1,7 +1,7 @@
 // The secret that a node creates if none is configured. The node writes it to its data directory and tells the file's
 // path to nodes on the same machine. Nodes of the same user can read the file and prove that they know the secret.
-// Invariant: a node reads a file only if its own user created it for this purpose and no other user can read it. This
-// holds for any path that another process names.
+// Invariant: a node reads a file only if the node's user created the file for this purpose. No other user may be able
+// to read the file. This holds for any path that another process names.
 import { randomBytes } from "node:crypto"
 import { constants, type Stats } from "node:fs"
 import { lstat, open, rename, rm } from "node:fs/promises"

@@ -1,8 +1,8 @@
-// Connects the router with the other nodes. It finds the peers that need a message, and gives it to the forwarder. It
-// delivers the messages of peers to the sessions of this node. Plain code: messages leave in the publisher's turn, and
-// arrive in the cluster's turn. Invariants: a peer's message is delivered to the sessions of this node. It is sent to
-// another node only if a shared group has no member here that can take it. In the whole cluster, one member of a shared
-// group gets a message.
+// Connects the router with the other nodes. It finds the peers that need a message, and gives the message to the
+// forwarder. It delivers the messages of peers to the sessions of this node. Plain code: messages leave in the
+// publisher's turn, and arrive in the cluster's turn. Invariants: a peer's message is delivered to the sessions of this
+// node. The message goes on to another node only if no local member of a shared group can take it. In the whole
+// cluster, one member of a shared group gets a message.
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"

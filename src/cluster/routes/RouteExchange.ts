@@ -330,8 +330,9 @@ export class RouteExchange implements BusPart, MembersListener {
   }
 
   /**
-   * For a member that was in the cluster before this node started. Its durable sessions may need any message, so until
-   * its set arrives, every message is kept for it. The member drops the messages that none of its sessions needs.
+   * For a member that was in the cluster before this node started. Its durable sessions may need any message. So this
+   * node keeps every message for the member until the member's set arrives. The member drops the messages that none of
+   * its sessions needs.
    */
   expect(name: string): void {
     const peer = this.peer(name)

@@ -22,7 +22,7 @@ export interface AuthenticationSettings {
   readonly links: ReadonlyArray<AuthenticatorType>
   /** The result of an authenticator that fails or takes too long. */
   readonly onFailure: "deny" | "ignore"
-  /** After a reload, connected clients that may no longer connect are disconnected or kept. */
+  /** Says whether a reload disconnects the clients that may no longer connect. */
   readonly whenRevoked: "disconnect" | "keep"
   /** Time limit for the answer of one authenticator, 100 ms to 5 min. */
   readonly timeoutMillis: number

@@ -63,8 +63,8 @@ export interface ClusterSettings {
    */
   readonly claimTimeoutMillis: number
   /**
-   * Time limit for each step when a session moves to another node. After it the session stays where it was. 1 s to 10
-   * min.
+   * Time limit for each step when a session moves to another node. After a time-out the session stays where it was. 1 s
+   * to 10 min.
    */
   readonly takeoverTimeoutMillis: number
   /**

@@ -11,8 +11,8 @@ export interface ConnectionSettings {
    */
   readonly maxPacketSize: number
   /**
-   * Limit in bytes for a CONNECT and for the packets after it until it is answered. It bounds the memory that an
-   * unknown client can use. 128 to 268,435,460, or `maxPacketSize` if that is smaller.
+   * Limit in bytes for a CONNECT and for the packets that follow before CONNACK. It bounds the memory that an unknown
+   * client can use. 128 to 268,435,460, or `maxPacketSize` if that is smaller.
    */
   readonly maxConnectSize: number
   /** In bytes, 23 to 65535. A longer client id gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */

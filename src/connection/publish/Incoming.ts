@@ -316,7 +316,7 @@ export class Incoming implements RateOwner, Source {
 
   /**
    * A retained message with QoS 0 has no acknowledgement that could wait. Instead, the broker reads nothing from its
-   * client until the store has room, unless the store fails.
+   * client until the store has room. If the store fails, the broker reads on.
    */
   private awaitRoom(): void {
     const { failing, isFull } = this.journal

@@ -65,7 +65,7 @@ export class PublishRate implements Timed {
     return "read"
   }
 
-  /** Whether the client has to wait. It is woken when the broker may read from it again. */
+  /** Whether the client has to wait. The connection is woken when the broker may read again. */
   slowed(now: number): boolean {
     if (!this.slows) return false
     const messages = this.messages?.waitMillis(now) ?? 0

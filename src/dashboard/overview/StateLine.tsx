@@ -1,4 +1,4 @@
-// The first line of the page: which broker this is, and in words whether it works.
+// The first line of the page. It names the broker and says in words whether it works.
 import { useEffect } from "preact/hooks"
 import type { JointStatus } from "../../admin/Api.ts"
 import type { Attention } from "../../admin/overviewApi.ts"

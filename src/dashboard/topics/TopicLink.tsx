@@ -1,4 +1,4 @@
-// The name of a topic, which opens its values.
+// Shows the name of a topic. A click opens the topic's values.
 import { go } from "../state/route.ts"
 import { Text } from "../widgets/Text.tsx"
 

@@ -171,7 +171,7 @@ const accepted = (key: string, subprotocol: string | undefined): Buffer => {
 
 /**
  * Returns the client's address if it differs from the address of the socket. Returns null if the proxy should have sent
- * one and did not. A remote client must never count as a local one because its proxy runs on this machine.
+ * one and did not. A remote client must never count as local, even if its proxy runs on this machine.
  */
 const addressBehindProxy = (
   request: HttpRequest,

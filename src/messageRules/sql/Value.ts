@@ -20,7 +20,9 @@ export const newMap = (from: ValueMap = {}): { [name: string]: Value } =>
 /** Undefined: the text is not JSON, or it is nested so deeply that writing it again would hold up the broker. */
 export const parseJson = (text: string): Value | undefined => parseBoundedJson(text) as Value | undefined
 
-/** For JSON that the broker has written itself. It may be deeper than the payload in it. */
+/**
+ * For JSON that the broker has written itself. Such JSON may be nested more deeply than the payload that it contains.
+ */
 export const parseOwnJson = (text: string): Value | undefined => {
   try {
     return JSON.parse(text) as Value

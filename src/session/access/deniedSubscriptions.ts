@@ -18,7 +18,7 @@ const known = new WeakMap<ClientConnection, Permissions>()
 /** Returns the permissions of the connection's client. All checks of its session share one object. */
 export const awaitedPermissions = (connection: ClientConnection): Permissions => {
   const { services: { rules }, subject } = connection
-  // The connection makes `asking` when it is first read, and most connections never need it.
+  // The first read of `asking` creates the object, which most connections never need.
   if (rules.authorization.awaits) return connection.asking.permissions
   const permissions = known.get(connection) ?? new Permissions(rules, subject, 0)
   known.set(connection, permissions)

@@ -21,7 +21,7 @@ const filters = [["username", "user_name"], ["like_clientid", "search"], ["ip_ad
   "proto_ver",
   "protocol"
 ], ["node", "node"]] as const
-/** The broker lacks these filters. If it ignored them, a script would get more clients than it asked for. */
+/** The broker lacks these filters. Ignoring them would give a script more clients than it asked for. */
 const missingFilters = [
   "like_username",
   "clean_start",

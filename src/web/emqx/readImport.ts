@@ -1,4 +1,4 @@
-// Reads the users that EMQX's `import_users` gets: a JSON list, or a file with JSON or CSV in a form.
+// Reads the users that EMQX's `import_users` gets: a JSON list, or a JSON or CSV file that is uploaded in a form.
 import { Effect, Schema } from "effect"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import { decodeAs } from "./EmqxRoute.ts"

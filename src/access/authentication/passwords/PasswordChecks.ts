@@ -1,6 +1,6 @@
 // Limits the CPU time for password checks. All authenticators share one limit for running checks and one for waiting
-// checks. Invariants: a check that has begun keeps its slot until it is done, even if its client has gone, so the
-// limit always holds. Addresses take turns, so many passwords from one address do not block the clients of others.
+// checks. Invariants: a running check keeps its slot to the end, even if the client has gone. So the limit always
+// holds. Addresses take turns, so many passwords from one address do not block the clients of others.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"

@@ -1,7 +1,7 @@
 // Adopts the store of a dead member. A stand-in is a second broker in this process, with the name and the store of the
 // dead member and without listeners. The cluster sees the stand-in as the returned member. The stand-in gets the
-// messages that waited for it and sends those in its outboxes. Then it leaves the cluster, which moves its sessions to
-// the other members.
+// messages that waited for the dead member, and sends the messages in that member's outboxes. Then it leaves the
+// cluster, which moves its sessions to the other members.
 // Invariant: data leaves the adopted store only when another member has it. So a broken adoption can be repeated.
 import { Effect } from "effect"
 import { rm } from "node:fs/promises"

@@ -209,10 +209,7 @@ export class Load {
     return true
   }
 
-  /**
-   * If nothing arrived on a topic for a second, its missing messages count as lost, so that its publishers do not wait
-   * for them.
-   */
+  /** If nothing arrived on a topic for a second, its missing messages count as lost. So the publishers stop waiting. */
   private forgetLost(): void {
     for (const topic of this.topics) {
       if (topic.received === topic.receivedBefore) topic.outstanding = 0
