@@ -55,8 +55,11 @@ describe("the lease of a schema", () => {
       yield* first.commit(batch(1), 1)
       yield* Effect.scoped(Effect.gen(function* () {
         // As when the first one's network is gone, and the server notices it.
-        server.query("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1883")
-        const second = yield* open(server.url("taken"))
+        const cut = Effect.sync(() =>
+          server.query("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND objid = 1883")
+        )
+        // The heartbeat of the first one may take the lease back before the second one has it.
+        const second = yield* Effect.retry(Effect.andThen(cut, open(server.url("taken"))), { times: 5 })
         yield* second.commit(batch(2), 2)
         assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "unreachable", "its connection")
         assert.strictEqual((yield* Effect.flip(first.commit(batch(3), 3))).kind, "locked")
