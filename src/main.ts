@@ -1,13 +1,17 @@
 // The program's entry point. `emqttd pub`, `sub` and `bench` do not load the rest of the program, so that they start
 // quickly. Everything else runs the command line of cli/Emqttd.ts and exits with its exit code.
 import { isClientCommand } from "./cli/client/options.ts"
+import { deferCompiler, resumeCompiler } from "./platform/deferCompiler.ts"
 
-const runEmqttd = async (): Promise<void> => {
+const runEmqttd = async (command: string): Promise<void> => {
+  deferCompiler()
   const [NodeRuntime, { main }, { chooseExitCode }] = await Promise.all([
     import("@effect/platform-node/NodeRuntime"),
     import("./cli/Emqttd.ts"),
     import("./cli/chooseExitCode.ts")
   ])
+  // Most runs of `ctl` end before compiled code would pay off.
+  if (command !== "ctl") resumeCompiler()
   NodeRuntime.runMain(main, { teardown: chooseExitCode })
 }
 
@@ -15,4 +19,4 @@ const [name = "", ...words] = process.argv.slice(2)
 if (isClientCommand(name)) {
   const { runClient } = await import("./cli/client/runClient.ts")
   process.exit(await runClient(name, words))
-} else await runEmqttd()
+} else await runEmqttd(name)
