@@ -46,6 +46,8 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
   /** Tells the other node that the client has connected here after its claim. */
   readonly tellNewer: (move: Move) => void
+  /** Another node has a newer session of this client. */
+  readonly onNewer: (clientId: string) => void
   /** Returns true if the client is connected here. Then this node holds its client id with a new token. */
   readonly keepIfConnected: (clientId: string) => boolean
   /** The session stays here, if it has not ended. */
@@ -231,6 +233,7 @@ export class Departures {
     // A client may still wait for its session, even if it has connected here after its claim.
     const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
     if (!isClaimed && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
+    if (wanted === Wanted.Merge) this.options.onNewer(clientId)
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
   }
 

@@ -126,6 +126,12 @@ export class Takeover implements BusPart, RemoteSessions {
         reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
         reconciler?.facts.remind(peer, clientId)
       },
+      // A crash can bring back a session that had just ended. No fact outdates its will if the client moved before the
+      // crash. A durable session needs nothing here, because the merge drops its will.
+      onNewer: (clientId) => {
+        const session = sessions.get(clientId)
+        if (session?.expiryMillis === 0) session.returned()
+      },
       keepIfConnected: (clientId) => {
         const session = sessions.get(clientId)
         if (session?.connected !== true || !session.isOfClient || this.leaving !== null) return false

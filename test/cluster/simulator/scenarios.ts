@@ -41,6 +41,23 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(stage.statuses, ["offline", "offline"])
   },
 
+  "a will that a crash brings back leaves the status of the next connection alone": async (stage) => {
+    const { a, b, world } = stage
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    // The start of the cluster has to be so long ago that the nodes record no facts.
+    await world.advance(40_000)
+    await stage.visit(device, a, 50)
+    a.disk.slowness = 5_000
+    device.leave("close")
+    await world.advance(50)
+    await stage.visit(device, b, 50)
+    a.disk.slowness = 0
+    await stage.restart(a)
+    await world.advance(60_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
   "a search waits for a session that is between two nodes": async (stage) => {
     const { a, b, c } = stage
     const client = stage.client()
