@@ -42,8 +42,11 @@ export interface JournalOptions {
   readonly onUnstorable?: (topic: string, defect: unknown) => void
 }
 
-/** Changes that nobody waits for are committed at the next tick, or as soon as there are this many. */
-const lazyAtMost = 4_096
+/**
+ * Changes that nobody waits for are committed at the next tick, or as soon as there are this many. Each commit updates
+ * the rows of all messages in flight, so the number is far above the window of a bridge.
+ */
+const lazyAtMost = 16_384
 
 /** Limit of ended sessions in one batch, because each of them deletes all its rows. */
 const endingsAtOnce = 256

@@ -12,8 +12,8 @@ import { withoutPlace } from "./messagePlace.ts"
 
 export type StoredContent = Omit<MessageRow, "message">
 
-/** Up to this size in bytes, a copy costs less than a view. */
-const smallPacket = 1_000
+/** `messageOf` copies packets up to this size in bytes, so these may be views of a whole page. */
+export const smallPacket = 1_000
 
 const isStoredAsReceived = ({ mark, shape }: Message): boolean => (shape & Shape.TopicAlias) === 0 && mark === undefined
 
@@ -65,11 +65,17 @@ export const readableMessage = (
   }
 }
 
+const copyOf = (packet: Uint8Array): Buffer => {
+  const copy = Buffer.allocUnsafeSlow(packet.length)
+  copy.set(packet)
+  return copy
+}
+
 /** Throws if the bytes are not a message. */
 export const messageOf = (content: StoredContent, topics: TopicTable): Message => {
   const { packet, shape } = content
   const buffer = packet.length <= smallPacket
-    ? Buffer.from(packet)
+    ? copyOf(packet)
     : Buffer.from(packet.buffer, packet.byteOffset, packet.byteLength)
   const size = buffer.length
   const topicStart = headerLength(size) + 2

@@ -87,6 +87,15 @@ describe("the pages of a backlog", () => {
     expect(backlog.size).toBe(0)
   })
 
+  it("a long backlog is read ahead, up to a limit of messages and of bytes", () => {
+    const { asked, backlog } = setup(20_000)
+    backlog.readOn(4_096, true)
+    backlog.readOn(10, true, 1024 * 1024)
+    expect(asked.length).toBe(0)
+    backlog.readOn(4_095, true)
+    expect(asked.map(({ limit }) => limit)).toEqual([2_048])
+  })
+
   it("new deliveries follow what is on disk, each once, whether they were read with it or not", () => {
     const { add, asked, backlog, commit } = setup(10)
     add()

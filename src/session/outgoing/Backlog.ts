@@ -24,7 +24,9 @@ export interface RecordedDelivery extends Delivery {
 
 const smallPage = 256
 /** Reads take turns with commits. So a long backlog needs large pages to shrink while new messages come. */
-const largePage = 1_024
+const largePage = 2_048
+/** A long backlog keeps this many messages in the queue, so that the client does not wait during a commit. */
+const readAhead = 4_096
 const longBacklog = 10_000
 /** This number of new deliveries is kept in memory. Further ones are read back like the others. */
 const freshAtMost = 256
@@ -270,8 +272,9 @@ export class Backlog {
    */
   readOn(queued: number, present: boolean, queuedBytes = 0): void {
     if (this.reading || this.arrived !== null || this.unread === 0) return
-    this.pageSize = this.unread > longBacklog ? largePage : smallPage
-    const isWanted = present && queued < this.pageSize / 2 && queuedBytes < freshBytesAtMost
+    const isLong = this.unread > longBacklog
+    this.pageSize = isLong ? largePage : smallPage
+    const isWanted = present && queued < (isLong ? readAhead : smallPage / 2) && queuedBytes < freshBytesAtMost
     if (!isWanted && this.excess === 0 && !this.isTooLarge) return
     const { committed } = this.journal
     if (committed < this.notBefore) return this.journal.wait(this.owner)

@@ -4,6 +4,9 @@
 // Keeps a byte order mark, because it is an ordinary character of a topic.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
+/** Short ASCII texts that were read lately, by their hash. Rows repeat their topic filters and publishers. */
+const recentTexts = new Array<string>(1_024).fill("")
+
 export class RecordReader {
   offset = 0
   readonly bytes: Uint8Array
@@ -45,18 +48,30 @@ export class RecordReader {
     const start = this.offset
     this.offset = start + size
     if (size > 64) return decoder.decode(this.bytes.subarray(start, start + size))
-    let text = ""
+    let hash = 0
     for (let index = start; index < start + size; index++) {
       const code = this.view.getUint8(index)
       if (code > 127) return decoder.decode(this.bytes.subarray(start, start + size))
-      text += String.fromCharCode(code)
+      hash = (hash * 31 + code) & (recentTexts.length - 1)
     }
-    return text
+    const recent = recentTexts[hash] ?? ""
+    if (recent.length === size && this.hasAt(start, recent)) return recent
+    let text = ""
+    for (let index = start; index < start + size; index++) text += String.fromCharCode(this.view.getUint8(index))
+    return recentTexts[hash] = text
+  }
+
+  private hasAt(start: number, text: string): boolean {
+    for (let index = 0; index < text.length; index++) {
+      if (this.bytes[start + index] !== text.charCodeAt(index)) return false
+    }
+    return true
   }
 
   /** Returns a copy, so that the result does not keep the whole page in memory. */
   data(): Uint8Array<ArrayBuffer> {
-    return this.take(this.uint32()).slice()
+    // `slice` would not copy a Buffer.
+    return new Uint8Array(this.take(this.uint32()))
   }
 
   /** Returns a view without a copy. */

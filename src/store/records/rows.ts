@@ -96,12 +96,14 @@ export const writeMessage = (to: RecordWriter, row: RetainedMessage): void => {
   to.data(row.packet)
 }
 
-export const readMessage = (from: RecordReader): RetainedMessage => {
+/** A packet of up to `viewBytes` is a view of the reader's bytes, so do not keep it. */
+export const readMessage = (from: RecordReader, viewBytes = 0): RetainedMessage => {
   const receivedAt = from.float64()
   const expiresAt = from.float64()
   const shape = from.uint32()
   const publisher = from.text()
-  return { packet: from.data(), shape, publisher, receivedAt, expiresAt }
+  const view = from.take(from.uint32())
+  return { packet: view.length <= viewBytes ? view : new Uint8Array(view), shape, publisher, receivedAt, expiresAt }
 }
 
 /** The row without its exchange, which changes more often than the rest. */

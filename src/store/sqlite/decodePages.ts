@@ -9,6 +9,7 @@ import {
   readSubscription,
   type RetainedMessage
 } from "../records/rows.ts"
+import { smallPacket } from "../storedMessage.ts"
 
 export const decodeSessions = (page: Uint8Array): ReadonlyArray<StoredSession> => {
   const from = new RecordReader(page)
@@ -48,7 +49,7 @@ export const decodeDeliveries = (page: Uint8Array, session: number): DeliveryPag
       sequence,
       from.uint32()
     )
-    const { expiresAt, packet, publisher, receivedAt, shape } = readMessage(from)
+    const { expiresAt, packet, publisher, receivedAt, shape } = readMessage(from, smallPacket)
     // The fields are named, because a spread is several times slower.
     const stored = { message, packet, shape, publisher, receivedAt, expiresAt }
     deliveries.push({
