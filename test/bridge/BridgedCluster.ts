@@ -13,6 +13,9 @@ const patienceMillis = 60_000
 export interface BridgedOptions {
   readonly connections?: number
   readonly start?: "automatic" | "lazy" | "manual"
+  /** More settings and arguments for each node. */
+  readonly more?: string
+  readonly args?: ReadonlyArray<string>
 }
 
 /** The broker at the far end. It keeps its port and its data when it is killed. */
@@ -64,7 +67,7 @@ export class BridgedCluster {
   /** The settings file of each node. */
   readonly settings: string
 
-  private constructor(farm: NodeFarm, peer: Peer, { connections = 1, start = "automatic" }: BridgedOptions) {
+  private constructor(farm: NodeFarm, peer: Peer, { connections = 1, more = "", start = "automatic" }: BridgedOptions) {
     this.farm = farm
     this.peer = peer
     this.settings = join(farm.directory, "bridge.toml")
@@ -81,6 +84,7 @@ retry_max = "500ms"
 [[bridges.far.topics]]
 filter = "load/#"
 qos = 2
+${more}
 `
     )
   }
@@ -88,6 +92,7 @@ qos = 2
   /** All nodes have the bridge in their settings, and see each other when it returns. */
   static async start(count: number, options: BridgedOptions = {}): Promise<BridgedCluster> {
     const farm = new NodeFarm()
+    farm.args = options.args ?? []
     const cluster = new BridgedCluster(farm, await Peer.start(farm.directory), options)
     await cluster.subscriber.connect(cluster.peer.port)
     await cluster.subscriber.subscribe("load/#", 2)

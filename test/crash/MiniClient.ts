@@ -21,14 +21,23 @@ const patience = 60_000
 export class MiniClient {
   sessionPresent = false
   closed = false
+  /** If true, the answers to one chunk go in one write. That saves much time under load. */
+  gathers = false
   readonly ended: Promise<void>
   private readonly socket: Socket
+  private answers: Array<Buffer> | null = null
 
   private constructor(socket: Socket, onPacket: (packet: Packet) => void) {
     this.socket = socket
     const incoming = parser({ protocolVersion: 5 })
     incoming.on("packet", onPacket)
-    socket.on("data", (chunk) => void incoming.parse(Buffer.from(chunk)))
+    socket.on("data", (chunk) => {
+      const answers: Array<Buffer> = []
+      if (this.gathers) this.answers = answers
+      incoming.parse(Buffer.from(chunk))
+      this.answers = null
+      if (answers.length > 0) socket.write(Buffer.concat(answers))
+    })
     this.ended = new Promise((resolve) =>
       socket.once("close", () => {
         this.closed = true
@@ -71,7 +80,10 @@ export class MiniClient {
   }
 
   send(packet: Packet): void {
-    if (!this.closed) this.socket.write(generate(packet, { protocolVersion: 5 }))
+    if (this.closed) return
+    const bytes = generate(packet, { protocolVersion: 5 })
+    if (this.answers === null) this.socket.write(bytes)
+    else this.answers.push(bytes)
   }
 
   drop(): void {

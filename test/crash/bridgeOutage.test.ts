@@ -7,29 +7,31 @@ import { bridgeSettings } from "../bridge/support/bridgeSettings.ts"
 import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
 import { Publisher, Subscriber } from "./clients.ts"
-import { endLoad, mostGrowthMegabytes, peakMegabytes, startLoad, storeAll, stored } from "./longOutage.ts"
+import { endLoad, gatherAnswers, isLongRun, startLoad, storeAll, stored } from "./longOutage.ts"
+import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
 
-describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
+describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
   it(`stores ${stored} messages in constant memory while its peer is away`, async () => {
     const far = await RestartedBroker.start("emqttd", "[connection]\nreceive_maximum = 1000")
     far.link.cut()
     const mappings = [{ filter: "load/#", direction: "out" }] as const
     const settings = bridgeSettings("emqttd", { name: "far", port: far.link.port, protocol: "5", mappings })
-    const near = await RestartedBroker.start("emqttd", settings)
+    const near = await RestartedBroker.start("emqttd", settings + memoryProbe)
     const publishers = Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2))
     const subscriber = new Subscriber("far")
     try {
       await subscriber.connect(far.port)
       await subscriber.subscribe("load/#", 2)
       for (const publisher of publishers) await publisher.connect(near.port)
-      const early = await storeAll(publishers, near.pid)
+      gatherAnswers(subscriber)
+      const memory = await MemoryWatch.start("bridge", near.port)
+      await storeAll(publishers)
+      await memory.expectQueueOnDisk()
       expect(subscriber.order).toHaveLength(0)
       far.link.restore()
       await subscriber.seen(publishers.flatMap(({ acknowledged }) => [...acknowledged]), 60_000)
       expect(check(publishers, [{ name: "far", payloads: subscriber.order, grantedQoS: 2 }])).toEqual(nothing)
-      const peak = peakMegabytes(near.pid)
-      process.stdout.write(`bridge, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB\n`)
-      expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+      memory.expectNoPeak()
     } finally {
       for (const { client } of [...publishers, subscriber]) client?.drop()
       await near.stop()
@@ -38,9 +40,12 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
   })
 
   it.each(["is killed", "leaves", "stops"])(
-    `in a cluster keeps ${stored} messages in constant memory, and loses none when its node %s`,
+    "in a cluster keeps its messages in constant memory, and loses none when its node %s",
     async (event) => {
-      const cluster = await BridgedCluster.start(2)
+      // A node that is only busy must not count as dead. But the test has to wait this long for a node that has ended.
+      const suspicion = event === "leaves" ? "1m" : isLongRun ? "20s" : "3s"
+      const args = ["--set", `cluster.suspicion_timeout=${suspicion}`, "--set", "cluster.takeover_timeout=1m"]
+      const cluster = await BridgedCluster.start(2, { more: memoryProbe, args })
       try {
         const runner = await cluster.runner()
         const other = cluster.nodes.find((node) => node !== runner) ?? runner
@@ -48,30 +53,33 @@ describe("a bridge", { timeout: 120_000 + stored * 3 }, () => {
         const { publishers } = cluster
         publishers.push(...Array.from({ length: 40 }, (_, index) => new Publisher(`p${index}`, index < 36 ? 1 : 2)))
         for (const publisher of publishers) await publisher.connect(other.door)
-        const early = await storeAll(publishers, runner.process.pid)
-        const peak = peakMegabytes(runner.process.pid)
-        expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+        const first = await MemoryWatch.start(`the node that ${event}`, runner.door)
+        const next = await MemoryWatch.start("the next node", other.door)
+        // One long queue is enough for a short run.
+        await storeAll(publishers, isLongRun || event === "leaves" ? stored : 5_000)
+        await first.expectQueueOnDisk()
+        first.expectNoPeak()
         if (event === "leaves") {
           startLoad(publishers.slice(-1))
           // With a long queue, the command answers before the node has left.
           const { code, stderr } = await runner.ctl("cluster", "leave")
           if (code !== 0) expect(stderr).toContain("still being handed over")
-          while (runner.count("cluster: sessions handed over", "stayed=0") === 0) await delay(50)
+          while (!runner.process.stderr.includes(" stayed=")) await delay(50)
+          expect(runner.count("cluster: sessions handed over", "stayed=0"), runner.process.stderr).toBeGreaterThan(0)
           await endLoad(publishers)
+          await next.expectQueueOnDisk()
         } else {
           runner.process.signal(event === "stops" ? "SIGTERM" : "SIGKILL")
           await runner.process.ended
           cluster.merged = 1
         }
         await cluster.restartPeer()
+        gatherAnswers(cluster.subscriber)
         await cluster.runner([other])
         await cluster.publish(5)
         if (event !== "leaves") await cluster.restart(runner)
         expect(await cluster.findings()).toEqual(nothing)
-        const moved = `${peakMegabytes(other.process.pid)} MB on the next node`
-        process.stdout.write(
-          `a node ${event}, ${stored} stored: ${early} MB after a quarter, at most ${peak} MB, ${moved}\n`
-        )
+        next.expectNoPeak()
       } finally {
         cluster.close()
       }

@@ -9,16 +9,8 @@ import { check, nothing } from "../cluster/History.ts"
 import { seeded } from "../otp/turns.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { Publisher } from "./clients.ts"
-import {
-  acknowledgedOf,
-  endLoad,
-  mostGrowthMegabytes,
-  peakMegabytes,
-  rounds,
-  startLoad,
-  storeAll,
-  stored
-} from "./longOutage.ts"
+import { acknowledgedOf, endLoad, rounds, startLoad, storeAll, stored } from "./longOutage.ts"
+import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
 
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 120_000 + rounds * 30_000 + stored * 3
@@ -33,6 +25,7 @@ type = "postgres"
 url = "${url}"
 retry_min = "100ms"
 retry_max = "300ms"
+${memoryProbe}
 `
 
 describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL, seed ${seed}`, { timeout }, () => {
@@ -94,15 +87,16 @@ describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL
 
   it(`stores ${stored} messages in constant memory while the database is away`, async () => {
     database.pause()
-    const early = await storeAll(publishers, broker.pid)
+    const memory = await MemoryWatch.start("rule", broker.port)
+    await storeAll(publishers)
+    // The results in flight stay in memory too.
+    await memory.expectQueueOnDisk(26)
     const count = acknowledgedOf(publishers)
     const during = status()
     database.resume()
     expect(during).toMatchObject({ matched: count, written: 0, set_aside: 0, stored: count })
     expect(await findings()).toEqual(nothing)
     expect(status()).toMatchObject({ matched: count, written: count, set_aside: 0, stored: 0 })
-    const peak = peakMegabytes(broker.pid)
-    process.stdout.write(`rule, ${count} stored: ${early} MB after a quarter, at most ${peak} MB\n`)
-    expect(peak - early).toBeLessThan(mostGrowthMegabytes)
+    memory.expectNoPeak()
   })
 })

@@ -125,7 +125,7 @@ export class Link {
   private carry(pair: Pair, way: OneWay, from: Socket, to: Socket): void {
     from.on("data", (chunk: Buffer) => {
       way.add(() => {
-        if (to.destroyed || to.write(chunk)) return
+        if (to.destroyed || to.write(chunk) || from.isPaused()) return
         from.pause()
         to.once("drain", () => from.resume())
       })
