@@ -68,6 +68,8 @@ export const FrameKind = {
   Search: 0x58,
   /** The answer to a search while the session is between two nodes. */
   SearchAgain: 0x59,
+  /** The store has room for more parts of a long queue. */
+  SessionRoom: 0x5f,
   /** Retained and other replicas. 0x60 to 0x6f */
   RetainedDelta: 0x60,
   RetainedDigest: 0x61,

@@ -193,6 +193,11 @@ export class Departures {
     }
   }
 
+  /** The store of the other node has room for more parts. */
+  onRoom(clientId: string, token: number): void {
+    for (const move of this.of(clientId, token)) move.sender?.onRoom()
+  }
+
   writable(peer: string): void {
     for (const move of this.moves.all) if (move.peer === peer) move.sender?.goOn()
   }
@@ -201,6 +206,7 @@ export class Departures {
     const { moves, options: { members } } = this
     for (const move of moves.all) {
       this.checkFences(move)
+      move.sender?.askForRoom()
       if (now >= move.askAt) this.askAgain(move, now)
       if (move.phase === "waiting") this.unblock(move.clientId)
       else if (move.phase === "unreachable") {

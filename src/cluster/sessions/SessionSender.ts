@@ -1,5 +1,6 @@
 // Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
+import { isBridgeZone } from "../../config/bridgeNames.ts"
 import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { type Bus, FrameKind, reconciles } from "../Bus.ts"
@@ -18,6 +19,18 @@ export const noSession = ({ clientId, token }: Move): SessionPart => (
   { clientId, token, session: 0, none: true, late: false, last: true, head: null, subscriptions: [], deliveries: [] }
 )
 
+/**
+ * After this many frames of a bridge's queue, the sender asks whether the other store has room. Otherwise a slow disk
+ * there would let the whole queue gather in memory.
+ */
+const framesAtOnce = 4
+/** The sender repeats its question for this long, in ms. After that the move times out. */
+const roomMillis = 30_000
+
+/** A part without content asks for the frame `SessionRoom`. It also keeps the move from timing out. */
+export const asksForRoom = ({ deliveries, head, last, subscriptions }: SessionPart): boolean =>
+  head === null && !last && subscriptions.length + deliveries.length === 0
+
 export class SessionSender {
   /** True when the last frame of the round has been sent. */
   isDone = false
@@ -29,6 +42,10 @@ export class SessionSender {
   private part: SessionPart | null = null
   private at = 0
   private isStopped = false
+  /** The number of frames since the other store last had room. */
+  private frames = 0
+  /** Null: the sender does not wait for room. */
+  private pause: { readonly late: boolean; readonly until: number } | null = null
 
   constructor(options: SessionSenderOptions, move: Move, departure: SessionDeparture, onProgress: () => void) {
     this.options = options
@@ -62,11 +79,39 @@ export class SessionSender {
       const { body, next } = sessionFrame(part, this.at, now())
       if (!bus.send(peer, FrameKind.SessionPart, body)) return
       this.at = next
+      this.frames++
       this.onProgress()
     } while (this.at < part.subscriptions.length + part.deliveries.length)
     this.part = null
     if (part.last) this.isDone = true
-    else this.read(part.late)
+    else if (this.frames >= framesAtOnce && this.isPaced) {
+      this.pause = { late: part.late, until: now() + roomMillis }
+      this.askForRoom()
+    } else this.read(part.late)
+  }
+
+  /** Call this at each tick, because a node whose store has no room does not answer. */
+  askForRoom(): void {
+    const { move: { peer }, options: { bus, now }, pause } = this
+    if (pause === null || this.isStopped || now() >= pause.until) return
+    const { body } = sessionFrame(this.partOf({ late: pause.late, last: false }), 0, now())
+    if (bus.send(peer, FrameKind.SessionPart, body)) this.onProgress()
+  }
+
+  onRoom(): void {
+    const { pause } = this
+    if (pause === null) return
+    this.pause = null
+    this.frames = 0
+    this.read(pause.late)
+  }
+
+  private get isPaced(): boolean {
+    return isBridgeZone(this.departure.head.row.zone ?? "") && reconciles(this.options.bus.peers.get(this.move.peer))
+  }
+
+  private partOf(content: Partial<SessionPart>): SessionPart {
+    return { ...noSession(this.move), none: false, session: this.departure.session, ...content }
   }
 
   private read(late: boolean): void {
@@ -76,7 +121,7 @@ export class SessionSender {
   }
 
   private begin(content: Partial<SessionPart>): void {
-    const part = { ...noSession(this.move), none: false, session: this.departure.session, ...content }
+    const part = this.partOf(content)
     this.part = reconciles(this.options.bus.peers.get(this.move.peer)) ? part : forProtocol1(part)
     this.at = 0
     this.goOn()

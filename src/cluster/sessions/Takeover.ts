@@ -21,7 +21,8 @@ import { HandOver, type HandOverOptions } from "./HandOver.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import type { Move, MoveEvent, Phase } from "./step.ts"
 import { UnlistedSessions } from "./UnlistedSessions.ts"
-import { readSessionPart } from "./sessionFrames.ts"
+import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
+import { asksForRoom } from "./SessionSender.ts"
 import type { Granted } from "./Claims.ts"
 
 /**
@@ -63,6 +64,7 @@ export interface TakeoverOptions {
 export class Takeover implements BusPart, RemoteSessions {
   readonly kinds = [
     FrameKind.SessionPart,
+    FrameKind.SessionRoom,
     FrameKind.SessionTaken,
     FrameKind.SessionEnded,
     FrameKind.Fence,
@@ -329,7 +331,7 @@ export class Takeover implements BusPart, RemoteSessions {
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
     switch (kind) {
       case FrameKind.SessionPart:
-        return this.arrivals.onPart(peer.name, readSessionPart(bytes, this.options.now()))
+        return this.onPart(peer.name, readSessionPart(bytes, this.options.now()))
       case FrameKind.Offer:
         return readNames(bytes).forEach((clientId) => this.onOffer(peer.name, clientId))
       case FrameKind.OfferRefused:
@@ -344,6 +346,8 @@ export class Takeover implements BusPart, RemoteSessions {
     switch (kind) {
       case FrameKind.SessionTaken:
         return this.departures.taken(clientId, token, { epoch: reader.uint64(), version: reader.uint64() })
+      case FrameKind.SessionRoom:
+        return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
       case FrameKind.AskFence: {
@@ -361,6 +365,12 @@ export class Takeover implements BusPart, RemoteSessions {
       case FrameKind.Fence:
         return this.onFence(peer.name, clientId, token, from)
     }
+  }
+
+  private onPart(peer: string, part: SessionPart): void {
+    this.arrivals.onPart(peer, part)
+    if (!asksForRoom(part) || this.options.journal.isFull) return
+    this.say(peer, FrameKind.SessionRoom, part.clientId, part.token, "")
   }
 
   private onFence(peer: string, clientId: string, token: number, from: string): void {

@@ -18,7 +18,10 @@ import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 
-const pageSize = 128
+const smallPage = 128
+/** Each read waits for a commit. So a long queue needs large pages to shrink while new messages come. */
+const largePage = 1_024
+const longQueue = 10_000
 
 /** The session, as its departure sees it. */
 export interface DepartingSession extends Subscriber {
@@ -79,6 +82,7 @@ export class Departure implements SessionDeparture {
       if (durable === null) return reply(this.readMemory(), false)
       const { journal, reads } = this.services
       const { lastSequence } = durable
+      const pageSize = this.departing.outgoing.owed > longQueue ? largePage : smallPage
       whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () =>
         reads.request({
           session: durable.number,
