@@ -56,7 +56,8 @@ export class MemoryWatch {
   }
 
   /** Ends the watch. */
-  expectNoPeak(): void {
+  async expectNoPeak(): Promise<void> {
+    await this.growth()
     const { client, name, peak, resting } = this
     client.drop()
     const atRest = Number.isNaN(resting) ? "" : `, ${resting.toFixed(1)} MB at rest`

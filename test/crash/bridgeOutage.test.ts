@@ -31,7 +31,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
       far.link.restore()
       await subscriber.seen(publishers.flatMap(({ acknowledged }) => [...acknowledged]), 60_000)
       expect(check(publishers, [{ name: "far", payloads: subscriber.order, grantedQoS: 2 }])).toEqual(nothing)
-      memory.expectNoPeak()
+      await memory.expectNoPeak()
     } finally {
       for (const { client } of [...publishers, subscriber]) client?.drop()
       await near.stop()
@@ -58,7 +58,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
         // One long queue is enough for a short run.
         await storeAll(publishers, isLongRun || event === "leaves" ? stored : 5_000)
         await first.expectQueueOnDisk()
-        first.expectNoPeak()
+        await first.expectNoPeak()
         if (event === "leaves") {
           startLoad(publishers.slice(-1))
           // With a long queue, the command answers before the node has left.
@@ -79,7 +79,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
         await cluster.publish(5)
         if (event !== "leaves") await cluster.restart(runner)
         expect(await cluster.findings()).toEqual(nothing)
-        next.expectNoPeak()
+        await next.expectNoPeak()
       } finally {
         cluster.close()
       }

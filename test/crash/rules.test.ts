@@ -97,6 +97,6 @@ describe.skipIf(missingPostgres !== undefined)(`a rule that writes to PostgreSQL
     expect(during).toMatchObject({ matched: count, written: 0, set_aside: 0, stored: count })
     expect(await findings()).toEqual(nothing)
     expect(status()).toMatchObject({ matched: count, written: count, set_aside: 0, stored: 0 })
-    memory.expectNoPeak()
+    await memory.expectNoPeak()
   })
 })
