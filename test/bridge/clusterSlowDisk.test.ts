@@ -21,7 +21,7 @@ it("a moving queue waits while the store of the next node has no room", { timeou
   }))
   onTestFinished(() => cluster.stop())
   const { broker: first } = await cluster.startOne("a")
-  await eventually("the first node runs the bridge", () => first.sessions.get("bridge:far")?.subscriptions != null)
+  await eventually("the first node runs the bridge", () => Boolean(first.sessions.get("bridge:far")?.subscriptions))
   const { broker: next } = await cluster.startOne("b")
   await cluster.settled()
   const publishers = Array.from({ length: 10 }, (_, index) => new Publisher(`p${index}`, 1))
@@ -35,7 +35,7 @@ it("a moving queue waits while the store of the next node has no room", { timeou
   const commit = journal.run.bind(journal)
   const stopped = vi.spyOn(journal, "run").mockImplementation(() => taken() === 0 ? commit() : undefined)
   const node = first.clusteredNode
-  if (node == null) throw new Error("no cluster")
+  if (!node) throw new Error("no cluster")
   const send = node.links.send.bind(node.links)
   const seen = { messages: 0, questionsInARow: 0 }
   node.links.send = (peer, kind, body) => {
