@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
 import type { Message } from "../mqtt/Message.ts"
-import type { TopicTable } from "../mqtt/TopicTable.ts"
+import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import { renamedMessage } from "../session/mountpoint.ts"
 import type { Translation } from "../session/Translation.ts"
@@ -36,6 +36,8 @@ export class BridgeTranslation implements Translation {
   maximumQoS: QoS
   sendsRetain: boolean
   private readonly parts: TranslationParts
+  /** The last topic that a mapping has changed. Most messages have the same topic as the one before. */
+  private lastName: TopicName | undefined = undefined
 
   constructor(parts: TranslationParts) {
     this.parts = parts
@@ -77,8 +79,9 @@ export class BridgeTranslation implements Translation {
     const isMarked = message.mark !== undefined && version === 5
     if (isMarked && this.isTooFar(message)) return undefined
     tally.messagesOut++
-    if (isMarked) return message.forBridge(mapped.topic === topic ? message.topicName : topics.of(mapped.topic))
-    return mapped.topic === topic ? message : message.withTopic(topics.of(mapped.topic))
+    if (mapped.topic === topic) return isMarked ? message.forBridge(message.topicName) : message
+    if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
+    return isMarked ? message.forBridge(this.lastName) : message.withTopic(this.lastName)
   }
 
   toBroker(message: Message): Message | undefined {

@@ -220,13 +220,13 @@ export class Message implements Frame, PublishBytes {
 
   /**
    * Returns the message for a bridge, with this topic and its mark. Like `withTopic`, the result must neither be
-   * published nor stored.
+   * published nor stored. It shares the cached frames of this message, so do not call `frame` on it.
    */
   forBridge(topicName: TopicName): Message {
-    const { buffer, end, expiresAt, mark, payloadLength, publisher, receivedAt, start } = this
+    const { buffer, end, payloadLength, publisher, receivedAt, start } = this
     const shape = this.shape | Shape.Marked | (topicName === this.topicName ? 0 : Shape.OtherTopic)
-    const shown = new Message(topicName, publisher, buffer, start, end, payloadLength, shape, receivedAt, expiresAt)
-    shown.mark = mark
+    const shown = new Message(topicName, publisher, buffer, start, end, payloadLength, shape, receivedAt, 0)
+    shown.extras = this.extras
     return shown
   }
 
