@@ -54,6 +54,21 @@ describe("Directory", () => {
   const total = (all: ReturnType<typeof nodes>["nodes"]) =>
     all.reduce((sum, { directory }) => sum + directory.table.size, 0)
 
+  it("the member that has granted a move hears of its end, also after another move of the same client id", () => {
+    const { network, nodes: [a, b, c] } = nodes("a", "b", "c")
+    const id = [..."stuvwxyz"].find((one) => rendezvous(["a", "b", "c"], one) === "b")
+    b.claim(id)
+    const granted = c.claim(id)
+    network.advance(10)
+    assert.isTrue(b.directory.table.isMoving(id))
+    // Another member has become responsible, and a merge ends first.
+    c.directory.view.memberFor = () => a.name
+    c.directory.settled(id, granted[0].token + 1)
+    c.directory.settled(id, granted[0].token)
+    network.advance(10)
+    assert.isFalse(b.directory.table.isMoving(id))
+  })
+
   it("the holder checks the user of a claim, and the claim of another user changes nothing", () => {
     const { network, nodes: [a, b, c] } = nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) throw new Error()

@@ -97,9 +97,10 @@ export class Directory implements BusPart, DirectoryOrders {
   /** True while another slice of work is posted. */
   private goesOn = false
   /**
-   * The member that has granted each client id, until the move is settled. Another member may be responsible by then.
+   * The member that has granted each move, and until when it waits for the end. Another member may be responsible by
+   * then. The key has the token too, because several sessions of one client can arrive at the same time.
    */
-  private readonly grantedBy = new Map<string, string>()
+  private readonly grantedBy = new Map<string, { readonly member: string; readonly until: number }>()
 
   constructor(options: DirectoryOptions) {
     this.options = options
@@ -265,8 +266,9 @@ export class Directory implements BusPart, DirectoryOrders {
 
   /** The session is here, or this node continues without it. The next claim may be served. */
   settled(clientId: string, token: number): void {
-    const members = new Set([this.grantedBy.get(clientId) ?? this.memberFor(clientId), this.memberFor(clientId)])
-    this.grantedBy.delete(clientId)
+    const key = moveKey(clientId, token)
+    const members = new Set([this.grantedBy.get(key)?.member ?? this.memberFor(clientId), this.memberFor(clientId)])
+    this.grantedBy.delete(key)
     this.saySettled(members, clientId, token)
   }
 
@@ -431,6 +433,10 @@ export class Directory implements BusPart, DirectoryOrders {
     this.claims.tick(now)
     this.table.tick(now)
     this.frames.tick()
+    for (const [key, { until }] of this.grantedBy) {
+      if (now < until) break
+      this.grantedBy.delete(key)
+    }
     this.work()
   }
 
@@ -476,7 +482,10 @@ export class Directory implements BusPart, DirectoryOrders {
       this.doubted.delete(clientId)
       const member = this.memberFor(clientId)
       if (token > 0 && member !== claim.member) this.announcing.one(member, clientId)
-      if (from !== "") this.grantedBy.set(clientId, claim.member)
+      if (from !== "" && claim.member !== "") {
+        const until = this.options.now() + this.options.moveMillis * movesWaitedFor
+        this.grantedBy.set(moveKey(clientId, token), { member: claim.member, until })
+      }
       return claim.done({ token, from })
     }
     if (token === 0) return
@@ -530,5 +539,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.waitingClaims.look()
   }
 }
+
+const moveKey = (clientId: string, token: number): string => `${token} ${clientId}`
 
 const isGone = (status: string | undefined): boolean => status !== "alive" && status !== "suspect"
