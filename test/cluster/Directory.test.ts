@@ -69,6 +69,20 @@ describe("Directory", () => {
     assert.isFalse(b.directory.table.isMoving(id))
   })
 
+  it("a member does not wait for the move of a claim that it has given up itself", () => {
+    const { network, nodes: [a, b] } = nodes("a", "b")
+    const id = [..."stuvwxyz"].find((one) => rendezvous(["a", "b"], one) === "a")
+    a.claim(id)
+    const granted = b.claim(id)
+    network.advance(10)
+    const givenUp = a.claim(id)
+    network.advance(6_000)
+    assert.strictEqual(givenUp[0].from, "")
+    b.directory.settled(id, granted[0].token)
+    network.advance(10)
+    assert.isFalse(a.directory.table.isMoving(id))
+  })
+
   it("the holder checks the user of a claim, and the claim of another user changes nothing", () => {
     const { network, nodes: [a, b, c] } = nodes("a", "b", "c")
     if (a === undefined || b === undefined || c === undefined) throw new Error()

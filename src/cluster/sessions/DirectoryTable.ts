@@ -271,15 +271,14 @@ export class DirectoryTable {
     if (former === undefined || former === claimant || !this.orders.reachable(former)) {
       return this.orders.answer(claim, token, "")
     }
-    // The answer goes first, so that the claimant expects the session when it arrives.
-    this.orders.answer(claim, token, former)
-    this.move(clientId, former, { to: claimant, token, wanted, now })
+    this.move(clientId, former, { to: claimant, token, wanted, now }, claim)
   }
 
   private move(
     clientId: string,
     from: string,
-    { now, to, token, wanted }: { to: string; token: number; wanted: Wanted; now: number }
+    { now, to, token, wanted }: { to: string; token: number; wanted: Wanted; now: number },
+    claim?: Claim
   ): void {
     this.moves.set(clientId, {
       from,
@@ -290,6 +289,9 @@ export class DirectoryTable {
       waiting: [],
       rivals: new Map()
     })
+    // The answer goes before the order, so that the claimant expects the session when it arrives. The move has to be
+    // entered by then, because this node settles it at once if it has given its own claim up.
+    if (claim !== undefined) this.orders.answer(claim, token, from)
     this.orders.yieldTo(from, clientId, token, to, wanted)
   }
 }
