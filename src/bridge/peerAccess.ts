@@ -3,11 +3,11 @@
 import { Data, Effect, type FileSystem } from "effect"
 import { readPem } from "../access/readText.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
-import type { PeerPlace } from "../platform/dial.ts"
+import type { DialTarget } from "../platform/dial.ts"
 import { readPassword } from "./readPassword.ts"
 
 export interface PeerAccess {
-  readonly tls: PeerPlace["tls"]
+  readonly tls: DialTarget["tls"]
   readonly username: string | undefined
   readonly password: string | undefined
 }

@@ -18,7 +18,7 @@ import { openWebSocket } from "./websocket/openWebSocket.ts"
 export type { DialFailure } from "./dialFailure.ts"
 export type { SeenCertificate } from "./dialTls.ts"
 
-export interface PeerPlace {
+export interface DialTarget {
   /** mqtt://, mqtts://, ws:// or wss:// with host, optional port and, for WebSocket, path. */
   readonly address: string
   readonly timeoutMillis: number
@@ -40,7 +40,7 @@ export interface DialWatch {
  * before `dial` has returned.
  */
 export const dial = <S>(
-  target: PeerPlace,
+  target: DialTarget,
   handlers: TcpHandlers<S>,
   failed: (failure: DialFailure) => void,
   watch: DialWatch = {}
@@ -58,7 +58,7 @@ export const dial = <S>(
 }
 
 const dialSocket = <S>(
-  { timeoutMillis, tls }: PeerPlace,
+  { timeoutMillis, tls }: DialTarget,
   { host, isSecure, port }: DialAddress,
   handlers: TcpHandlers<S>,
   failed: (failure: DialFailure) => void,

@@ -25,7 +25,7 @@ import { sameClientId, Session, type SessionOwner } from "./Session.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
 import type { SessionMove } from "./move/SessionMove.ts"
 import { decodeTaken, takenKind } from "./move/TakenDeliveries.ts"
-import { userMark } from "./userMark.ts"
+import { userDigest } from "./userDigest.ts"
 import { mergeOnNode } from "./move/mergeOnNode.ts"
 import { mergeInto } from "./move/mergeInto.ts"
 
@@ -45,7 +45,7 @@ export type SessionsMessage =
     readonly end: boolean
     readonly reply: (departure: SessionDeparture | null) => void
   }
-  /** Another node wants the session for this user (userMark.ts). */
+  /** Another node wants the session for this user (userDigest.ts). */
   | {
     readonly _tag: "Judge"
     readonly clientId: string
@@ -204,7 +204,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   /**
-   * Asks whether another node may have the session for this user (userMark.ts). A registry that is too busy says no.
+   * Asks whether another node may have the session for this user (userDigest.ts). A registry that is too busy says no.
    */
   judge(clientId: string, mark: string, reply: (may: boolean) => void): void {
     if (!this.cast({ _tag: "Judge", clientId, mark, reply })) reply(false)
@@ -408,7 +408,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.services.counters.sessions_claimed_total++
     // The session has to come here even if it only has to end, because this node checks its user.
     const byUser = isByUser(message.connection)
-    const mark = byUser ? userMark(userOf(message.connection)) : null
+    const mark = byUser ? userDigest(userOf(message.connection)) : null
     remote.claim(
       { clientId, resume: !message.connect.cleanStart || byUser, mark, askedAt },
       (claimed) => this.cast({ _tag: "Claimed", clientId, claimed })
@@ -459,7 +459,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const waiting = this.claiming.get(clientId)?.last.connection
     const there = session !== undefined && !session.isFinished
     const userName = there ? session.userName : waiting === undefined ? undefined : userOf(waiting)
-    return userName === undefined || userMark(userName) === mark
+    return userName === undefined || userDigest(userName) === mark
   }
 
   private install(state: SessionState, services: SessionServices, done: (batch: number) => void): void {

@@ -1,9 +1,9 @@
 // One attempt of `dial`, with everything that its handlers and `failed` were told.
-import { dial, type DialFailure, type PeerPlace } from "../../src/platform/dial.ts"
+import { dial, type DialFailure, type DialTarget } from "../../src/platform/dial.ts"
 import type { TcpHandlers, TcpSocket } from "../../src/platform/Tcp.ts"
 import { Happenings } from "./RawClient.ts"
 
-export const plainTls: PeerPlace["tls"] = {
+export const plainTls: DialTarget["tls"] = {
   ca: undefined,
   certificate: undefined,
   key: undefined,
@@ -22,7 +22,7 @@ export class Dialed extends Happenings implements TcpHandlers<Dialed> {
   closeReason: string | undefined = undefined
   readonly cancel: () => void
 
-  constructor(address: string, tls: Partial<PeerPlace["tls"]> = {}, timeoutMillis = 30_000) {
+  constructor(address: string, tls: Partial<DialTarget["tls"]> = {}, timeoutMillis = 30_000) {
     super()
     this.cancel = dial({ address, timeoutMillis, tls: { ...plainTls, ...tls } }, this, (failure) => {
       this.failure = failure

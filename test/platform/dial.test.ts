@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { createHash } from "node:crypto"
 import { afterAll } from "vitest"
-import type { PeerPlace } from "../../src/platform/dial.ts"
+import type { DialTarget } from "../../src/platform/dial.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"
@@ -22,7 +22,7 @@ const patterned = (length: number): Buffer => {
   return bytes
 }
 
-const trusting = (): Partial<PeerPlace["tls"]> => ({ ca: certificates().text("ca.crt"), serverName: "localhost" })
+const trusting = (): Partial<DialTarget["tls"]> => ({ ca: certificates().text("ca.crt"), serverName: "localhost" })
 
 for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
   const isSecure = scheme === "mqtts" || scheme === "wss"

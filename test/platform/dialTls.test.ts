@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { checkedPair } from "../../src/platform/TlsContext.ts"
 import { afterAll } from "vitest"
-import { dial, type PeerPlace, type SeenCertificate } from "../../src/platform/dial.ts"
+import { dial, type DialTarget, type SeenCertificate } from "../../src/platform/dial.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { Dialed, plainTls } from "./Dialed.ts"
 import { PeerServers } from "./PeerServers.ts"
@@ -11,7 +11,7 @@ import { PeerServers } from "./PeerServers.ts"
 const servers = new PeerServers()
 afterAll(() => servers.close())
 
-const trusting = (): Partial<PeerPlace["tls"]> => ({ ca: certificates().text("ca.crt"), serverName: "localhost" })
+const trusting = (): Partial<DialTarget["tls"]> => ({ ca: certificates().text("ca.crt"), serverName: "localhost" })
 
 describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
   it("sends the server name and the ALPN protocols, and shows the certificate of the peer", async () => {
@@ -126,7 +126,7 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
 
   it("says which of its own files is wrong, before it connects", async () => {
     const [client, other] = [certificates().pair("client"), certificates().pair("other")]
-    const cases: ReadonlyArray<readonly [Partial<PeerPlace["tls"]>, RegExp]> = [
+    const cases: ReadonlyArray<readonly [Partial<DialTarget["tls"]>, RegExp]> = [
       [{ ca: "no PEM" }, /^ca: there is no PEM certificate in it$/],
       [{ certificate: client.certificate }, /a client certificate needs its key/],
       [{ certificate: client.certificate, key: other.key }, /do not belong together/]

@@ -4,7 +4,7 @@ import { Effect, type Scope } from "effect"
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { parseAddress } from "../../src/store/postgres/address.ts"
-import { PgLink } from "../../src/store/postgres/PgLink.ts"
+import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { statementsFor } from "../../src/store/postgres/schema.ts"
 import { Certificates, certificates, opensslMissing } from "../support/certificates.ts"
@@ -92,7 +92,7 @@ describe("the lease of a schema", () => {
     Effect.gen(function* () {
       const schema = new URL(url).searchParams.get("schema") ?? ""
       yield* Effect.scoped(open(url))
-      const old = new PgLink(yield* parseAddress(server.url(schema), ""), (connection) =>
+      const old = new PgConnector(yield* parseAddress(server.url(schema), ""), (connection) =>
         Effect.asVoid(connection.query(`SELECT pg_advisory_lock(hashtext('emqttd ${schema}'), 1883)`)))
       yield* Effect.addFinalizer(() =>
         old.drop()

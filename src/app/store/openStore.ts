@@ -2,7 +2,7 @@
 // restart, there is no engine, the journal records nothing, and nothing waits for it.
 import { Effect, type Scope } from "effect"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
-import { aliveAt } from "../../store/aliveMark.ts"
+import { aliveAt } from "../../store/aliveFile.ts"
 import { Journal } from "../../store/Journal.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { StoreReads } from "../../store/StoreReads.ts"

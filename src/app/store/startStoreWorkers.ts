@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import { markingAlive } from "../../store/aliveMark.ts"
+import { markingAlive } from "../../store/aliveFile.ts"
 import { describePart, type Part } from "../../store/batchParts.ts"
 import { Quota } from "../../store/Quota.ts"
 import { reading } from "../../store/StoreReads.ts"

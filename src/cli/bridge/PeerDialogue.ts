@@ -7,7 +7,7 @@ import { encodeDisconnect } from "../../mqtt/encodeClient.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
-import { dial, type DialFailure, type DialWatch, type PeerPlace } from "../../platform/dial.ts"
+import { dial, type DialFailure, type DialTarget, type DialWatch } from "../../platform/dial.ts"
 import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
 
 /** The connection could not be opened. */
@@ -44,7 +44,7 @@ export class PeerDialogue {
 
   /** The connection is open until the scope ends. `version` is for DISCONNECT. */
   static open(
-    destination: PeerPlace,
+    destination: DialTarget,
     watch: DialWatch,
     version: ProtocolVersion
   ): Effect.Effect<PeerDialogue, PeerUnreached, Scope.Scope> {

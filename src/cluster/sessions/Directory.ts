@@ -54,7 +54,7 @@ export interface DirectoryOptions {
   /** This node has to hand a session over. */
   readonly onYield: (order: Yield) => void
   /**
-   * Checks whether the session on this node belongs to this user (session/userMark.ts) or to no user. `reply` is called
+   * Checks whether the session on this node belongs to this user (session/userDigest.ts) or to no user. `reply` is called
    * in a turn of the cluster.
    */
   readonly judge: (clientId: string, mark: string, reply: (may: boolean) => void) => void
@@ -176,7 +176,7 @@ export class Directory implements BusPart, DirectoryOrders {
   }
 
   /**
-   * With a `mark`, only this user may get the session (session/userMark.ts), so the node that has it is asked first.
+   * With a `mark`, only this user may get the session (session/userDigest.ts), so the node that has it is asked first.
    * Null: any user may get it.
    */
   claim(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {

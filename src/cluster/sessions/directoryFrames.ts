@@ -101,7 +101,7 @@ export interface Question {
   readonly request: number
   readonly clientId: string
   readonly claimant: string
-  /** The mark of the user (session/userMark.ts). */
+  /** The mark of the user (session/userDigest.ts). */
   readonly mark: string
   /**
    * True if the responsible member has passed the question on to the node that has the session. That node always

@@ -72,7 +72,7 @@ export interface ClaimRequest {
   readonly clientId: string
   /** True if the state is wanted. Otherwise the session only has to end where it is. */
   readonly resume: boolean
-  /** Names the user who must own the session (userMark.ts). Null: any user. */
+  /** Names the user who must own the session (userDigest.ts). Null: any user. */
   readonly mark: string | null
   /** The token from the arrival of the CONNECT. */
   readonly askedAt: number

@@ -32,7 +32,7 @@ import { parseAddress } from "./address.ts"
 import { recordKeyText } from "./recordKeyText.ts"
 import { applyBatch } from "./applyBatch.ts"
 import { beatSeconds, Lease, leaseKind, silentSeconds } from "./Lease.ts"
-import { PgLink } from "./PgLink.ts"
+import { PgConnector } from "./PgConnector.ts"
 import { prepareWriter, synchronous, versionOf } from "./prepareWriter.ts"
 
 export interface PostgresOptions {
@@ -84,8 +84,8 @@ class PostgresEngine implements Engine {
   private readonly schema: string
   /** False for a schema of version 1, which can only be read. */
   private readonly hasRecords: boolean
-  private readonly writer: PgLink
-  private readonly reader: PgLink
+  private readonly writer: PgConnector
+  private readonly reader: PgConnector
   /** The last message that maintenance has checked; 0 = start again from the first. */
   private tidied = 0
   /** Undefined if the engine only reads. */
@@ -95,8 +95,8 @@ class PostgresEngine implements Engine {
     description: string,
     found: Found,
     schema: string,
-    writer: PgLink,
-    reader: PgLink,
+    writer: PgConnector,
+    reader: PgConnector,
     writing?: Writing
   ) {
     this.writing = writing
@@ -328,7 +328,7 @@ class PostgresEngine implements Engine {
 const grouped = (rows: ReadonlyArray<Row>): ReadonlyMap<number, ReadonlyArray<Row>> =>
   Map.groupBy(rows, (row) => Number(row["session"]))
 
-const readFound = (link: PgLink, schema: string) =>
+const readFound = (link: PgConnector, schema: string) =>
   link.use((connection) =>
     Effect.map(
       connection.query(`SELECT version, session::float8, message::float8, committed_at::float8 FROM ${schema}.highest`),
@@ -348,8 +348,8 @@ export const openPostgres = ({ adopts = false, ca = "", durability, url }: Postg
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
     const lease = new Lease(schema, name)
-    const writer = new PgLink(address, prepareWriter({ schema, name, lease, adopts }, durability))
-    const reader = new PgLink(address, () => Effect.void)
+    const writer = new PgConnector(address, prepareWriter({ schema, name, lease, adopts }, durability))
+    const reader = new PgConnector(address, () => Effect.void)
     yield* Effect.addFinalizer(() => Effect.andThen(writer.drop(), reader.drop()))
     const found = yield* readFound(writer, schema)
     yield* Effect.addFinalizer(() => leaving(writer, lease))
@@ -358,14 +358,14 @@ export const openPostgres = ({ adopts = false, ca = "", durability, url }: Postg
   })
 
 /** Uses the connection for reading, because a long commit must not make the broker look dead. */
-const beating = (writer: PgLink, reader: PgLink, lease: Lease): Effect.Effect<never> =>
+const beating = (writer: PgConnector, reader: PgConnector, lease: Lease): Effect.Effect<never> =>
   Effect.forever(Effect.andThen(
     Effect.sleep(`${beatSeconds} seconds`),
     Effect.ignore(reader.use((connection) => lease.beat(connection, writer.isPooled)))
   ))
 
 /** Releases the lease, so that the next broker behind the same pooler does not have to wait. */
-const leaving = (writer: PgLink, lease: Lease): Effect.Effect<void> =>
+const leaving = (writer: PgConnector, lease: Lease): Effect.Effect<void> =>
   Effect.suspend(() =>
     writer.isPooled
       ? writer.use((connection) => lease.beat(connection, true, true)).pipe(
@@ -380,7 +380,7 @@ export const openPostgresReader = (url: string, ca = ""): OpenReader =>
   Effect.gen(function* () {
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const reader = new PgLink(address, (connection) =>
+    const reader = new PgConnector(address, (connection) =>
       Effect.gen(function* () {
         const { rows } = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
           PgTypes.text(`${schema}.highest`)

@@ -7,8 +7,8 @@ import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Result } from "effect"
 import type { SqlError } from "effect/sql/SqlError"
 import {
+  type BatchItem,
   checksumSize,
-  type GroupItem,
   messageOf,
   Operation,
   type OperationRun,
@@ -25,22 +25,22 @@ export const numbers = (values: ReadonlyArray<number | null>): PgTypes.Parameter
 const texts = (values: ReadonlyArray<string>): PgTypes.Parameter =>
   Result.getOrThrow(PgTypes.array(values, PgTypes.OID.text))
 /** Removes our checksums, because PostgreSQL has its own (`initdb --data-checksums`). */
-const bodies = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter =>
+const bodies = (items: ReadonlyArray<BatchItem>): PgTypes.Parameter =>
   Result.getOrThrow(
     PgTypes.array(items.map(({ body }) => body.subarray(0, body.length - checksumSize)), PgTypes.OID.bytea)
   )
 
-const a = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.a))
-const b = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.b))
-const exchanges = (items: ReadonlyArray<GroupItem>): PgTypes.Parameter => numbers(items.map((item) => item.exchange))
+const a = (items: ReadonlyArray<BatchItem>): PgTypes.Parameter => numbers(items.map((item) => item.a))
+const b = (items: ReadonlyArray<BatchItem>): PgTypes.Parameter => numbers(items.map((item) => item.b))
+const exchanges = (items: ReadonlyArray<BatchItem>): PgTypes.Parameter => numbers(items.map((item) => item.exchange))
 
 const hash = (text: string): string => `sha256(convert_to(${text}, 'UTF8'))`
 
 /** One statement must not change a row twice, so only the last item of each key counts. */
-const lastOfEach = (items: ReadonlyArray<GroupItem>, key: (item: GroupItem) => string): ReadonlyArray<GroupItem> => [
+const lastOfEach = (items: ReadonlyArray<BatchItem>, key: (item: BatchItem) => string): ReadonlyArray<BatchItem> => [
   ...new Map(items.map((item) => [key(item), item])).values()
 ]
-const keysOf = (item: GroupItem): string => `${item.a} ${item.b}`
+const keysOf = (item: BatchItem): string => `${item.a} ${item.b}`
 
 export const applyBatch = (
   connection: PgConnection,

@@ -31,7 +31,7 @@ export type Operation = (typeof Operation)[keyof typeof Operation]
 /** Length of the checksum at the end of a stored body, in bytes. */
 export const checksumSize = 4
 
-export interface GroupItem {
+export interface BatchItem {
   readonly operation: number
   /** The exchange of a delivery (rows.ts). 0 for other rows. */
   readonly exchange: number
@@ -43,7 +43,7 @@ export interface GroupItem {
 /** Consecutive operations of the same kind. */
 export interface OperationRun {
   readonly operation: number
-  readonly items: Array<GroupItem>
+  readonly items: Array<BatchItem>
 }
 
 /** Larger messages are stored as separate rows, so that a page of the table holds many deliveries. */
@@ -214,7 +214,7 @@ export const readBatch = (
 }
 
 /** The message to which a delivery of kind PutSharedDelivery refers. */
-export const messageOf = ({ body, operation }: GroupItem): number | null => {
+export const messageOf = ({ body, operation }: BatchItem): number | null => {
   if (operation !== Operation.PutSharedDelivery) return null
   const from = new RecordReader(body)
   from.offset = 1
@@ -222,14 +222,14 @@ export const messageOf = ({ body, operation }: GroupItem): number | null => {
 }
 
 /** The topic filter in the body of a subscription, or the topic in the body of a retained message. */
-export const topicOf = ({ body, operation }: GroupItem): string => {
+export const topicOf = ({ body, operation }: BatchItem): string => {
   const from = new RecordReader(body)
   if (operation === Operation.PutSubscription) from.offset = 5
   return from.text()
 }
 
 /** The kind and the key in the body of a record. */
-export const recordKeyOf = ({ body }: GroupItem): readonly [kind: string, key: string] => {
+export const recordKeyOf = ({ body }: BatchItem): readonly [kind: string, key: string] => {
   const from = new RecordReader(body)
   return [from.text(), from.text()]
 }

@@ -3,8 +3,8 @@
 // Invariant: a message row exists exactly as long as a delivery row refers to it.
 import type { SQLInputValue } from "node:sqlite"
 import {
+  type BatchItem as Item,
   checksumSize,
-  type GroupItem as Item,
   messageOf,
   Operation,
   readBatch,

@@ -26,7 +26,7 @@ const replacements: Record<string, (source: string) => string> = {
     export const connect = (...given) => simulated.network.connect(...given)`,
   "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40",
   "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
-  "store/aliveMark.ts": () =>
+  "store/aliveFile.ts": () =>
     `${imports} export const aliveAt = () => Effect.succeed(0), markingAlive = () => Effect.never`,
   "cluster/links/localSecret.ts": (source) =>
     `${source.replace("export const localSecretIn =", "const realSecretIn =")}

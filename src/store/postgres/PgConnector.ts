@@ -18,7 +18,7 @@ export type Prepare = (
 /** A statement without an answer after this time counts as a lost connection. */
 const answerWithin = "30 seconds"
 
-export class PgLink {
+export class PgConnector {
   /**
    * True if a pooler such as PgBouncer is between the broker and the server. Then a server connection belongs to one
    * transaction only, and session settings do not last. This is known after the first connect, because a pooler reports
