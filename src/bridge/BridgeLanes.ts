@@ -45,7 +45,7 @@ export class BridgeLanes {
   private wanted = 0
   /** Says whether the sessions of the bridge are on this node. */
   private place: "elsewhere" | "opening" | "here" = "elsewhere"
-  /** Called when the sessions are here, or when another node runs the bridge after all. */
+  /** Called when the sessions have opened on this node, or when it turns out that another node runs the bridge. */
   private readonly awaiting = new Set<() => void>()
   private bar: Bar | undefined = { state: "stopped", reason: "it was not started yet" }
 

@@ -71,7 +71,7 @@ const strikesAllowed = 3
 /** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
 const maxRefusedTopics = 1_000
 
-/** While the peer is away, attempts and pauses take turns. */
+/** While the peer is unreachable, the lane alternates between "connecting" and "waiting". Both count as one phase. */
 const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
 
 const handlers: Omit<TcpHandlers<PeerConnection>, "open"> = {
@@ -101,8 +101,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private ways: ReturnType<typeof waysTo>
   private way = 0
   /**
-   * True if the peer gave no answer to the earlier protocol versions, instead of refusing them. If it accepts this
-   * version, the lane tries the first one once more.
+   * True if the earlier protocol versions got no answer from the peer, not even a refusal. If the peer accepts this
+   * version, the lane tries the first version once more.
    */
   private isGuess = false
   private isAskedAgain = false
@@ -335,7 +335,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   private dial(access: PeerAccess): () => void {
-    // The same object keeps its TLS context, which takes milliseconds to make (platform/dialTls.ts).
+    // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/dialTls.ts).
     const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
     const { connectTimeoutMillis } = this.parts.settings
     return dial(

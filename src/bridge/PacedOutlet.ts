@@ -14,7 +14,9 @@ export class PacedOutlet extends Outlet {
   private sliceEndsAt = 0
   private left: number
 
-  /** `pausing` is told when the next message may go. Its owner then calls `goOn`. */
+  /**
+   * `pausing` gets the time at which the next message may be sent. The owner of the outlet calls `goOn` at that time.
+   */
   constructor(
     socket: OutletSocket,
     { counters, memory, scheduler, settings }: ConnectionServices,

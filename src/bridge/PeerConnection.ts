@@ -369,8 +369,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     for (const packet of this.subscriptions.requests(this.limits?.sessionPresent === true)) {
       this.outlet.appendBytes(packet)
     }
-    // A suspected message is sent only when the link has proved to work. Otherwise it would be blamed for a broken
-    // link.
+    // A message that may have ended earlier connections is sent only after this connection has proved to work.
+    // Otherwise the message would be blamed for a network failure.
     if (this.parts.isCautious) this.ping()
     else this.accept()
     this.setTimer(this.nextCheckAt)
@@ -468,7 +468,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.outlet.appendBytes(pingreq)
   }
 
-  /** True if a message went out before `before` on this connection and is not acknowledged. */
+  /** True if a message that this connection sent earlier than `before` is still unacknowledged. */
   private hasUnanswered(before: number): boolean {
     if (this.connectedAt > before || this.outlet.congested) return false
     const inflight = this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight

@@ -1,5 +1,5 @@
-// Makes sure that a durable session exists and has its subscriptions, although nobody takes its messages yet. So
-// messages are kept from the start of the broker on. It ends when that is done.
+// Makes sure that a durable session exists and has its subscriptions, although nobody takes its messages yet. So the
+// session keeps messages as soon as the broker starts. The opener ends once the session is ready.
 import { outletFor } from "../connection/ConnectionServices.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { OutletSocket } from "../session/outgoing/Outlet.ts"

@@ -120,8 +120,8 @@ export class Session extends Actor
   /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
   token = 0
   /**
-   * The message positions of all nodes, taken at the last SUBSCRIBE that the client sent while a node was away. Null:
-   * no node was away.
+   * The message positions of all nodes at the client's last SUBSCRIBE during the absence of a node. Null: no node was
+   * absent.
    */
   subscribedAt: ReadonlyArray<Place> | null = null
   private crashes = 0

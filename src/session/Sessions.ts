@@ -334,8 +334,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
       session = this.create(clientId, connection.services)
       session.userName = connection.subject.userName ?? null
-      // Another CONNECT may come before the session's first turn. It must not end the session, because in a cluster
-      // that also ends the client's older sessions.
+      // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
+      // the session. In a cluster, this would also end the client's older sessions.
       session.expiryMillis = expiryMillis
       counters.sessions_created_total++
     } else {
@@ -353,7 +353,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   // --- other nodes -------------------------------------------------------------------------------------------------
 
-  /** A claim may have waited so long that its token is older than the token of another connection of the client. */
+  /**
+   * Chooses the token of a connection. After a long wait, the claim's token may be older than that of another
+   * connection of the client.
+   */
   private tokenFor(remote: RemoteSessions, { clientId, token }: Session, claimed: number): number {
     const fact = this.services.cluster.reconciler?.factOf(clientId)
     const latest = Math.max(token, fact?.token ?? 0, fact?.endedBefore ?? 0)
@@ -406,7 +409,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (this.refused(message)) return
     this.claiming.set(clientId, { first: message, last: message, askedAt })
     this.services.counters.sessions_claimed_total++
-    // The session has to come here even if it only has to end, because this node checks its user.
+    // Even for a clean start, the session has to move here if this node must check its user.
     const byUser = isByUser(message.connection)
     const mark = byUser ? userDigest(userOf(message.connection)) : null
     remote.claim(

@@ -1,5 +1,6 @@
-// Makes a digest that identifies the user of a session. The digest has a bounded length, and nodes send it to each other.
-// Plain. Invariant: two digests are equal if and only if the user names are equal, or neither client gave one.
+// Makes a digest that identifies the user of a session. The digest has a bounded length, and nodes send it to each
+// other.
+// Invariant: two digests are equal if and only if the user names are equal, or neither client gave one.
 import { createHash } from "node:crypto"
 
 /** At most 45 characters. `userName` is null if the client gave none. */

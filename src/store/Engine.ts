@@ -14,8 +14,8 @@ export interface WillRow {
   readonly delaySeconds: number
   readonly dueAt: number
   /**
-   * The publisher for the access rules, and the mount point in the will's topic. Only `session/` reads this text. "" or
-   * missing: only the client id counts.
+   * The will's publisher as the access rules know it, and the mount point in the will's topic. Only `session/` reads
+   * this text. "" or missing: only the client id counts.
    */
   readonly by?: string
 }

@@ -10,7 +10,10 @@ import { recordedPlace, withPlace } from "./messagePlace.ts"
 const noIdentifiers: ReadonlyArray<number> = []
 /** Number of finished deliveries at which the arrays are compacted. */
 const struckWorthClosing = 1_024
-/** Size of a row besides its texts and bytes. It stands for memory and for work of the event loop at the commit. */
+/**
+ * The estimated size of a row without its texts and bytes. It accounts for memory and for the event loop's work at the
+ * commit.
+ */
 const rowBytes = 256
 
 interface SubscriptionChange {

@@ -19,7 +19,9 @@ export interface WritingOptions {
   readonly onSetAside: (part: Part, failure: StoreFailure) => void
 }
 
-/** After this number of lasting failures a batch is committed in parts. A part that fails as often is skipped. */
+/**
+ * After this number of lasting failures a batch is committed in parts. A part that fails this many times is skipped.
+ */
 const failuresOfAPart = 3
 
 /** Never ends. */

@@ -1,6 +1,6 @@
-// Turns a Message into a row and back. The store keeps the PUBLISH as received, with two changes: the topic name replaces
-// a topic alias, because an alias ends with its connection, and the mark of bridges is among the properties. Plain
-// functions.
+// Turns a Message into a row and back. The store keeps the PUBLISH as received, with two changes. The topic name
+// replaces a topic alias, because an alias ends with its connection. A bridge mark is written into the properties.
+// Plain functions.
 import { Buffer } from "node:buffer"
 import { headerLength } from "../mqtt/FrameReader.ts"
 import { markApart } from "../mqtt/markApart.ts"

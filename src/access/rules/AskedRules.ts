@@ -72,7 +72,7 @@ export class AskedRules {
     return this.wanted.size > 0
   }
 
-  /** Fetches the answers that were missing. Returns undefined if none was. */
+  /** Fetches the answers that were missing. Returns undefined if no answer was missing. */
   fetch(done: () => void): (() => void) | undefined {
     if (this.wanted.size === 0) return undefined
     const questions = [...this.wanted.values()]

@@ -11,7 +11,7 @@ import { RuleSet } from "./RuleSet.ts"
 
 export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 
-/** Stands for the rules from the client's own token in the list of sources. Without it they come first. */
+/** Marks where the rules from the client's own token stand in the list of sources. By default they come first. */
 export const ownRules = { file: "jwt", isOwn: true } as const
 
 /** A source is a set of rules, a service that decides, or a database from which rules are fetched. */
@@ -27,7 +27,7 @@ export class Authorization {
   readonly noMatch: Decision
   private readonly options: RuleOptions
   private readonly sets: ReadonlyArray<Exclude<RuleSourceInForce, RuleFile>>
-  /** False if a service decides about each topic, because it cannot be asked about each message too. */
+  /** False if a service decides about each topic. The broker cannot also ask that service about each message. */
   readonly checksMessages: boolean
   /** True if some answers have to be fetched, so a decision may be `awaited`. */
   readonly awaits: boolean

@@ -184,8 +184,8 @@ class TermReader {
       if (c === "%") {
         while (this.at < this.text.length && this.peek !== "\n") this.at++
       } else if (c === `"`) {
-        // Skips a string that ends on its line. If a string is not closed, it is the fault that was already found.
-        // Later strings on that line are not closed either.
+        // Skips a string that ends on its line. An unclosed string is not reported again. Later strings on that line
+        // are not closed either.
         if (this.line === unclosedIn || this.match(/"(?:\\.|[^"\\\n])*"/y) === undefined) {
           unclosedIn = this.line
           this.advance()

@@ -26,7 +26,7 @@ interface Known {
 export type KnownRules = WeakMap<Subject, Known>
 
 export interface FetchedSourceOptions {
-  /** "postgres" */
+  /** The type of the database, such as "postgres". */
   readonly name: string
   /** Gives the rules in the order in which they are evaluated. */
   readonly find: (subject: Subject) => Effect.Effect<RuleFile, { readonly message: string }>

@@ -1,6 +1,6 @@
-// Regular expressions for user names and client ids. Those of the runtime backtrack, so a client could choose a name
-// that keeps the process busy. This is a Thompson machine: its cost is the length of the name multiplied by the size of
-// the expression.
+// Regular expressions for user names and client ids. The runtime's own expressions backtrack, so a client could choose
+// a name that keeps the process busy. This is a Thompson machine: its cost is the length of the name multiplied by the
+// size of the expression.
 // Invariant: the expression has to match the whole name.
 import { type Item, parsePattern } from "./parsePattern.ts"
 

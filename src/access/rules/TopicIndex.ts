@@ -18,11 +18,11 @@ class Level {
   /** Entries whose filter continues with "#". */
   rest: Array<Entry> | undefined = undefined
   plus: Level | undefined = undefined
-  /** The levels below, by their text. Those of `{eq, "…"}` can also be "+" and "#", which no topic name contains. */
+  /** The levels below, by their text. For `{eq, "…"}` the text can also be "+" or "#", which no topic name contains. */
   levels: Map<string, Level> | undefined = undefined
   /** The levels below with %u or %c, by their text. */
   personal: Map<string, Level> | undefined = undefined
-  /** The lowest order of all entries here and below, and of the denials among them. */
+  /** The lowest order at this level and below it: first among all entries, then among the denials only. */
   first = Infinity
   firstDenial = Infinity
 

@@ -1,5 +1,5 @@
-// The rules of a node without a rule file of its own: those of etc/acl.config, line by line. Clients of other machines
-// may do everything but read `$SYS`.
+// A node without a rule file uses these rules. They are a line-by-line copy of etc/acl.config. Clients of other
+// machines may do everything but read `$SYS`.
 // Invariant: both texts are the same (test/access/rules/defaultRules.test.ts).
 
 /** The name of these rules in decisions. */

@@ -210,7 +210,7 @@ class TableReader {
     const { anonymous } = this.table
     if (anonymous === true) all.push({ _tag: "Anonymous" })
     else if (anonymous !== undefined) this.fault("anonymous", `expected true, got ${show(anonymous)}`)
-    // A single name is found through its table (RuleSet).
+    // A single condition is not wrapped in "And". Then RuleSet finds the rule by name and needs no further check.
     if (all.length === 1 && all[0] !== undefined) return all[0]
     return all.length === 0 ? { _tag: "All" } : { _tag: "And", all }
   }

@@ -29,8 +29,8 @@ export const substitute = ({ filter, placeholders }: TopicSpec, subject: Subject
 }
 
 /**
- * Says whether both names fit into one level. If not, a denial with `placeholders: "anywhere"` may have other levels
- * than its text.
+ * Says whether both names fit into one level. If not, a denial with `placeholders: "anywhere"` may have a different
+ * number of levels once the names are inserted.
  */
 export const hasPlainNames = ({ clientId, userName }: Subject): boolean =>
   isPlainLevel(clientId) && (userName === undefined || isPlainLevel(userName))

@@ -13,7 +13,7 @@ interface Content {
   readonly since: number
   /** True if a client of this broker published the first of these messages. */
   readonly isOurs: boolean
-  /** How often clients of this broker have published it. It begins with 1. */
+  /** How often clients of this broker have published this content. The count starts at 1. */
   published: number
   /** A copy has gone to the peer, and none has come from there since. */
   isAway: boolean

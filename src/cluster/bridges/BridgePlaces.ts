@@ -1,7 +1,6 @@
 // Decides which node of the cluster runs a bridge. Each node tells the others which bridges its settings have, and
-// since when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one. A
-// part of the cluster that runs in its turns; `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its
-// frames.
+// since when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one. This
+// code runs in the cluster's turns, but `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its frames.
 // Invariant: while all nodes see each other, one of them runs a bridge. After a split, the node that took the bridge
 // later keeps it.
 import { BodyReader } from "../BodyReader.ts"

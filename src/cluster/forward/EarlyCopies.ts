@@ -1,5 +1,6 @@
-// A copy for a gap goes to the end of its stream if the peer has passed its position (mergeCopies.ts). Later messages of
-// its publisher would overtake it there. So the origin also sends it at once, outside the stream. A part of the cluster.
+// Keeps a publisher's order when copies of messages fill a gap. If the peer is already past the position of a copy, the
+// copy joins the end of the stream (mergeCopies.ts). Later messages of the same publisher would then arrive first. So
+// the origin also sends the copy at once, outside the stream. A part of the cluster.
 // Invariant: only sessions with receipts take an early copy, because they recognise the copy in the stream.
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"

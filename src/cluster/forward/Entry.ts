@@ -23,7 +23,8 @@ export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 export const mostHops = 3
 /**
- * A node without a group member may pass a message on after `mostHops`. This is the most hops that a frame can count.
+ * The highest hop count that fits into a frame. A node without a group member may pass a message on even after
+ * `mostHops`.
  */
 export const mostHopsInFrame = 7
 
@@ -31,9 +32,9 @@ export const mostHopsInFrame = 7
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 
 /**
- * Position in the stream from one node to another. `epoch` stands for the start of the sender. `sequence` counts the
- * messages that the sender has published and kept: a message for several nodes has the same position in each stream, so
- * streams have gaps.
+ * Position in the stream from one node to another. `epoch` identifies one start of the sender. `sequence` counts the
+ * messages that the sender has published and kept. A message for several nodes has the same position in each stream, so
+ * a stream may skip numbers.
  */
 export interface Position {
   readonly epoch: number
@@ -103,7 +104,7 @@ export class Run {
     return this.end - this.start
   }
 
-  /** Appends the message if it is the neighbour of the last one. Returns false if it is not. */
+  /** Appends the message if its bytes directly follow those of the last message. Otherwise returns false. */
   extend(message: Message, target: Target): boolean {
     if (
       message.start !== this.end || message.buffer !== this.buffer || target !== this.target ||
@@ -185,7 +186,7 @@ export class Entry extends Run implements Position {
     return sequence === this.sequence + this.count && given === this.given && this.extend(message, target)
   }
 
-  /** Gives a copy for a gap another position. */
+  /** Changes the position of an entry that was copied to fill a gap. */
   moveTo({ epoch, sequence }: Position): void {
     const key = `${movedKey}${this.epoch} ${this.sequence - sequence}`
     this.target = { ...this.target, groups: [...this.target.groups, key] }

@@ -32,8 +32,8 @@ export interface ForwarderOptions {
   readonly limits: StreamLimits
   readonly counts: ForwardCounts
   /**
-   * Delivers a peer's message to the sessions of this node. Returns what the peer has to wait for if another node gets
-   * it.
+   * Delivers a peer's message to the sessions of this node. If the message is passed on to a third node, returns the
+   * Forward that the peer has to wait for.
    */
   readonly deliver: (message: Message, target: Target) => Forward | null
   /**
@@ -73,14 +73,14 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private readonly writer = new BodyWriter(80 * 1024)
   private readonly streams = new Map<string, PeerStream>()
   private readonly receptions = new Map<string, Reception>()
-  /** Peers that do not know yet how far their stream has arrived, because the link had no room. */
+  /** Peers that have not been told yet how much of their stream has arrived here, because the link had no room. */
   private readonly positionsDue = new Set<string>()
   private readonly acksDue = new Set<string>()
   /** The nodes that count as dead. */
   private readonly dead = new Set<string>()
   /** These peers do not get messages with a position yet. The value is the time at which the link came up. */
   private readonly closed = new Map<string, number>()
-  /** Calls that wait until all peers are open. */
+  /** Calls that wait until no peer's messages are held back. */
   private held: Array<{ readonly peer: string; readonly run: () => void }> = []
   /** True if messages for some peer have been held back since the last `onOpen`. */
   private opening = false
@@ -152,7 +152,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return this.receptions.get(peer)?.reached ?? nowhere
   }
 
-  /** The last positions of all peers that have arrived here, and the last one of this node. */
+  /** The last position that has arrived here from each peer, and this node's own last position. */
   places(): ReadonlyArray<Place> {
     const { epoch, name } = this.bus.self
     const places = [{ node: name, epoch, sequence: this.sequence }]

@@ -1,7 +1,8 @@
 // Fills the gaps that other nodes report (SessionGaps.ts). After a session has moved, this node may still keep messages
 // for its former node. If the session has not got them anywhere, they are copied into the stream of its present node,
-// for this session only. A part of the cluster that runs in its turns. Invariants: a gap is filled once. A copy is
-// stored on disk if its original is. Nothing is sent to a peer before the gaps of all peers are filled.
+// for this session only. This code runs in the cluster's turns.
+// Invariants: a gap is filled once. A copy is stored on disk if its original is. Nothing is sent to a peer before the
+// gaps of all peers are filled.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -47,7 +48,7 @@ interface Job {
   source: string | undefined
   from: Position
   readonly copies: Array<{ readonly entry: Entry; readonly isStored: boolean }>
-  /** The copies whose originals wait for no commit. Only these may leave before they are stored themselves. */
+  /** The copies whose originals do not wait for a commit. Only these copies may be sent before they are stored. */
   readonly sendable: Set<Entry>
   readonly targets: Map<string, ReadonlyArray<Target>>
 }
@@ -286,7 +287,7 @@ export class GapFiller implements BusPart, MembersListener {
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
     if (kind === FrameKind.Gaps) return this.fill(name, readGaps(bytes, this.options.bus.self.name))
     this.told.add(name)
-    // The peer has not reported the other gaps again, so it knows that they are filled.
+    // If the peer has not reported a gap again, it knows that the gap is filled.
     for (const [id, again] of this.filledBy(name)) if (!again) this.forget(name, id)
     this.options.forwarder.wake()
   }
@@ -312,7 +313,7 @@ const isMissing = (
   place: Position
 ): boolean => {
   const now = stays[stays.length - 1]?.number
-  // If several of their nodes were to get the message, the last one counts.
+  // If the message was addressed to several former nodes of these sessions, only the last of those nodes counts.
   const from = stays.findLast(({ number, until }) => number !== now && given.includes(number) && isAfter(entry, until))
   if (from?.number !== source) return false
   return !stays.some(({ after, number, until }) =>

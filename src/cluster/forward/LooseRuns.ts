@@ -24,7 +24,7 @@ export class LooseRuns {
     return this.runs.length === 0
   }
 
-  /** Appends the message to the last run. Returns false if it is not its neighbour. */
+  /** Appends the message to the last run. Returns false if its bytes do not directly follow that run. */
   extend(message: Message, target: Target): boolean {
     const { last } = this
     return last !== undefined && last.extend(message, target)

@@ -69,8 +69,8 @@ export class PeerStream {
   private sequence = 0
   private entries: Array<Entry | undefined> = []
   /**
-   * Entries from `first` on are not acknowledged. Those before `next` were sent on this link, and no publisher waits
-   * for those before `secured`.
+   * Three indexes into `entries`. Entries from `first` on are not acknowledged. Entries before `next` were sent on this
+   * link. No publisher waits for entries before `secured`.
    */
   private first = 0
   private next = 0
@@ -233,7 +233,7 @@ export class PeerStream {
     for (const entry of late) {
       this.sequence = nextSequence()
       entry.moveTo({ epoch: this.epoch, sequence: this.sequence })
-      // A run has as many places as messages.
+      // Each message of the run needs a sequence number of its own.
       for (let more = entry.count; more > 1; more--) this.sequence = nextSequence()
       entries.push(entry)
     }

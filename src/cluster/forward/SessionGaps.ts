@@ -1,8 +1,9 @@
 // The gaps of the sessions on this node. When a session moved, some member may have been out of reach and may still
 // keep messages for the session's former node. This node reports the gap when it reaches that member, which is called
-// the origin. The origin then sends the missing messages (GapFiller.ts). A part of the cluster that runs in its turns.
-// Takeover.ts reports sessions that arrive and leave. Invariants: a gap is kept, also on disk, until its origin has
-// filled it or has left for ever. It moves with its session.
+// the origin. The origin then sends the missing messages (GapFiller.ts). This code runs in the cluster's turns.
+// Takeover.ts reports sessions that arrive and leave.
+// Invariants: a gap is kept, also on disk, until its origin has filled it or has left for ever. It moves with its
+// session.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -44,7 +45,7 @@ const mostEntered = 10_000
 
 interface Entered {
   readonly at: number
-  /** Undefined: a session was here before, and the other one is merged into it. */
+  /** Undefined if the arriving session is merged into a session that was already here. */
   readonly reached: ReadonlyMap<string, Position> | undefined
 }
 
@@ -174,8 +175,8 @@ export class SessionGaps implements BusPart, MembersListener {
     const entered = this.entered.get(clientId)
     for (const [origin, before] of origins) {
       const known = this.gaps.get(origin)?.get(clientId)
-      // An origin without a link has sent nothing since. For an origin with a link, all messages that have arrived
-      // count as seen by the session.
+      // An origin without a link has sent nothing since its link broke. For an origin with a link, all messages that
+      // have arrived count as seen by the session.
       const unheard = bus.peers.has(origin) ? nowhere : reached(origin)
       const after = entered === undefined ? unheard : entered.reached?.get(origin) ?? nowhere
       const here = known?.stays.filter(({ until }) => until === forever) ??

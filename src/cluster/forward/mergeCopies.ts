@@ -1,12 +1,12 @@
-// Merges copies of entries for one peer into the entries for another peer. A plain function. Invariant: the result is
-// in the order of positions, and has each position once.
+// Merges entries that were copied from one peer's stream into another peer's stream. A plain function.
+// Invariant: the result is in the order of positions, and has each position once.
 import { type Entry, isAfter, type Position } from "./Entry.ts"
 
 export interface Merged {
   readonly entries: Array<Entry | undefined>
   /**
-   * Copies that need a new position, because the peer has passed theirs or another entry has it. Later copies of the
-   * same publisher are here too, so that they do not overtake these.
+   * Copies that need a new position, because the peer is already past their position or another entry has it. The list
+   * also has later copies of the same publisher, to keep that publisher's order.
    */
   readonly late: Array<Entry>
 }

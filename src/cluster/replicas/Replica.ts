@@ -81,7 +81,7 @@ export class Replica<A> implements BusPart {
   changed(key: string, content: A | null, asOf?: number): void {
     const { bus, clock, rememberMillis, wake } = this.options
     const now = clock.next()
-    // The peers would ignore a deletion that is older than they remember.
+    // The peers would ignore a deletion whose stamp is older than `rememberMillis`.
     const oldest = now - stampsIn(rememberMillis / 2)
     const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.stamps.get(key)?.stamp ?? 0) + 1)
     const stamp = { stamp: at, node: bus.self.name }

@@ -26,7 +26,7 @@ export class ReplicaStamps {
     return this.byKey[bucketOf(key)]?.get(key)
   }
 
-  /** True if this change is newer than the known one. At the same moment the greater node name wins. */
+  /** True if this change is newer than the known one. If the stamps are equal, the greater node name wins. */
   isNews(key: string, { node, stamp }: Stamp): boolean {
     const held = this.get(key)
     return held === undefined || stamp > held.stamp || (stamp === held.stamp && node > held.node)

@@ -88,7 +88,7 @@ export class Announcing {
     // Without a link, the client id is announced when there is one.
     if (!bus.peers.has(member)) return
     const listener = this.add(member, clientId)
-    // The list has become too long, because the link takes nothing. So it is replaced by a complete announcement later.
+    // The list has become too long, because the link accepts no frames. A complete announcement replaces it later.
     if (listener.ids.length - listener.at > 2 * held.size + 1_000) this.inform(member)
     else this.send(member, listener, 1)
   }

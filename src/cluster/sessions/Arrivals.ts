@@ -22,7 +22,7 @@ const fenceMillis = 1_000
  */
 const answerMillis = 500
 
-/** The number of deliveries in an early part. At least as many stay for the last part. */
+/** The number of deliveries in an early part of a long queue. At least this many are left for the last part. */
 const earlyPart = 2_048
 
 interface Arrival extends Move {
@@ -157,8 +157,8 @@ export class Arrivals {
   }
 
   /**
-   * A bridge may have millions of messages. In one piece they would fill the memory and block this node, until the others
-   * count it as dead.
+   * A bridge may have millions of messages. Taking them all at once would fill the memory and block this node so long
+   * that the others count it as dead.
    */
   private passEarlyParts(move: Arrival): void {
     const { answer, clientId, deliveries, head, peer, session, subscriptions } = move
@@ -273,7 +273,8 @@ export class Arrivals {
       if (found === undefined) {
         return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? refuse(name) : taken(0))
       }
-      // The session here may belong to another user. So the copy has to come again with its head.
+      // The session here may belong to another user. So the other node has to send its copy again, with the head that
+      // names the user.
       if (isSettled && deliveries.length > 0 && !found.hasTaken({ node: peer, session })) {
         return post(() => refuse(name))
       }

@@ -39,7 +39,7 @@ export interface ClaimsOptions {
   readonly serveAlone: (request: number) => void
 }
 
-/** A member that does not answer for this long may be frozen, while the holder is well. In ms. */
+/** If a member does not answer within this time, in ms, it may be frozen although the holder still works. */
 const patienceMillis = 500
 /** The time limit for a claim that only the holder can answer, in ms. */
 const searchMillis = 300

@@ -139,7 +139,7 @@ export class Departures {
     }))
   }
 
-  /** Another move of this client id has made a step, so an order may go on. */
+  /** Another move of this client id has advanced, so a waiting order may continue. */
   unblock(clientId: string): void {
     for (const move of this.moves.of(clientId)) {
       if (move.phase === "waiting" && !this.isBlocked(clientId)) this.moves.fire(move, "ready")

@@ -183,7 +183,10 @@ export class Directory implements BusPart, DirectoryOrders {
     this.claims.open(clientId, wanted, mark, done)
   }
 
-  /** Claims a session from its holder, which the responsible member does not know. Returns false if this is not possible now. */
+  /**
+   * Asks all peers for a session whose holder the responsible member does not know. Returns false if this is not
+   * possible now.
+   */
   search(clientId: string, done: (granted: Granted) => void): boolean {
     return this.claims.search(clientId, Wanted.State, done)
   }
@@ -229,7 +232,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.answerHere(request)
   }
 
-  // --- whose it is -------------------------------------------------------------------------------------------------
+  // --- which user owns a session -----------------------------------------------------------------------------------
 
   private question(question: Question, node: string): void {
     if (node === this.self) this.onQuestion(question)
@@ -279,7 +282,10 @@ export class Directory implements BusPart, DirectoryOrders {
     }
   }
 
-  /** This node has carried out an order of this member, or cannot do so. The other node may not know of the order. */
+  /**
+   * Tells `member` that this node has carried out its order, or cannot do so. The receiving node may not know of the
+   * order.
+   */
   carriedOut(clientId: string, token: number, member = this.self): void {
     this.saySettled([member], clientId, token)
   }
@@ -363,7 +369,7 @@ export class Directory implements BusPart, DirectoryOrders {
     this.table.doubt(peer.name)
     this.look()
     this.announcing.inform(peer.name)
-    // Does a part at once, because a client may connect before the next tick.
+    // Does one slice of the work now, because a client may connect before the next tick.
     this.work()
   }
 

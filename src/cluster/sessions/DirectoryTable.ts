@@ -9,11 +9,11 @@ import type { HybridClock } from "../HybridClock.ts"
 export const Wanted = {
   /** The complete session, because the client resumes it. */
   State: 0,
-  /** Only its end, because the client has a clean start. */
+  /** Nothing. The former holder only ends the session, because the client has asked for a clean start. */
   End: 1,
   /**
-   * Its messages. Both nodes had a session while there was no link between them. The node with the greater token keeps
-   * its session and gets the messages of the other one.
+   * Only the messages of the session. Both nodes had a session while there was no link between them. The node with the
+   * greater token keeps its session and gets the messages of the other one.
    */
   Merge: 2,
   /** The complete session, unless its client is connected. A leaving node has offered it. Not in protocol 1. */
@@ -53,8 +53,8 @@ interface Entry {
   readonly node: Holder
   readonly token: number
   /**
-   * The token that the node itself has announced. If the node releases an older token, that was another session. After
-   * a restart of the node it is less than `token`.
+   * The token that the node itself has announced. A release with an older token refers to another session. After a
+   * restart of the node, this value is less than `token`.
    */
   readonly named: number
   /** The generation of the node when it last announced the client id or got it. */
@@ -80,7 +80,7 @@ interface Move {
 
 export class DirectoryTable {
   private readonly entries = new Map<string, Entry>()
-  /** By deadline. */
+  /** Ordered by deadline. */
   private readonly moves = new Map<string, Move>()
   private readonly holders = new Map<string, Holder>()
   /** The position of the sweep. Null: there are no void entries. */
@@ -289,8 +289,8 @@ export class DirectoryTable {
       waiting: [],
       rivals: new Map()
     })
-    // The answer goes before the order, so that the claimant expects the session when it arrives. The move has to be
-    // entered by then, because this node settles it at once if it has given its own claim up.
+    // The answer goes before the order, so that the claimant expects the session when it arrives. The move must be in
+    // the table before the answer. If this node has abandoned its own claim, the answer ends the move at once.
     if (claim !== undefined) this.orders.answer(claim, token, from)
     this.orders.yieldTo(from, clientId, token, to, wanted)
   }

@@ -36,7 +36,7 @@ export class Moves<M extends Move> {
     return move
   }
 
-  /** The time for the next step begins again. */
+  /** Restarts the time limit for the next step. */
   progressed(move: M): void {
     move.deadline = this.options.now() + this.options.moveMillis
   }

@@ -3,7 +3,7 @@
 // handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move.
 import type { DirectoryTable } from "./DirectoryTable.ts"
 
-/** How long they stay for claims of nodes that do not know the change yet, in ms. */
+/** How long reassigned client ids stay for claims of nodes that do not know the change yet, in ms. */
 const keptMillis = 2_000
 /** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 20_000

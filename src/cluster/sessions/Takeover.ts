@@ -1,8 +1,8 @@
 // Moves sessions to the nodes where their clients connect. Claims of the registry go to the directory. Sessions of
 // other nodes arrive in parts (Arrivals.ts), and sessions of this node leave when another node claims them
-// (Departures.ts). A part of the cluster that runs in its turns. The registry sees it as RemoteSessions. Invariants:
-// every claim is answered, with the session if it arrives in time. A session leaves only when all of its parts have
-// arrived here.
+// (Departures.ts). This code runs in the cluster's turns. The registry sees it as RemoteSessions.
+// Invariants: every claim is answered, with the session if it arrives in time. A session leaves only when all of its
+// parts have arrived here.
 import type { Claimed, ClaimRequest, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -128,8 +128,9 @@ export class Takeover implements BusPart, RemoteSessions {
         reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
         reconciler?.facts.remind(peer, clientId)
       },
-      // A crash can bring back a session that had just ended. No fact outdates its will if the client moved before the
-      // crash. A durable session needs nothing here, because the merge drops its will.
+      // A crash can bring back a session that had just ended. If the client moved before the crash, no fact marks the
+      // will as outdated. So this cancels the will. A durable session needs nothing here, because the merge drops its
+      // will.
       onNewer: (clientId) => {
         const session = sessions.get(clientId)
         if (session?.expiryMillis === 0) session.returned()
@@ -180,13 +181,13 @@ export class Takeover implements BusPart, RemoteSessions {
     reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
   }
 
-  /** True if this node has a session of the client, and has not heard yet what became of the client. */
+  /** True if this node has a session of the client, and still waits for its peers' facts about that client. */
   private mustConsult(clientId: string): boolean {
     const { reconciler, sessions } = this.options
     return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
-  /** True if the session may be in the registry of neither node of its move. */
+  /** True if the session is moving and may be missing from the registries of both nodes. */
   isInTransit(clientId: string): boolean {
     return this.arrivals.isReceiving(clientId) || this.departures.isSending(clientId)
   }
@@ -261,7 +262,10 @@ export class Takeover implements BusPart, RemoteSessions {
     })
   }
 
-  /** A claim has brought no current session from the node `from`. In an unsettled cluster the directory may be out of date. */
+  /**
+   * Returns true if the session may still be on a peer, although a claim got no current session from the node `from`.
+   * In an unsettled cluster the directory may be out of date.
+   */
   private mayBeElsewhere(clientId: string, from: string): boolean {
     const { bus, reconciler } = this.options
     if (reconciler?.absences.isUnsettled !== true) return false

@@ -1,6 +1,6 @@
-// Claims and questions about client ids that no node has, as far as this member knows. They wait, because some node may
-// not have announced its sessions yet. Plain state in the cluster's turns. Invariant: each of them runs once, after a
-// limited time at the latest.
+// Delays claims and questions if this member knows no holder of their client id. They wait because some node may not
+// have announced its sessions yet. Plain state in the cluster's turns.
+// Invariant: each of them runs once, after a limited time at the latest.
 
 /** How long a claim waits until all peers have announced their sessions, in ms. */
 const waitMillis = 2_000

@@ -57,7 +57,7 @@ export interface Move {
   /** The node at the other end. */
   readonly peer: string
   phase: Phase
-  /** When this phase has taken too long, in ms. */
+  /** The time at which this phase times out, in ms. */
   deadline: number
   /** The nodes that have not confirmed yet that they send the session's messages to its new node. */
   readonly unfenced: Set<string>

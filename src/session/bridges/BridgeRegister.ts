@@ -118,10 +118,11 @@ export class BridgeRegister {
     this.set(`connections ${bridge}`, size === "1" ? undefined : size)
   }
 
-  /** Returns numbers below `count`, one after the other. The session of this client id uses the range of that number. */
+  /** Returns the number of the next range of packet identifiers for this client id. It cycles from 0 to `count` - 1. */
   nextRange(clientId: string, count: number): number {
     const range = (Number(this.entries.get(`range ${clientId}`) ?? -1) + 1) % count
-    // This runs within a turn of the session. Listeners do not need this change, so they are not called.
+    // This runs within a turn of the session. The callbacks of `follow` do not need this change, so they are not
+    // called.
     this.entries.set(`range ${clientId}`, String(range))
     this.journal.putRecord(bridgeRecords, `range ${clientId}`, encoder.encode(String(range)))
     return range

@@ -9,7 +9,7 @@ import type { SessionServices } from "../SessionServices.ts"
 import type { BridgeRegister } from "./BridgeRegister.ts"
 import type { BridgeSpread } from "./BridgeSpread.ts"
 
-/** Packet identifiers above the ranges are for SUBSCRIBE. */
+/** The packet identifiers for messages are divided into this many ranges. Identifiers above them are for SUBSCRIBE. */
 const ranges = 15
 const rangeSize = 4_095
 /** At most this many retained messages for other connections are skipped at a time. */
@@ -32,7 +32,7 @@ export class BridgeSession extends Session {
   }
 
   override deliver(message: Message, route: Route): void {
-    // No other subscriber gets a message of a shared group.
+    // A message of a shared group is always taken, because no other subscriber gets it.
     if (route.group === undefined && !this.spread.isFor(this.index, message.publisher)) return
     this.taken++
     super.deliver(message, route)

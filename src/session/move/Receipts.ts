@@ -1,6 +1,6 @@
 // Records which messages a durable session has received, while messages can reach it by several paths: from the
-// publisher's node, from a former node of the session, or in an older session. A message is known by its place, and one
-// block has a bit for each of 256 places. The record moves with its session.
+// publisher's node, from a former node of the session, or in an older session. A message is identified by its place:
+// its publisher's node and its position. One block has a bit for each of 256 places. The record moves with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -53,8 +53,8 @@ export class Receipts {
   }
 
   /**
-   * True if the session had the message before the record began. A message that also precedes the record of `other` may
-   * be older than this session, unless both records have the same beginning.
+   * True if the session had the message before this record began. If the message also precedes the record `other`, it
+   * may be older than this session. Then the result is true only if both records have the same beginning.
    */
   isEarlier(place: Place, other?: ReceiptsState): boolean {
     if (!covers(this.before, place)) return false
@@ -79,8 +79,8 @@ export class Receipts {
   }
 
   /**
-   * Adds the record of another session, after this session has taken all its deliveries. The time before that record
-   * counts only if the other session had all subscriptions of this one.
+   * Adds the record of another session, after this session has taken all its deliveries. Messages from before that
+   * record count as received only if the other session had all subscriptions of this one.
    */
   include({ before, blocks }: ReceiptsState, hadAllSubscriptions: boolean): void {
     for (const [name, bits] of blocks) this.put(name, this.copyOf(name).map((byte, at) => byte | (bits[at] ?? 0)))

@@ -48,7 +48,7 @@ export interface Reconciler {
   /** True if the client has connected to another node after a CONNECT with this token. */
   isSuperseded(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact
-  /** `connected` and the next method each record a fact for all nodes. */
+  /** `connected` and `ended` each record a fact for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void

@@ -31,7 +31,7 @@ export interface SessionHead {
   readonly received?: ReceiptsState | undefined
 }
 
-/** A session that comes from another node. Deliveries are in their order, with exchanges that are under way first. */
+/** A session that comes from another node. Its deliveries are in order, and open exchanges come first. */
 export interface SessionState extends SessionHead {
   readonly deliveries: ReadonlyArray<StoredDelivery>
   readonly from: TakenFrom
@@ -70,7 +70,7 @@ export interface SessionDeparture {
 
 export interface ClaimRequest {
   readonly clientId: string
-  /** True if the state is wanted. Otherwise the session only has to end where it is. */
+  /** True if the claimant needs the session's state. Otherwise the holder only ends the session. */
   readonly resume: boolean
   /** Names the user who must own the session (userDigest.ts). Null: any user. */
   readonly mark: string | null
@@ -100,7 +100,7 @@ export interface RemoteSessions {
    */
   attached(clientId: string): number
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
-  /** The state that came with a claim is in a session. The store has it once this batch is committed. */
+  /** The registry has put the claimed state into a session. The store has that session once `batch` is committed. */
   installed(state: SessionState, token: number, batch: number): void
   /** The session is over on all nodes. */
   ended(clientId: string): void

@@ -1,8 +1,8 @@
 // Takes deliveries from other nodes into a session, and decides which messages another node delivers. A session gets
-// this part when it begins to move, or when another node sends something for it. On a node without a cluster it never
-// has one. The methods run in the session's turn. Invariants: the session gets no message twice, although a message can
-// arrive in two ways. While deliveries of the other node are arriving, messages of the router wait in the inbox, so
-// they come after those deliveries.
+// this part when it begins to move, or when another node sends something for it. Without a cluster, no session has this
+// part. The methods run in the session's turn.
+// Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
+// other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
 import type { Place } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import type { Subscriber } from "../../router/Subscriber.ts"
@@ -39,7 +39,7 @@ export interface MovingSession extends Subscriber {
 }
 
 export class SessionMove {
-  /** True after the order to leave. It ends when the session is on the other node or stays here after all. */
+  /** True from the order to leave until the session is on the other node or the move is cancelled. */
   isLeaving = false
   /** True while the session is on the other node, and this copy only relays messages. */
   isLingering = false
@@ -57,7 +57,8 @@ export class SessionMove {
   awaitsNode = false
   /**
    * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
-   * its new node. The origin "" is this node. Null: the session takes messages of all nodes. It may be set in any turn.
+   * its new node. The origin "" is this node. Null: the session takes messages of all nodes. This field may be set in
+   * any turn.
    */
   accepts: ((origin: string) => boolean) | null = null
   private readonly session: MovingSession
@@ -82,10 +83,7 @@ export class SessionMove {
 
   // --- messages that other nodes have for the session --------------------------------------------------------------
 
-  /**
-   * Returns true if the message that the router is delivering reaches the session on another node, or has reached it
-   * there.
-   */
+  /** Returns true if the session gets this message of the router on another node, or has already got it there. */
   isElsewhere(message: Message): boolean {
     if (this.comesAnotherWay()) return true
     const { receipts } = this
@@ -143,7 +141,10 @@ export class SessionMove {
     this.receipts.save()
   }
 
-  /** Keeps the receipts as long as after a move. Returns false if there are none. It may be called in any turn. */
+  /**
+   * Keeps the receipts for another full period, as if the session had just moved. Returns false if there are none. It
+   * may be called in any turn.
+   */
   renewReceipts(): boolean {
     if (this.receipts !== null) this.keepReceipts()
     return this.receipts !== null
@@ -157,14 +158,14 @@ export class SessionMove {
   }
 
   /**
-   * True if this session has taken the deliveries of the given one. Nothing is remembered of a session that is in no
-   * store.
+   * True if this session has taken the deliveries of the given session. Always true if that session is in no store,
+   * because nothing is remembered about it.
    */
   hasTaken({ node, session }: TakenFrom): boolean {
     return session === 0 || this.takenRanges.some((range) => range.node === node && range.session === session)
   }
 
-  /** True if this session continues that one. */
+  /** True if this session continues the given session of another node. */
   descendsFrom({ node, session }: TakenFrom): boolean {
     return this.takenRanges.some((range) => range.descends && range.node === node && range.session === session)
   }
@@ -238,7 +239,7 @@ export class SessionMove {
 
   /**
    * Takes an early part of a bridge's long queue. The last part comes through `merge`. The session remembers these rows
-   * only by their sequence, because so many would displace all other receipts.
+   * only by their sequence, because receipts for so many rows would displace all other receipts.
    */
   takeEarly(state: SessionState): void {
     if (this.defers(() => this.takeEarly(state)) || this.session.isFinished) return
@@ -397,6 +398,9 @@ export class SessionMove {
 
 const keyOf = (place: Place): string => withPlace("", place)
 
-/** A session can get one message twice with good reason: for a shared subscription and for another one. */
+/**
+ * Deliveries of shared subscriptions have no place, because the session may also get the message for another
+ * subscription.
+ */
 const placeOfRow = ({ stored, topicFilter }: StoredDelivery): Place | undefined =>
   isShared(topicFilter) ? undefined : placeIn(stored.publisher)

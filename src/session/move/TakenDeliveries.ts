@@ -53,9 +53,9 @@ export class TakenDeliveries {
   }
 
   /**
-   * The other node offers its session again after a restart. `restored` is the last delivery that it had then.
-   * Deliveries up to there may be missing here. After the restart its session was only an old copy, and this session
-   * has got all newer deliveries too. 0: that node was not restarted.
+   * The other node offers its session again after a restart. `restored` is the last delivery that it had at the
+   * restart, or 0 if it was not restarted. Deliveries up to `restored` may be missing here. Newer deliveries have
+   * reached this session too, because the other session was only an old copy by then.
    */
   offered(from: TakenFrom, restored: number): void {
     const note = this.of(from)

@@ -9,13 +9,13 @@ import { unmountedFilter } from "../mountpoint.ts"
 import type { Session } from "../Session.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 
-/** More subscriptions cannot be checked within one turn. */
+/** The highest number of subscriptions that can be checked within one turn. */
 const mostChecked = 1_000
 
 /** `done` gets the batch that has everything. */
 export const mergeInto = (session: Session, state: SessionState, done: (batch: number) => void): void => {
   const { move, services: { journal } } = session
-  // The other session is younger than the clean start.
+  // If the other session is newer than the clean start, the clean start does not apply to it.
   if (state.row.token !== undefined && state.row.token >= (session.cleanToken ?? Infinity)) session.cleanToken = null
   if (!inherits(session, state)) return move.merge(state, done)
   let open = 2
@@ -35,7 +35,7 @@ const allowed = (session: Session, subscriptions: SessionState["subscriptions"])
   const { client } = session
   if (client === null) return subscriptions
   const permissions = new Permissions(client.services.rules, client.subject, 0)
-  // Some rules have to see each message.
+  // Some access rules need a check of each message. This call sets that check up.
   applyRules(session, client, [], permissions)
   return subscriptions.slice(0, mostChecked).filter(({ qos, topicFilter }) => {
     const filter = unmountedFilter(client.mountpoint, topicFilter)

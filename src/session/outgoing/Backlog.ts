@@ -23,7 +23,7 @@ export interface RecordedDelivery extends Delivery {
 }
 
 const smallPage = 256
-/** Reads take turns with commits. So a long backlog needs large pages to shrink while new messages come. */
+/** Reads alternate with commits. So a long backlog needs large pages to shrink while new messages come. */
 const largePage = 2_048
 /** A long backlog keeps this many messages in the queue, so that the client does not wait during a commit. */
 const readAhead = 4_096
@@ -43,7 +43,7 @@ export interface SessionMessages {
   readonly backlog: Backlog | null
   /** True: exchanges that are under way stay in memory. */
   readonly keepsExchanges: boolean
-  /** This number of the oldest queued messages stay in memory. */
+  /** How many of the oldest queued messages stay in memory. */
   readonly kept: number
 }
 
@@ -57,7 +57,7 @@ const isIn = ({ after, before }: Range, sequence: number): boolean => after < se
 
 export class Backlog {
   /**
-   * This number of the oldest deliveries are dropped when they are read. The queue reached its limit while they were on
+   * How many of the oldest deliveries are dropped when they are read. The queue reached its limit while they were on
    * disk.
    */
   excess = 0
@@ -74,8 +74,8 @@ export class Backlog {
   private readonly durable: DurableState
   private readonly owner: Waiter
   /**
-   * The sequence of the newest unread delivery. Newer ones are in memory, here or on their way here, even if a page has
-   * them too.
+   * The sequence of the newest unread delivery. Newer deliveries are in memory, even if a page has them too. They are
+   * in this backlog or on their way to it.
    */
   private last: number
   /** The highest sequence that the backlog has seen. */
@@ -152,7 +152,8 @@ export class Backlog {
     let passed = 0
     const queued = queue.removeWhere(({ record }) => record !== null && ++passed > kept)
     const firstQueued = queued[0]?.record?.sequence ?? (backlog === null ? Infinity : backlog.after + 1)
-    // An exchange from another node may be younger than queued messages. It stays, because exchanges are read first.
+    // An exchange from another node may be newer than queued messages. It stays in memory, because exchanges have to be
+    // read back first.
     const exchanges = keepsExchanges
       ? []
       : inflight.inOrder().filter(({ record }) => record !== null && record.sequence < firstQueued)
@@ -214,7 +215,7 @@ export class Backlog {
     this.memory.hold(delivery.message)
   }
 
-  /** The delivery has waited while younger ones came from another node. It has to follow them on disk too. */
+  /** This delivery has waited while newer deliveries came from another node. It has to follow them on disk too. */
   private recordAgain({ message, record, route }: RecordedDelivery): void {
     const again = this.durable.deliver(message, route, record.retain)
     this.journal.done(record)

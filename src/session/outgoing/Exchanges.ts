@@ -33,7 +33,7 @@ export class Exchanges {
   /** How many unacknowledged messages this connection may have, and how many it has. */
   private window = 0
   private outstanding = 0
-  /** Exchanges of an earlier connection that this one has not seen yet, oldest first. */
+  /** Exchanges of an earlier connection that have not been repeated on this connection yet, oldest first. */
   private resend = noEntries
   /** Packets that wait for the store. */
   private held: HeldExchanges | null = null

@@ -45,7 +45,7 @@ const noSlots: Array<InflightEntry> = []
  */
 export class InflightWindow {
   capacity: number
-  /** Number of exchanges under way, whether this connection has seen them or not. */
+  /** Number of open exchanges, including those that have not been sent on this connection. */
   size = 0
   /** Total size of the packets that are kept for the exchanges, in bytes. */
   bytes = 0

@@ -1,7 +1,8 @@
 // The sending half of a session. It decides for each message whether it goes now, waits in the queue, or is dropped.
-// Plain code, owned by one Session and called in its turn. `deliver` is the way in, `pump` the way out; Exchanges.ts
-// has what follows a PUBLISH with QoS 1 or 2. Invariants: messages with QoS 1 and 2 leave in the order in which they
-// came [MQTT-4.6.0-5] [MQTT-4.6.0-6] [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+// Plain code, owned by one Session and called in its turn. `deliver` takes messages and `pump` sends them. Exchanges.ts
+// handles the acknowledgements of QoS 1 and 2.
+// Invariants: messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
+// [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
@@ -354,7 +355,7 @@ export class Outgoing implements MemoryHolder {
     if (durable === null || backlog !== null) return
     const stored = size - qos0Size
     if (stored <= longQueue && (bytes <= longQueueBytes || stored <= qos0Size)) return
-    // The oldest messages stay. They go first, and the session of a node that returns may have copies of them.
+    // The oldest messages stay in memory, because they are sent first. Also, a returning node may bring copies of them.
     this.leaveOnDisk(durable, Math.ceil(Math.min(stored, longQueue) / 10))
   }
 

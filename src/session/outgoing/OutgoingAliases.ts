@@ -26,8 +26,8 @@ export class OutgoingAliases {
   }
 
   /**
-   * Returns the alias of a known topic. A negative number is a new alias, which has to go with the topic. 0: none is
-   * left.
+   * Returns the alias of a known topic. For a new topic it returns a new alias as a negative number, and the packet
+   * must carry the topic too. Returns 0 if no alias is left.
    */
   aliasFor(topic: string): number {
     const known = this.aliases.get(topic)

@@ -61,7 +61,7 @@ export class Outlet implements Task {
   private scheduled = false
   private closed = false
   private readonly memory: QueuedMemory
-  /** The bytes that the socket holds, as `memory` knows them. */
+  /** The number of bytes in the socket, as last reported to `memory`. */
   private unsent = 0
 
   constructor(
@@ -171,7 +171,7 @@ export class Outlet implements Task {
     let position = from
     for (const range of earlier) position += range.buffer.copy(joined, position, range.start, range.end)
     position += last.copy(joined, position, this.start, this.end)
-    // The position of the arena stays, so the next outlet joins its ranges in memory that the processor has cached.
+    // The arena's position does not advance. So the next outlet reuses this memory, which the processor has cached.
     this.earlier = null
     return this.socket.write(joined, from, position)
   }

@@ -25,8 +25,8 @@ export interface MemoryHolder {
 export const sizeOf = (message: Message): number => message.end - message.start
 
 /**
- * Each client that does not read at once costs a copy of the packet. So if many clients wait for a large message, they
- * get it one after the other.
+ * The broker needs a copy of the packet for each client that reads slowly. So if many clients wait for a large message,
+ * they get it one after the other.
  */
 const largeMessage = 64 * 1024
 

@@ -5,9 +5,9 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
 
-/** Limit of messages that one session sends in one turn, so that a large replay leaves others their turn. */
+/** Limit of messages that one session sends in one turn, so that a large replay does not delay other clients. */
 const replayPerTurn = 512
-/** Limit of places in the tree that one turn searches, because a filter that matches little must not hold the loop. */
+/** Limit of tree nodes that one turn searches, so that a filter with few matches does not block the event loop. */
 const stepsPerTurn = 2_000
 
 export class RetainedDeliveries {

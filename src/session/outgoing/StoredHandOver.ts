@@ -13,7 +13,7 @@ import type { DurableState } from "../DurableState.ts"
 import { isShared } from "../subscriptions/isShared.ts"
 import type { SessionServices } from "../SessionServices.ts"
 
-/** Each member takes a page in one turn, so a page is smaller than any mailbox. */
+/** A page has to be smaller than any mailbox, because a member may get the whole page in one turn. */
 const pageSize = 16
 
 export class StoredHandOver {

@@ -1,5 +1,5 @@
-// Counts the messages that the sessions of each bridge drop, by reason, for the status of the bridge. Sessions that
-// come from the store exist before their bridge does, so both find the counts by the zone of the bridge. Clients have
+// Counts the messages that the sessions of each bridge drop, by reason, for the status of the bridge. Restored sessions
+// exist before their bridge does. So the sessions and the bridge look the counts up by the bridge's zone. Clients have
 // no such counts.
 
 export type SessionDrop =

@@ -130,7 +130,7 @@ export const grantSubscriptions = (
     return judged.qos
   })
   const takeBack = () => {
-    // The last one goes first, because the same filter may appear in one packet twice.
+    // The changes are undone in reverse order, because the same filter may appear in one packet twice.
     for (let i = granted.length - 1; i >= 0; i--) {
       const previous = before[i]
       if (previous === undefined) subscriptions.delete(granted[i]?.topicFilter ?? "")

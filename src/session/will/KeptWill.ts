@@ -1,7 +1,8 @@
 // Keeps the will of a client in the store in case the broker crashes. Only sessions that end with their connection need
 // this. The will is stored as the row of a session without other data. So a starting broker handles it like any other
-// session that has lost its client. The client does not wait for the store: a CONNECT adds one row to its next batch,
-// at most 100 ms later, and the end of the session deletes the row. Invariant: the row is deleted with the session.
+// session that has lost its client. The client does not wait for the store. A CONNECT adds one row to the next batch,
+// which follows within 100 ms.
+// Invariant: the row is deleted with the session.
 import type { Journal } from "../../store/Journal.ts"
 import type { LastWill } from "./LastWill.ts"
 import { userNameColumn } from "../DurableState.ts"

@@ -29,7 +29,7 @@ interface Holder {
   readonly isGone: boolean
 }
 
-/** Token and beats as float64, and one byte of flags. */
+/** The value has the token and the number of heartbeats, each as float64, and one byte of flags. */
 const valueBytes = 17
 
 const bodyOf = ({ beats, isGone, isPooled, token }: Holder): Uint8Array => {

@@ -75,7 +75,7 @@ export class PgConnector {
       }).pipe(
         Scope.provide(scope),
         Effect.onExit(() => this.held?.scope === scope ? Effect.void : Scope.close(scope, Exit.void)),
-        // The connection was made with the wrong options for a pooler, or for a direct server. This connects again.
+        // The options assumed a direct server but there is a pooler, or the reverse. So this connects again.
         Effect.flatMap((connection) => connection === undefined ? this.connected() : Effect.succeed(connection))
       )
     })

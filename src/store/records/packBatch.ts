@@ -147,7 +147,7 @@ const packDeliveries = (changes: Changes, to: RecordWriter): void => {
   })
 }
 
-/** True if each delivery has a small message of its own at the same position. This usual case needs no maps. */
+/** True if each delivery has its own small message, at the same index in `messages`. This usual case needs no maps. */
 const areAllInline = ({ deliveries, messages }: Changes): boolean =>
   deliveries.length === messages.length &&
   messages.every(({ message, packet }, index) =>

@@ -14,7 +14,7 @@ import {
 import { checksumOf, sealExchange } from "./checksum.ts"
 import type { Statements } from "./Statements.ts"
 
-/** `sharing` says whether the table `message` may have rows. Returns the same for the next batch. */
+/** `sharing` says whether the table `message` may have rows. Returns the value of `sharing` for the next batch. */
 export const applyBatch = (statements: Statements, batch: Uint8Array, sharing: boolean): boolean => {
   const { message, now, runs, session } = readBatch(batch)
   let mayShare = sharing

@@ -134,7 +134,7 @@ export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
 const isThere = (from: DatabaseSync, table: string): boolean =>
   from.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(table) !== undefined
 
-/** If the header is damaged, a copy gets a new one. All values of the header are known. */
+/** If the header is damaged, this writes a new header into a copy of the file. All values of the header are known. */
 const openDamaged = (kept: string): DatabaseSync | undefined => {
   for (const repaired of [false, true]) {
     let database: DatabaseSync | undefined

@@ -2,7 +2,7 @@
 // first NUL. So these texts are read as bytes.
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
-/** For the list of a SELECT. */
+/** Returns the SELECT expression that reads the column as bytes. */
 export const asBytes = (column: string): string => `CAST(${column} AS BLOB)`
 
 /** `value` is a text, or the bytes that `asBytes` gives. */

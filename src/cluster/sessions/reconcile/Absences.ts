@@ -79,7 +79,7 @@ export class Absences implements BusPart, MembersListener {
   }
 
   tick(now: number): void {
-    // Members from before the start are forgotten without a call.
+    // No call reports that a member from before this node's start was forgotten. So the set is computed again.
     if (this.known?.size !== 0) this.known = undefined
     if (!this.missesMembers) this.completeAt = now
     if (now - this.completeAt > joinMillis) this.trouble()

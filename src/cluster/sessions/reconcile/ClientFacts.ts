@@ -1,6 +1,6 @@
-// The replicated facts about client ids: where a client has connected last, and which of its sessions and wills are over.
-// The node that sees a change stores it and sends it to all peers, with one frame for all changes of a turn. On a new
-// link a node sends its own facts, and those of other nodes for which it stands in.
+// The replicated facts about client ids: where a client has connected last, and which of its sessions and wills are
+// over. The node that sees a change stores it and sends it to all peers, with one frame for all changes of a turn. On a
+// new link a node sends its own facts, and also sends facts on behalf of some other nodes.
 // Invariant: the tokens of a fact only grow, so facts can arrive twice and in any order.
 import type { ClientFact } from "../../../session/move/Reconciler.ts"
 import type { Journal } from "../../../store/Journal.ts"
@@ -23,7 +23,7 @@ interface KeptFact extends ClientFact {
 /** Facts that a peer still has to get. */
 interface Backlog {
   readonly clientIds: Iterator<string>
-  /** Says for each author whether this node stands in for it. */
+  /** Says for each author whether this node sends that author's facts on its behalf. */
   readonly standsIn: Map<string, boolean>
 }
 
@@ -42,7 +42,7 @@ export interface ClientFactsOptions {
 }
 
 const frameBytes = 32 * 1024
-/** How many facts one tick looks at, for each peer and for their age. */
+/** How many facts one tick handles: this many for each peer, and this many in the check for old facts. */
 const factsPerTick = 10_000
 
 const nothing: ClientFact = { node: "", token: 0, endedBefore: 0, willsBefore: 0 }
@@ -192,7 +192,9 @@ export class ClientFacts implements BusPart {
     }
   }
 
-  /** One other node stands in for each author, because the author may be down or have no link to the peer. */
+  /**
+   * One other node sends each author's facts on its behalf, because the author may be down or have no link to the peer.
+   */
   private isFor(peer: string, { standsIn }: Backlog, clientId: string): boolean {
     const fact = this.facts.get(clientId)
     if (fact === undefined || fact.isOwn) return true

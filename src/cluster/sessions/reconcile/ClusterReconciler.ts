@@ -139,7 +139,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     if (!this.isUnsettled) this.receipts.endOld()
   }
 
-  /** `node` is where the connection of the will was. */
+  /** `node` is the node that had the will's connection. */
   private isOutdated(will: Message, token: number, node: string, hasWaited: boolean): boolean {
     const { bus, retained, services: { retainer } } = this.options
     const fact = this.facts.get(will.publisher)

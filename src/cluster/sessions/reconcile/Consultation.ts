@@ -31,7 +31,7 @@ export class Consultation implements BusPart {
   private tickedAt = Infinity
   private pause = { from: 0, until: -Infinity }
   private readonly answered = new Set<string>()
-  /** The rounds of the peers that wait for an answer. */
+  /** The peers that wait for an answer, each with the number of its consultation. */
   private readonly questions = new Map<string, number>()
   private waiting: Array<() => void> = []
 
@@ -105,7 +105,7 @@ export class Consultation implements BusPart {
   private noticePause(): void {
     const { bus, now } = this.options
     if (now() - this.tickedAt < pauseMillis) return
-    // The process has run for up to one more tick.
+    // The pause may have begun up to one tick after the last tick.
     this.pause = { from: this.tickedAt + tickMillis, until: now() }
     this.tickedAt = this.endsAt = Infinity
     this.round++

@@ -27,7 +27,9 @@ export class WillCopies implements BusPart {
   private readonly options: WillCopiesOptions
   /** "": there is no peer. */
   private executor = ""
-  /** The sessions that the executor has not got yet. "all": it also has to drop what it has. */
+  /**
+   * The sessions that the executor has not got yet. "all" means that the executor also has to drop its current copies.
+   */
   private uncopied: Iterator<string> | "all" | null = null
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()

@@ -23,7 +23,7 @@ interface KeptCopy {
   readonly receivedAt: number
 }
 
-/** The wills of one run of a node whose link has broken. */
+/** The wills of a node whose link has broken. Each start of that node has its own set. */
 interface Estate {
   readonly peer: Peer
   readonly wills: Map<string, KeptCopy>
@@ -99,7 +99,7 @@ export class WillExecutor implements BusPart {
   }
 
   private publishDue(estate: Estate, now: number): void {
-    // A node that has come back may have the will too. It gets the time to publish it first.
+    // A node that has come back may have the will too. The margin lets that node publish the will first.
     const margin = this.options.bus.peers.has(estate.peer.name) ? 2 * graceMillis : 0
     for (let left = willsPerTick; left > 0; left--) {
       const { done, value } = estate.unchecked.next()
