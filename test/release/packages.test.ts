@@ -86,6 +86,7 @@ describe("the .deb", () => {
       env: {
         EMQTTD_NODE__DATA_DIR: path.join(root, "var/lib/emqttd"),
         EMQTTD_CLUSTER__LISTEN: `unix:${folder}/cluster.sock`,
+        EMQTTD_HTTP__PORT: "0",
         EMQTTD_LISTENERS__TCP__PORT: "0",
         EMQTTD_LISTENERS__TCP__ADDRESS: "127.0.0.1",
         EMQTTD_LISTENERS__WS__PORT: "0",
