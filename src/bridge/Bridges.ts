@@ -14,6 +14,7 @@ import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
+import type { Judgement } from "../publish/MessageHooks.ts"
 import type { PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
 import type { Sessions } from "../session/Sessions.ts"
@@ -46,8 +47,8 @@ const storePatienceMillis = 1_000
 
 /** Counts a duplicate for the bridge that has received it. */
 const countingCopies = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
-  const publish = (message: Message, source: Source): PublishResult => {
-    const result = services.publish(message, source)
+  const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
+    const result = services.publish(message, source, judgement)
     if (result.isRepeated) tally.count("duplicate")
     return result
   }

@@ -12,6 +12,7 @@ import type { QoS } from "../mqtt/Packet.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
@@ -70,6 +71,8 @@ const barrenAllowed = 2
 const strikesAllowed = 3
 /** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
 const maxRefusedTopics = 1_000
+/** Limit of messages for `local_status_topic` that wait for a plugin. */
+const maxWaitingStatuses = 100
 
 /** While the peer is unreachable, the lane alternates between "connecting" and "waiting". Both count as one phase. */
 const phaseOf = (state: BridgeState): BridgeState => state === "connecting" ? "waiting" : state
@@ -93,6 +96,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private failure = ""
   private failedAt: number | undefined
   private retryAt = 0
+  private readonly statusQueue: PublishQueue
   private readonly pause = new RetryPause()
   private readonly waiting = new WaitingMessages()
   private address = 0
@@ -126,6 +130,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     super(`bridge ${parts.settings.name}`, parts.services.scheduler)
     this.parts = parts
     this.services = parts.services
+    this.statusQueue = new PublishQueue(parts.services, brokerSource, maxWaitingStatuses)
     this.since = this.scheduler.refresh()
     this.ways = waysTo(parts.settings)
     this.barred = { state: "stopped", reason: "it was not started yet" }
@@ -314,7 +319,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
       properties: null,
       now: this.scheduler.now
     })
-    this.services.publish(message, brokerSource)
+    this.statusQueue.push(message)
   }
 
   // --- an attempt --------------------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@
 import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
+import type { OtherAnswer } from "../connection/RuleAsking.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
@@ -20,8 +21,6 @@ import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Timed, Timer } from "../otp/TimerWheel.ts"
 import { hostPort } from "../platform/hostPort.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
-import { whenAnswered } from "../publish/publish.ts"
-import type { Source } from "../publish/Source.ts"
 import type { InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
@@ -235,25 +234,32 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private takeChunks(): boolean {
     let budget = framesPerTurn
     while (!this.isOver && !this.isBusy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
-      if (this.reader.next()) {
-        this.services.counters.packetReceived(this.reader.header >> 4)
-        this.onFrame()
-        if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
-        this.wake()
-        return false
-      }
-      const chunk = this.chunks.take()
-      if (chunk === undefined) {
-        this.chunks.workedOff()
-        return true
-      }
-      this.services.counters.bytes_received_total += chunk.length
-      this.reader.push(chunk)
+      if (!this.nextFrame()) return true
+      this.onFrame()
+      if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
+      this.wake()
+      return false
     }
     return true
   }
 
-  private onFrame(): void {
+  /** Part of `FrameSource`. */
+  nextFrame(): boolean {
+    while (!this.reader.next()) {
+      const chunk = this.chunks.take()
+      if (chunk === undefined) {
+        this.chunks.workedOff()
+        return false
+      }
+      this.services.counters.bytes_received_total += chunk.length
+      this.reader.push(chunk)
+    }
+    this.services.counters.packetReceived(this.reader.header >> 4)
+    return true
+  }
+
+  /** Part of `FrameSource`. */
+  onFrame(): void {
     const type = this.reader.header >> 4
     if (this.phase === Phase.AwaitingConnack) {
       if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.reader, this.version))
@@ -289,14 +295,14 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     return this.incoming ??= new Incoming(this.services, session, this, this.services.settings.limits)
   }
 
-  /** Part of `Publisher`: the access rules need time for the last packet. */
-  awaitAnswers(source: Source): void {
+  /** Part of `FrameSource`. */
+  awaitAnswers(next: () => void, other: OtherAnswer): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
       if (this.isOver) return
       this.phase = Phase.Connected
-      this.onFrame()
-    }, (done) => whenAnswered(this.services.publish, source, done))
+      next()
+    }, other)
   }
 
   /** Part of `Publisher`. The connection stays open, because the peer would send the same message on the next one. */

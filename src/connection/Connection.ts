@@ -14,8 +14,6 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
-import { whenAnswered } from "../publish/publish.ts"
-import type { Source } from "../publish/Source.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import type { FollowedClient, PacketFollower } from "../session/PacketFollower.ts"
 import type { Outlet } from "../session/outgoing/Outlet.ts"
@@ -35,7 +33,7 @@ import { IdleTimer } from "./IdleTimer.ts"
 import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
 import { Incoming } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
-import { RuleAsking } from "./RuleAsking.ts"
+import { type OtherAnswer, RuleAsking } from "./RuleAsking.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
 
 /** Limit of packets that one connection handles in one turn, so that a busy client does not delay the others. */
@@ -247,25 +245,35 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     // is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. If a client does not read its answers,
     // the broker stops reading from it.
     while (!this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
-      if (this.reader.next()) {
-        this.services.counters.packetReceived(this.reader.header >> 4)
-        if (this.services.arena.follower !== null) this.follow(this.services.arena.follower)
-        this.onFrame()
-        if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
-        this.wake()
-        return false
-      }
-      this.keepBegun(this.reader.pendingBytes)
-      const chunk = this.chunks.take()
-      if (chunk === undefined) {
-        this.chunks.workedOff()
-        return true
-      }
-      this.idle.lastReceivedAt = this.scheduler.now
-      this.services.counters.bytes_received_total += chunk.length
-      if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) judgeFirstByte(chunk)
-      this.reader.push(chunk)
+      if (!this.nextFrame()) return true
+      this.onFrame()
+      if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
+      this.wake()
+      return false
     }
+    return true
+  }
+
+  /** Part of `FrameSource`. */
+  nextFrame(): boolean {
+    while (!this.reader.next()) if (!this.takeChunk()) return false
+    this.services.counters.packetReceived(this.reader.header >> 4)
+    if (this.services.arena.follower !== null) this.follow(this.services.arena.follower)
+    return true
+  }
+
+  /** Gives the next chunk to the reader. Returns false if there is none. */
+  private takeChunk(): boolean {
+    this.keepBegun(this.reader.pendingBytes)
+    const chunk = this.chunks.take()
+    if (chunk === undefined) {
+      this.chunks.workedOff()
+      return false
+    }
+    this.idle.lastReceivedAt = this.scheduler.now
+    this.services.counters.bytes_received_total += chunk.length
+    if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) judgeFirstByte(chunk)
+    this.reader.push(chunk)
     return true
   }
 
@@ -293,7 +301,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     )
   }
 
-  private onFrame(): void {
+  /** Part of `FrameSource`. */
+  onFrame(): void {
     const type = this.reader.header >> 4
     // [MQTT5-3.1.2-30] [MQTT-7.0.0-2] Only a CONNECT, and the AUTH packets that belong to it, are handled before the
     // client is accepted.
@@ -350,13 +359,14 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.ruleAsking ??= new RuleAsking(this)
   }
 
-  /** Handles the last packet again when access rules and plugins have answered. Until then no other packet is read. */
-  awaitAnswers(source: Source): void {
+  /** Part of `FrameSource`. */
+  awaitAnswers(next: () => void, other: OtherAnswer): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
+      if (this.phase === Phase.Closed) return
       this.phase = Phase.Connected
-      this.onFrame()
-    }, (done) => whenAnswered(this.services.publish, source, done))
+      next()
+    }, other)
   }
 
   // --- CONNECT -----------------------------------------------------------------------------------------------------

@@ -13,6 +13,12 @@ interface Asker {
   wake(): void
 }
 
+/**
+ * Waits for an answer that does not come from the access rules, and calls `done` later. Returns a function that cancels
+ * the wait, or undefined if no such answer is missing.
+ */
+export type OtherAnswer = (done: () => void) => (() => void) | undefined
+
 export class RuleAsking {
   readonly permissions: Permissions
   private readonly asker: Asker
@@ -27,17 +33,21 @@ export class RuleAsking {
 
   /**
    * Calls `next` in a later turn of the connection, when the answers are there. `next` asks the rules again, and may
-   * wait again. If there is nothing to fetch, the next turn calls it. `fetch` is for answers that do not come from the
-   * rules.
+   * wait again. If there is nothing to fetch, the next turn calls it.
    */
-  wait(next: () => void, fetch = (done: () => void): () => void => this.permissions.fetch(done)): void {
+  wait(next: () => void, other?: OtherAnswer): void {
     this.next = next
     this.answered = false
-    if (this.permissions.wanting) this.asker.services.counters.rule_answers_awaited_total++
-    this.stop = fetch(() => {
+    const done = (): void => {
       this.answered = true
       this.asker.wake()
-    })
+    }
+    this.stop = other?.(done) ?? this.fetch(done)
+  }
+
+  private fetch(done: () => void): () => void {
+    if (this.permissions.wanting) this.asker.services.counters.rule_answers_awaited_total++
+    return this.permissions.fetch(done)
   }
 
   /** The connection calls it in each of its turns. */

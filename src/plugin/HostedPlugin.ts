@@ -34,6 +34,8 @@ export class HostedPlugin {
   readonly host: PluginHost
   /** Why it is off. */
   offBecause: string | undefined
+  /** The version that has replaced this one. It answers clients that were with an earlier plugin at that moment. */
+  successor: HostedPlugin | undefined
   private failures = 0
 
   constructor(parts: HostedPluginParts, host: PluginHost) {
@@ -51,6 +53,7 @@ export class HostedPlugin {
 
   /** Calls `done` exactly once, either immediately or later. */
   ask(question: Question, done: (verdict: Verdict) => void): void {
+    if (this.successor !== undefined) return this.successor.ask(question, done)
     if (this.offBecause !== undefined) return done(this.instead(this.parts.policies.onFailure, question.hook))
     this.host.ask(question, (outcome) => done(this.judge(outcome, question.hook)))
   }

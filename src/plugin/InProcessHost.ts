@@ -44,6 +44,7 @@ const copyOf = async (file: string): Promise<string> => {
 
 export class InProcessHost implements PluginHost {
   readonly facts: PluginFacts
+  readonly takesBatches = false
   private readonly runner: PluginRunner
   private isOver = false
 

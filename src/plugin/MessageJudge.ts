@@ -1,12 +1,12 @@
-// Takes each message to the plugins that want its topic, one after the other. The publish step calls it.
-// Invariants: a publisher gets its answers in the order of its messages, because it waits for each answer. Topics that
-// no plugin wants cost only one read of a cached field.
+// Takes messages to the plugins that want their topics, one plugin after the other. The publish step calls it.
+// Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
+// when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { isSystemTopic, matches } from "../mqtt/Topic.ts"
 import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
-import type { Judged, MessageHooks } from "../publish/MessageHooks.ts"
+import type { Judged, Judgement, MessageHooks } from "../publish/MessageHooks.ts"
 import type { Change, MessageInput } from "./calls.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 
@@ -23,15 +23,17 @@ class Hooked {
   readonly all: ReadonlyArray<HostedPlugin>
   /** The plugins that want the topic. */
   readonly plugins: ReadonlyArray<HostedPlugin>
+  readonly hasThread: boolean
 
   constructor(all: ReadonlyArray<HostedPlugin>, plugins: ReadonlyArray<HostedPlugin>) {
     this.all = all
     this.plugins = plugins
+    this.hasThread = plugins.some(({ host }) => host.takesBatches)
   }
 }
 
-/** The way of one message through the plugins. */
-interface Judgement {
+/** A single message whose publisher waits for the plugins. */
+interface Waiting {
   readonly asked: Message
   judged: Judged
   /** Set when the publisher waits. */
@@ -39,11 +41,12 @@ interface Judgement {
 }
 
 export class MessageJudge implements MessageHooks {
+  batchSize = 1
   private readonly parts: MessageJudgeParts
   private all: ReadonlyArray<HostedPlugin> = []
   /** Shared by all topics that no plugin wants. */
   private none = new Hooked([], [])
-  private readonly waiting = new WeakMap<object, Judgement>()
+  private readonly waiting = new WeakMap<object, Waiting>()
   /** Messages that plugins have published skip the hooks. Otherwise a plugin could keep itself busy for ever. */
   private readonly own = new WeakSet<Message>()
 
@@ -51,8 +54,9 @@ export class MessageJudge implements MessageHooks {
     this.parts = parts
   }
 
-  /** The plugins get messages in the order of this list. */
-  use(plugins: ReadonlyArray<HostedPlugin>): void {
+  /** The list is sorted by name. The plugins get messages in this order. */
+  use(plugins: ReadonlyArray<HostedPlugin>, batchSize: number): void {
+    this.batchSize = batchSize
     this.all = plugins.filter((plugin) => plugin.has("onMessage"))
     this.none = new Hooked(this.all, [])
   }
@@ -71,57 +75,78 @@ export class MessageJudge implements MessageHooks {
   }
 
   wants(topicName: TopicName): boolean {
-    return this.hookedBy(topicName).length > 0
+    return this.hookedBy(topicName).plugins.length > 0
+  }
+
+  takesBatches(topicName: TopicName): boolean {
+    return this.hookedBy(topicName).hasThread
   }
 
   judge(message: Message, source: object): Judged {
-    const plugins = this.hookedBy(message.topicName)
     const waiting = this.waiting.get(source)
     if (waiting !== undefined) {
       this.waiting.delete(source)
       // The access rules may have refused the waiting message in the meantime. Then this is the publisher's next
       // message.
-      if (waiting.judged !== undefined && isSame(waiting.asked, message)) return waiting.judged
+      if (waiting.judged !== undefined && waiting.asked === message) return waiting.judged
     }
-    if (plugins.length === 0 || this.own.has(message)) return message
-    const judgement: Judgement = { asked: message, judged: undefined, wake: undefined }
-    this.goOn(judgement, message, plugins, 0)
-    if (judgement.judged === undefined) this.waiting.set(source, judgement)
-    return judgement.judged
+    return !this.wants(message.topicName) || this.own.has(message) ? message : this.judgeOne(message, source)
+  }
+
+  judgeAll(messages: ReadonlyArray<Message>, done: (judgements: ReadonlyArray<Judgement>) => void): void {
+    this.goOn([...messages], "", done)
   }
 
   whenAnswered(source: object, done: () => void): (() => void) | undefined {
-    const judgement = this.waiting.get(source)
-    if (judgement === undefined || judgement.judged !== undefined) return undefined
-    judgement.wake = done
+    const waiting = this.waiting.get(source)
+    if (waiting === undefined || waiting.judged !== undefined) return undefined
+    waiting.wake = done
     return () => {
-      judgement.wake = undefined
+      waiting.wake = undefined
     }
   }
 
-  private hookedBy(topicName: TopicName): ReadonlyArray<HostedPlugin> {
-    const { hooked } = topicName
-    if (hooked instanceof Hooked && hooked.all === this.all) return hooked.plugins
-    const plugins = this.all.filter(({ facts }) => facts.topics.some((filter) => matches(filter, topicName.text)))
-    topicName.hooked = plugins.length === 0 ? this.none : new Hooked(this.all, plugins)
-    return plugins
+  private judgeOne(message: Message, source: object): Judged {
+    const waiting: Waiting = { asked: message, judged: undefined, wake: undefined }
+    this.goOn([message], "", (judgements) => {
+      waiting.judged = judgements[0]
+      waiting.wake?.()
+    })
+    if (waiting.judged === undefined) this.waiting.set(source, waiting)
+    return waiting.judged
   }
 
-  private goOn(judgement: Judgement, message: Message, plugins: ReadonlyArray<HostedPlugin>, index: number): void {
-    const plugin = plugins[index]
-    if (plugin === undefined) return finish(judgement, message)
-    plugin.ask({ hook: "onMessage", input: this.inputOf(message) }, (verdict) => {
-      const next = this.apply(plugin, message, verdict)
-      if (typeof next === "number") return finish(judgement, next)
-      if (next.topic === message.topic) return this.goOn(judgement, next, plugins, index + 1)
-      // After a change of the topic, the remaining plugins are selected by the new topic.
-      const later = this.all.slice(this.all.indexOf(plugin) + 1)
-      this.goOn(judgement, next, this.hookedBy(next.topicName).filter((one) => later.includes(one)), 0)
+  private hookedBy(topicName: TopicName): Hooked {
+    const { hooked } = topicName
+    if (hooked instanceof Hooked && hooked.all === this.all) return hooked
+    const plugins = this.all.filter(({ facts }) => facts.topics.some((filter) => matches(filter, topicName.text)))
+    return topicName.hooked = plugins.length === 0 ? this.none : new Hooked(this.all, plugins)
+  }
+
+  /**
+   * Gives the messages to the plugin that follows the name `after`, and puts its answers in their places. The plugin is
+   * found by name, because a new version may have replaced it while an earlier plugin worked.
+   */
+  private goOn(judgements: Array<Judgement>, after: string, done: (judgements: Array<Judgement>) => void): void {
+    const plugin = this.all.find(({ parts }) => parts.name > after)
+    if (plugin === undefined) return done(judgements)
+    let open = 1
+    const answered = (): void => {
+      if (--open === 0) this.goOn(judgements, plugin.parts.name, done)
+    }
+    judgements.forEach((message, index) => {
+      if (typeof message === "number" || !this.hookedBy(message.topicName).plugins.includes(plugin)) return
+      open++
+      plugin.ask({ hook: "onMessage", input: this.inputOf(message) }, (verdict) => {
+        judgements[index] = this.apply(plugin, message, verdict)
+        answered()
+      })
     })
+    answered()
   }
 
   /** Returns the message to pass on, or the reason code for its publisher. */
-  private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): Message | number {
+  private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): Judgement {
     switch (verdict._tag) {
       case "Pass":
         return message
@@ -171,12 +196,3 @@ export class MessageJudge implements MessageHooks {
     }
   }
 }
-
-const finish = (judgement: Judgement, judged: Message | number): void => {
-  judgement.judged = judged
-  judgement.wake?.()
-}
-
-/** A client's packet is decoded again after the wait, so the objects may differ. */
-const isSame = (one: Message, other: Message): boolean =>
-  one === other || one.buffer.compare(other.buffer, other.start, other.end, one.start, one.end) === 0

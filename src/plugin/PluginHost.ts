@@ -3,6 +3,8 @@ import type { Deed, Outcome, PluginFacts, Question } from "./calls.ts"
 
 export interface PluginHost {
   readonly facts: PluginFacts
+  /** True if many calls at once cost much less than each of them alone. */
+  readonly takesBatches: boolean
   /** Calls `done` exactly once, either immediately or later. */
   ask(question: Question, done: (outcome: Outcome) => void): void
   /** Ends the plugin after its last answer. */

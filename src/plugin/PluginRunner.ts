@@ -1,6 +1,7 @@
 // Runs one plugin: calls its hooks, checks what they return, and gives them their context. It is used in the thread of a
 // plugin, in the broker for `in_process`, and by `emqttd plugin test`.
-// Invariant: each question gets one answer, unless the hook keeps the thread busy for ever.
+// Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
+// the next message of a publisher only when it has answered the last one, or is late.
 import { Buffer } from "node:buffer"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
@@ -48,11 +49,21 @@ class GivenMessage implements Message {
 const isPromise = (value: unknown): value is PromiseLike<unknown> =>
   typeof value === "object" && value !== null && "then" in value && typeof value.then === "function"
 
+interface Call {
+  readonly question: Question
+  readonly done: (outcome: Outcome) => void
+  readonly id: number
+}
+
 export class PluginRunner {
+  /** Gets the id of a call before its hook runs, and 0 when the hook has returned. */
+  onRunning: ((id: number) => void) | undefined
   readonly facts: LoadedPlugin["facts"]
   private readonly hooks: LoadedPlugin["hooks"]
   private readonly context: Context
   private readonly timeLimitMillis: number
+  /** By client id: the messages behind one whose hook awaits something. */
+  private readonly queues = new Map<string, Array<Call>>()
 
   private constructor({ facts, hooks }: LoadedPlugin, context: Context, timeLimitMillis: number) {
     this.facts = facts
@@ -67,27 +78,53 @@ export class PluginRunner {
   }
 
   /** Calls `done` at once if the hook answers at once. */
-  ask({ hook, input }: Question, done: (outcome: Outcome) => void): void {
+  ask(question: Question, done: (outcome: Outcome) => void, id = 0): void {
+    const call = { question, done, id }
+    if (question.hook !== "onMessage") return void this.run(call)
+    const { clientId } = question.input
+    const queue = this.queues.size === 0 ? undefined : this.queues.get(clientId)
+    if (queue !== undefined) queue.push(call)
+    else if (!this.run(call)) this.queues.set(clientId, [])
+  }
+
+  /** Returns false if the answer comes later. */
+  private run(call: Call): boolean {
+    const { done, id, question: { hook, input } } = call
     const message = hook === "onMessage" ? input : undefined
-    let result: unknown
+    let outcome: Outcome | undefined
+    this.onRunning?.(id)
     try {
-      result = this.hooks.get(hook)?.(message === undefined ? input : new GivenMessage(message), this.context)
+      const result = this.hooks.get(hook)?.(message === undefined ? input : new GivenMessage(message), this.context)
+      if (isPromise(result)) this.awaitResult(call, result, message)
+      else outcome = readOutcome(hook, result, message)
     } catch (error) {
-      return done(failed(reasonOf(error)))
+      outcome = failed(reasonOf(error))
     }
-    if (!isPromise(result)) return done(readOutcome(hook, result, message))
+    this.onRunning?.(0)
+    if (outcome !== undefined) done(outcome)
+    return outcome !== undefined
+  }
+
+  private awaitResult({ done, question }: Call, result: PromiseLike<unknown>, message: MessageInput | undefined): void {
     let isOver = false
     const once = (outcome: Outcome): void => {
       if (isOver) return
       isOver = true
       clearTimeout(timer)
       done(outcome)
+      if (message !== undefined) this.runQueue(message.clientId)
     }
     const timer = setTimeout(() => once(late), this.timeLimitMillis)
-    result.then(
-      (value) => once(readOutcome(hook, value, message)),
+    Promise.resolve(result).then((value) => readOutcome(question.hook, value, message)).then(
+      once,
       (error: unknown) => once(failed(reasonOf(error)))
     )
+  }
+
+  private runQueue(clientId: string): void {
+    const queue = this.queues.get(clientId) ?? []
+    for (let next = queue.shift(); next !== undefined; next = queue.shift()) if (!this.run(next)) return
+    this.queues.delete(clientId)
   }
 }
 

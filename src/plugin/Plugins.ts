@@ -153,6 +153,7 @@ export class Plugins {
     }
     entry.fault = ""
     this.arrange()
+    if (before !== undefined) before.successor = entry.current
     before?.host.retire()
     log.answer("info", "plugin loaded", { plugin: name, version: entry.current.facts.version || undefined })
     return undefined
@@ -194,7 +195,7 @@ export class Plugins {
         ? []
         : [current]
     )
-    this.judge.use(active)
+    this.judge.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.judge.isWanted ? this.judge : null
     useForClients(
       clientHooks,

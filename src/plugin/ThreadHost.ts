@@ -23,6 +23,7 @@ interface Asked extends Call {
 
 export class ThreadHost implements PluginHost {
   facts: PluginFacts = { version: "", description: "", topics: [], hooks: [] }
+  readonly takesBatches = true
   private readonly start: () => PluginStart
   private readonly timeLimitMillis: number
   private readonly events: HostEvents
@@ -61,8 +62,9 @@ export class ThreadHost implements PluginHost {
     if (this.isOver) return done(failed("it has ended"))
     const id = this.lastId = this.lastId % 0x3fff_ffff + 1
     if (this.calls.size === 0) this.movedAt = performance.now()
-    this.calls.set(id, { id, question, done })
-    this.unsent.push({ id, question })
+    const call = { id, question, done }
+    this.calls.set(id, call)
+    this.unsent.push(call)
     if (this.unsent.length === 1) queueMicrotask(() => this.send())
     this.watch ??= this.lookLater()
   }
@@ -109,7 +111,7 @@ export class ThreadHost implements PluginHost {
         clearTimeout(timer)
         this.facts = message.facts
         this.isReady = true
-        this.unsent = [...this.calls.values()].map(({ id, question }) => ({ id, question }))
+        this.unsent = [...this.calls.values()]
         this.send()
         resolve()
       })

@@ -8,7 +8,7 @@ export interface Call {
 }
 
 export interface Batch {
-  /** Messages without properties, as JSON. The payloads are missing there. */
+  /** Messages without properties, as JSON. The payloads are missing there. Null marks the place of another call. */
   readonly messages: string
   /** All their payloads, one after the other. */
   readonly payloads: Uint8Array
@@ -16,10 +16,16 @@ export interface Batch {
   readonly others: ReadonlyArray<Call>
 }
 
-interface Packed extends Omit<MessageInput, "payload" | "properties"> {
-  readonly id: number
-  readonly length: number
-}
+type Packed = readonly [
+  id: number,
+  topic: string,
+  qos: MessageInput["qos"],
+  retain: boolean,
+  clientId: string,
+  userName: string | null,
+  receivedAt: number,
+  payloadLength: number
+]
 
 type MessageQuestion = Extract<Question, { readonly hook: "onMessage" }>
 
@@ -30,22 +36,18 @@ export const withOwnBytes = ({ hook, input }: MessageQuestion): MessageQuestion 
 })
 
 export const packCalls = (calls: ReadonlyArray<Call>): Batch => {
-  const packed: Array<Packed> = []
+  const packed: Array<Packed | null> = []
   const payloads: Array<Uint8Array> = []
   const others: Array<Call> = []
   let size = 0
-  for (const call of calls) {
-    const { id, question } = call
-    if (question.hook !== "onMessage") {
-      others.push(call)
-      continue
-    }
-    if (question.input.properties !== null) {
-      others.push({ id, question: withOwnBytes(question) })
+  for (const { id, question } of calls) {
+    if (question.hook !== "onMessage" || question.input.properties !== null) {
+      packed.push(null)
+      others.push({ id, question: question.hook === "onMessage" ? withOwnBytes(question) : question })
       continue
     }
     const { clientId, payload, qos, receivedAt, retain, topic, userName } = question.input
-    packed.push({ id, topic, qos, retain, clientId, userName, receivedAt, length: payload.length })
+    packed.push([id, topic, qos, retain, clientId, userName ?? null, receivedAt, payload.length])
     payloads.push(payload)
     size += payload.length
   }
@@ -55,18 +57,34 @@ export const packCalls = (calls: ReadonlyArray<Call>): Batch => {
     bytes.set(payload, at)
     at += payload.length
   }
-  return { messages: packed.length === 0 ? "" : JSON.stringify(packed), payloads: bytes, others }
+  return { messages: JSON.stringify(packed), payloads: bytes, others }
 }
 
+/** Returns the calls in the order in which they were packed. */
 export const unpackCalls = ({ messages, others, payloads }: Batch): ReadonlyArray<Call> => {
-  if (messages === "") return others
-  const packed: ReadonlyArray<Packed> = JSON.parse(messages)
+  const packed: ReadonlyArray<Packed | null> = JSON.parse(messages)
+  const calls: Array<Call> = []
   let at = 0
-  const calls = packed.map(({ clientId, id, length, qos, receivedAt, retain, topic, userName }): Call => {
+  let taken = 0
+  for (const one of packed) {
+    if (one === null) {
+      calls.push(...others.slice(taken, ++taken))
+      continue
+    }
+    const [id, topic, qos, retain, clientId, userName, receivedAt, length] = one
     // A plugin may keep or change its payload, so the plugin gets a copy.
     const payload = payloads.slice(at, at += length)
-    const input = { topic, payload, qos, retain, clientId, userName, receivedAt, properties: null }
-    return { id, question: { hook: "onMessage", input } }
-  })
-  return others.length === 0 ? calls : [...calls, ...others]
+    const input = {
+      topic,
+      payload,
+      qos,
+      retain,
+      clientId,
+      userName: userName ?? undefined,
+      receivedAt,
+      properties: null
+    }
+    calls.push({ id, question: { hook: "onMessage", input } })
+  }
+  return calls
 }

@@ -48,7 +48,9 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
   let deeds: Array<Deed> = []
   let isDue = false
   let isBusy = false
+  let flushedAt = 0
   const flush = (isFree: boolean): void => {
+    flushedAt = performance.now()
     if (!isFree && passed.length === 0 && replies.length === 0 && deeds.length === 0) return
     send({ _tag: "Done", passed, replies, deeds, isFree })
     passed = []
@@ -78,21 +80,17 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
   } catch (error) {
     return send({ _tag: "Fault", reason: error instanceof Error ? error.message : String(error) })
   }
+  runner.onRunning = (id) => Atomics.store(progress, 0, id)
+  const answer = (id: number, outcome: Outcome): void => {
+    if (outcome._tag === "Pass") passed.push(id)
+    else replies.push({ id, outcome: ownOutcome(outcome) })
+    if (performance.now() - flushedAt < batchMillis) flushSoon()
+    else flush(false)
+  }
   parentPort?.on("message", (batch: Batch) => {
     isBusy = true
-    let since = performance.now()
-    for (const { id, question } of unpackCalls(batch)) {
-      Atomics.store(progress, 0, id)
-      runner.ask(question, (outcome) => {
-        if (outcome._tag === "Pass") passed.push(id)
-        else replies.push({ id, outcome: ownOutcome(outcome) })
-        flushSoon()
-      })
-      Atomics.store(progress, 0, 0)
-      if (performance.now() - since < batchMillis) continue
-      flush(false)
-      since = performance.now()
-    }
+    flushedAt = performance.now()
+    for (const { id, question } of unpackCalls(batch)) runner.ask(question, (outcome) => answer(id, outcome), id)
     isBusy = false
     flush(true)
   })

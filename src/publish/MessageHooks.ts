@@ -7,9 +7,12 @@ import type { Source } from "./Source.ts"
 
 /**
  * The message to deliver, which a plugin may have changed. A number means that the message is dropped, and is the
- * reason code for its publisher. Undefined: the answer comes later.
+ * reason code for its publisher.
  */
-export type Judged = Message | number | undefined
+export type Judgement = Message | number
+
+/** Undefined: the answer comes later. */
+export type Judged = Judgement | undefined
 
 export interface MessageHooks {
   /**
@@ -22,6 +25,15 @@ export interface MessageHooks {
    * the source does not wait for a hook.
    */
   whenAnswered(source: object, done: () => void): (() => void) | undefined
+  /** True if a plugin in a thread wants the topic. Then `judgeAll` is much cheaper than `judge` for each message. */
+  takesBatches(topicName: TopicName): boolean
+  /** The greatest number of messages for `judgeAll`. */
+  readonly batchSize: number
+  /**
+   * Judges messages of one publisher, which the access rules have allowed. Calls `done` once, at once or later. The
+   * publisher then gives each message to `publish` with its judgement.
+   */
+  judgeAll(messages: ReadonlyArray<Message>, done: (judgements: ReadonlyArray<Judgement>) => void): void
   /** Whether a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
   readonly wantsSystem: boolean
   wants(topicName: TopicName): boolean

@@ -15,7 +15,7 @@ import type { Forward } from "../router/Forward.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
-import type { HookPlace } from "./MessageHooks.ts"
+import type { HookPlace, Judgement } from "./MessageHooks.ts"
 import { Answer, type Source } from "./Source.ts"
 
 /** Says whether a message was accepted, and what its acknowledgement has to wait for. */
@@ -39,8 +39,11 @@ export interface PublishResult {
 }
 
 export interface Publish {
-  /** The result is one object, used again for the next message: read it at once. */
-  (message: Message, source: Source): PublishResult
+  /**
+   * The result is one object, used again for the next message: read it at once. A message with a `judgement` has been
+   * with the plugins already.
+   */
+  (message: Message, source: Source, judgement?: Judgement): PublishResult
   /** The plugins and the topic tree put their hooks here. */
   readonly hooks: HookPlace
 }
@@ -56,9 +59,9 @@ export const refusedWith = (reasonCode: number, denied?: Decision): PublishResul
 })
 
 /**
- * A step needs time for its answer, and nothing was done with the message yet. The publisher keeps the message, waits
- * with `whenAnswered`, and publishes the message again when the answer is there. Until then a client's connection reads
- * nothing. Other publishers have a PublishQueue.
+ * A step needs time for its answer, and nothing was done with the message yet. The publisher keeps the message, and
+ * publishes it again when the answer is there. A client's connection has WaitingPublishes for this. Other publishers
+ * have a PublishQueue.
  */
 export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
 
@@ -105,7 +108,7 @@ export const makePublish = (parts: PublishParts): Publish => {
   }
   const hooks: HookPlace = { messages: null, counter: null }
 
-  const publish = (message: Message, source: Source): PublishResult => {
+  const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
     // 1. Access
     if (source.permissions !== null) {
       const decision = decisionOf(source.permissions, source.mountpoint, message)
@@ -113,8 +116,8 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
 
     // 2. Hooks: plugins may change the message or drop it.
-    if (hooks.messages !== null) {
-      const judged = hooks.messages.judge(message, source)
+    if (hooks.messages !== null || judgement !== undefined) {
+      const judged = judgement ?? hooks.messages?.judge(message, source)
       if (judged === undefined) return later
       if (typeof judged === "number") {
         if (judged >= 0x80) counters.messages_refused_total++
@@ -169,6 +172,10 @@ export const makePublish = (parts: PublishParts): Publish => {
   }
   return Object.assign(publish, { hooks })
 }
+
+/** Whether the access rules allow the message now, without an answer that has to be fetched. */
+export const isAllowed = (message: Message, { mountpoint, permissions }: Source): boolean =>
+  permissions === null || decisionOf(permissions, mountpoint, message).allowed
 
 const decisionOf = (
   permissions: NonNullable<Source["permissions"]>,

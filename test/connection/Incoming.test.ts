@@ -50,7 +50,11 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
     wakes: 0,
     wake: () => void link.wakes++,
     waits: 0,
-    awaitAnswers: () => void link.waits++
+    next: () => {},
+    awaitAnswers: (next: () => void) => {
+      link.waits++
+      link.next = next
+    }
   }
   const awaitingPubrel = new AwaitingPubrel(
     10,
@@ -161,14 +165,14 @@ describe("Incoming", () => {
   })
 
   it("a PUBLISH that waits for its access rules is handled again when they have answered, and counts once", () => {
-    const { counters, incoming, link, reader, rules, send, steps, taken } = setUp({
+    const { counters, link, rules, send, steps, taken } = setUp({
       limits: { messageRate: 1, messageBurst: 1, whenExceeded: "refuse" }
     })
     send("slow", 1, 2)
     assert.strictEqual(link.waits, 1)
     assert.deepStrictEqual([steps, taken()], [[], []])
     rules.answer("slow")
-    incoming.onPublish(reader)
+    link.next()
     assert.deepStrictEqual(steps, ["router slow"])
     assert.deepStrictEqual(taken(), ["PUBREC 1"])
     assert.strictEqual(counters.messages_received_qos2_total, 1)

@@ -11,11 +11,20 @@ import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 /** Topics that begin with "slow/" wait until `answer` is called. */
 class SlowHook implements MessageHooks {
   readonly wantsSystem = true
+  readonly batchSize = 1
   readonly seen: Array<string> = []
   private readonly waiting = new Map<object, { judged: Judged; done: () => void }>()
 
   wants(): boolean {
     return true
+  }
+
+  takesBatches(): boolean {
+    return false
+  }
+
+  judgeAll(): void {
+    throw new Error("this hook takes no batches")
   }
 
   judge(message: Message, source: object): Judged {

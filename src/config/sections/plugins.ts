@@ -12,6 +12,8 @@ export interface PluginsSettings {
   /** "" = there are no plugins. */
   readonly directory: string
   readonly timeLimitMillis: number
+  /** How many messages of one client go to a plugin in a thread together. */
+  readonly batchSize: number
   readonly onTimeout: PluginPolicy
   readonly onFailure: PluginPolicy
   /** A plugin is switched off after this number of failures in a row. */
@@ -23,6 +25,7 @@ export interface PluginsSettings {
 export const pluginsDefaults: PluginsSettings = {
   directory: "",
   timeLimitMillis: 100,
+  batchSize: 64,
   onTimeout: "pass",
   onFailure: "pass",
   maxFailures: 5,
@@ -32,6 +35,7 @@ export const pluginsDefaults: PluginsSettings = {
 export const plugins: Fields<PluginsSettings> = {
   directory: ["directory", filePath(`a directory, or "" for none`)],
   timeLimitMillis: ["time_limit", duration({ minimum: "1ms", maximum: "1m" })],
+  batchSize: ["batch_size", integer(1, 1_000)],
   onTimeout: ["on_timeout", choice(policies)],
   onFailure: ["on_failure", choice(policies)],
   maxFailures: ["max_failures", integer(1, 1_000_000)],

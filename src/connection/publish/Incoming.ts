@@ -14,8 +14,9 @@ import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import type { HookPlace, Judgement } from "../../publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith } from "../../publish/publish.ts"
-import { Answer, type Source } from "../../publish/Source.ts"
+import { Answer } from "../../publish/Source.ts"
 import type { SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { Translation } from "../../session/Translation.ts"
@@ -23,9 +24,10 @@ import type { Journal, Waiter } from "../../store/Journal.ts"
 import { AnswerGate, type AnswerType, type WaitingAnswer } from "./AnswerGate.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
+import { type FrameSource, type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
 /** The connection that an Incoming belongs to. */
-export interface Publisher {
+export interface Publisher extends FrameSource {
   readonly outlet: Outlet
   readonly version: ProtocolVersion
   readonly clientId: string
@@ -33,15 +35,13 @@ export interface Publisher {
   readonly mountpoint: string
   readonly translation: Translation | undefined
   readonly asking: { readonly permissions: Permissions }
-  /** Reads nothing until access rules and plugins have answered, then calls `onPublish` with the same frame. */
-  awaitAnswers(source: Source): void
   /** Replaces `authorization.deny_action`. */
   onDenied?(): void
 }
 
 const aboveRate = refusedWith(ReasonCode.QuotaExceeded)
 
-export class Incoming implements RateOwner, Source {
+export class Incoming implements PublishHandler, RateOwner {
   readonly permissions: Permissions
   readonly mountpoint: string
   readonly answer: Answer
@@ -58,8 +58,7 @@ export class Incoming implements RateOwner, Source {
   private awaitsRoom = false
   /** The gate was full when the last answer was put into it. */
   private heldUp = false
-  /** The last frame waits for access rules or plugins, and will be handled again. */
-  private repeats = false
+  private readonly hooks: HookPlace
   private readonly times: PublishTimes
   /** When the last PUBLISH arrived, if its time is measured; otherwise 0. */
   private arrivedAt = 0
@@ -86,6 +85,7 @@ export class Incoming implements RateOwner, Source {
     this.journal = services.journal
     this.permissions = connection.asking.permissions
     this.services = services
+    this.hooks = services.publish.hooks
     this.times = services.counters.times.publish
     this.session = session
     this.outlet = connection.outlet
@@ -135,11 +135,57 @@ export class Incoming implements RateOwner, Source {
 
   /** Throws ProtocolError: the connection ends. */
   onPublish(reader: FrameReader): void {
-    const { services, decoder } = this
-    const decoded = decoder.decode(reader, this.version, this.clientId, services.scheduler.now)
+    const { decoder, hooks: { messages: hooks } } = this
+    const decoded = decoder.decode(reader, this.version, this.clientId, this.services.scheduler.now)
+    const message = this.translated(decoded)
+    const { packetIdentifier } = decoder
+    if (message === undefined) return this.passOver(decoded.qos, packetIdentifier)
+    const tooFast = this.admit(message, reader)
+    if (hooks !== null && hooks.takesBatches(message.topicName)) {
+      return this.waiting(message, packetIdentifier, tooFast).judgeTogether(hooks, reader)
+    }
+    if (this.handle(message, packetIdentifier, tooFast, undefined)) return
+    this.waiting(message, packetIdentifier, tooFast).wait()
+  }
+
+  /** Part of `PublishHandler`: the first half of `onPublish`. */
+  read(reader: FrameReader): Received {
+    const decoded = this.decoder.decode(reader, this.version, this.clientId, this.services.scheduler.now)
+    const message = this.translated(decoded)
+    const tooFast = message !== undefined && this.admit(message, reader)
+    const { arrivedAt, decoder: { packetIdentifier } } = this
+    return { message: message ?? decoded, packetIdentifier, isPassedOver: message === undefined, tooFast, arrivedAt }
+  }
+
+  /** Part of `PublishHandler`: the second half of `onPublish`. */
+  handleReceived(received: Received, judgement: Judgement | undefined): boolean {
+    const { arrivedAt, isPassedOver, message, packetIdentifier, tooFast } = received
+    this.arrivedAt = arrivedAt
+    if (!isPassedOver) return this.handle(message, packetIdentifier, tooFast, judgement)
+    this.passOver(message.qos, packetIdentifier)
+    return true
+  }
+
+  /** Part of `PublishHandler`. */
+  isNewExchange(packetIdentifier: number, before: number): boolean {
+    const { awaitingPubrel } = this.session
+    const bound = Math.min(this.maxExchanges, this.services.settings.session.maxAwaitingPubrel)
+    return !awaitingPubrel.has(packetIdentifier) && awaitingPubrel.size + before < bound
+  }
+
+  private waiting(message: Message, packetIdentifier: number, tooFast: boolean): WaitingPublishes {
+    const first = { message, packetIdentifier, isPassedOver: false, tooFast, arrivedAt: this.arrivedAt }
+    return new WaitingPublishes(this.services, this, this.owner, first)
+  }
+
+  private translated(decoded: Message): Message | undefined {
     const { translation } = this.owner
-    const message = translation === undefined ? decoded : translation.toBroker(decoded)
-    if (message === undefined) return this.passOver(decoded.qos, decoder.packetIdentifier)
+    return translation === undefined ? decoded : translation.toBroker(decoded)
+  }
+
+  /** Checks a message against the limits and counts it. Returns true if its publisher is too fast. */
+  private admit(message: Message, reader: FrameReader): boolean {
+    const { services } = this
     const qos = message.qos
     // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] If the broker does not accept a PUBLISH, it ends the connection
     // or gives the reason in the acknowledgement.
@@ -149,24 +195,30 @@ export class Incoming implements RateOwner, Source {
     if (message.retain && !services.settings.connection.retainAvailable) {
       throw new ProtocolError(ReasonCode.RetainNotSupported, "MQTT5-3.2.2-14", "connection.retain_available is false")
     }
-    let tooFast = false
-    if (this.repeats) this.repeats = false
-    else {
-      tooFast = this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)
-      this.count(qos)
-      this.arrivedAt = this.times.arrivedAt === 0 ? 0 : this.times.take(services.scheduler)
-    }
+    const tooFast = this.rate !== null && this.isTooFast(this.rate, message, reader.end - reader.start)
+    this.count(qos)
+    this.arrivedAt = this.times.arrivedAt === 0 ? 0 : this.times.take(services.scheduler)
+    return tooFast
+  }
+
+  /** Publishes and acknowledges a message. Returns false if access rules or plugins have not answered yet. */
+  private handle(
+    message: Message,
+    packetIdentifier: number,
+    tooFast: boolean,
+    judgement: Judgement | undefined
+  ): boolean {
+    const qos = message.qos
     // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no answer, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
+    if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
+    // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] With QoS 1, each PUBLISH is a new message, even with the DUP flag.
+    const result = tooFast ? aboveRate : this.publish(message, judgement)
+    if (result === later) return false
     if (qos === 0) {
-      const { reasonCode } = this.publish(message, tooFast)
-      if (message.retain && reasonCode < 0x80 && this.journal.isFull) this.awaitRoom()
-    } else if (qos === 1) {
-      // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] Each PUBLISH is a new message, even if its DUP flag is set.
-      const result = this.publish(message, tooFast)
-      if (result !== later) this.acknowledge(message, decoder.packetIdentifier, result, result.batch)
-    } else {
-      this.onPublishQos2(message, decoder.packetIdentifier, tooFast)
-    }
+      if (message.retain && result.reasonCode < 0x80 && this.journal.isFull) this.awaitRoom()
+    } else if (qos === 1) this.acknowledge(message, packetIdentifier, result, result.batch)
+    else this.acknowledgeQos2(message, packetIdentifier, result)
+    return true
   }
 
   /** `packed`: the packet identifier in the low 16 bits. */
@@ -182,38 +234,43 @@ export class Incoming implements RateOwner, Source {
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
   }
 
+  private get maxExchanges(): number {
+    const { connection, session } = this.services.settings
+    return this.version === 5 ? connection.receiveMaximum : session.maxAwaitingPubrel
+  }
+
   /**
-   * Publishes the message at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier is a
-   * duplicate.
+   * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier is
+   * a duplicate: this function answers it and returns false.
    */
-  private onPublishQos2(message: Message, packetIdentifier: number, tooFast: boolean): void {
+  private beginsExchange(packetIdentifier: number): boolean {
     const { awaitingPubrel } = this.session
     if (awaitingPubrel.has(packetIdentifier)) {
       // [MQTT-4.3.3-2] [MQTT5-4.3.3-10] A duplicate is acknowledged again, but not published again.
       this.services.counters.messages_duplicate_total++
-      return this.confirm(PacketType.Pubrec, packetIdentifier, this.duplicateBatch)
+      this.confirm(PacketType.Pubrec, packetIdentifier, this.duplicateBatch)
+      return false
     }
-    const { connection, session: limits } = this.services.settings
-    const { now } = this.services.scheduler
-    const bound = this.version === 5 ? connection.receiveMaximum : limits.maxAwaitingPubrel
-    if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
-      this.services.counters.pubrel_timed_out_total += awaitingPubrel.expire(now - limits.awaitPubrelTimeoutMillis)
-      if (awaitingPubrel.isFull || awaitingPubrel.size >= bound) {
-        // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
-        const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
-        throw new ProtocolError(
-          ReasonCode.ReceiveMaximumExceeded,
-          "MQTT5-3.3.4-7",
-          `more QoS 2 messages without PUBREL than ${setting} (${bound})`
-        )
-      }
-    }
-    const result = this.publish(message, tooFast)
-    if (result === later) return
+    const bound = this.maxExchanges
+    if (!awaitingPubrel.isFull && awaitingPubrel.size < bound) return true
+    const { counters, scheduler, settings } = this.services
+    counters.pubrel_timed_out_total += awaitingPubrel.expire(scheduler.now - settings.session.awaitPubrelTimeoutMillis)
+    if (!awaitingPubrel.isFull && awaitingPubrel.size < bound) return true
+    // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
+    const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
+    throw new ProtocolError(
+      ReasonCode.ReceiveMaximumExceeded,
+      "MQTT5-3.3.4-7",
+      `more QoS 2 messages without PUBREL than ${setting} (${bound})`
+    )
+  }
+
+  private acknowledgeQos2(message: Message, packetIdentifier: number, result: PublishResult): void {
+    const { awaitingPubrel } = this.session
     let { batch } = result
     // [MQTT5-4.3.3-8] [MQTT5-4.3.3-9] The identifier of a refused message is free again.
     if (result.reasonCode < 0x80) {
-      awaitingPubrel.add(packetIdentifier, now)
+      awaitingPubrel.add(packetIdentifier, this.services.scheduler.now)
       batch = Math.max(batch, awaitingPubrel.changedIn)
     }
     if (batch > this.duplicateBatch) this.duplicateBatch = batch
@@ -250,14 +307,10 @@ export class Incoming implements RateOwner, Source {
     )
   }
 
-  /** Returns `later` if access rules or plugins have not answered yet. Then the same frame is handled again. */
-  private publish(message: Message, tooFast: boolean): PublishResult {
-    if (tooFast) return aboveRate
-    const result = this.services.publish(message, this)
-    if (result === later) {
-      this.repeats = true
-      this.owner.awaitAnswers(this)
-    } else if (result.denied !== undefined) this.deny(message, result.denied)
+  private publish(message: Message, judgement: Judgement | undefined): PublishResult {
+    const result = this.services.publish(message, this, judgement)
+    if (result === later) return later
+    if (result.denied !== undefined) this.deny(message, result.denied)
     else {
       const { arrivedAt, services: { scheduler }, times } = this
       if (arrivedAt !== 0) times.published(arrivedAt, scheduler)

@@ -1,0 +1,195 @@
+// The PUBLISH packets that a client has sent together go to a plugin in a thread together: their order, their bound, and
+// the packets that the plugin must not get.
+import { assert, describe, it } from "@effect/vitest"
+import { Effect } from "effect"
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
+import type { Settings } from "../../src/config/Settings.ts"
+import { bridgeSettings } from "../support/bridgedBrokers.ts"
+import { eventually } from "../support/eventually.ts"
+import { startInnerBroker } from "../support/innerBroker.ts"
+import type { PacketOf, TestClient } from "../support/TestClient.ts"
+import { type Given, type PluginBroker, withPlugins } from "./support.ts"
+
+/** Adds the number of the call and of its batch to each payload. A microtask runs only after a whole batch. */
+const numbering = (...topics: ReadonlyArray<string>): string => `
+let calls = 0, batches = 0, isInBatch = false
+export default { api: 1, topics: ${JSON.stringify(topics)}, hooks: { onMessage(message) {
+  if (!isInBatch) batches++
+  isInBatch = true
+  queueMicrotask(() => isInBatch = false)
+  return { payload: message.text() + " " + ++calls + "/" + batches }
+} } }`
+
+const files = { "b.js": numbering("t/#") }
+
+const publish = (payload: string, more: Partial<PacketOf<"publish">> = {}): PacketOf<"publish"> => ({
+  cmd: "publish",
+  topic: "t/1",
+  payload,
+  qos: 0,
+  dup: false,
+  retain: false,
+  ...more
+})
+
+interface Clients {
+  readonly at: PluginBroker
+  readonly client: TestClient
+  /** Checks the payloads that a subscriber of all topics has got since the last call. */
+  readonly delivered: (...payloads: ReadonlyArray<string>) => Promise<void>
+}
+
+const withClients = (given: Given, run: (clients: Clients) => Promise<void>): Promise<void> =>
+  withPlugins(given, async (at) => {
+    const subscriber = await at.connect(5)
+    await subscriber.subscribe("#")
+    const delivered = async (...payloads: ReadonlyArray<string>): Promise<void> => {
+      const packets = await subscriber.receivePublishes(payloads.length)
+      assert.deepStrictEqual(packets.map(({ payload }) => String(payload)), payloads)
+      await subscriber.expectNothing()
+    }
+    await run({ at, client: await at.connect(5), delivered })
+  })
+
+describe("messages that a client has sent together", () => {
+  it("go to the plugin in batches of plugins.batch_size, in their order", () =>
+    withClients({ files, plugins: { batchSize: 4 } }, async ({ client, delivered }) => {
+      client.send(
+        publish("a", { qos: 1, messageId: 1, properties: { topicAlias: 1 } }),
+        publish("b", { properties: { contentType: "text" } }),
+        publish("c", { topic: "other" }),
+        publish("d", { qos: 1, messageId: 2 }),
+        publish("e", { topic: "", qos: 1, messageId: 3, properties: { topicAlias: 1 } })
+      )
+      for (const messageId of [1, 2, 3]) await client.receive("puback", { messageId })
+      await delivered("a 1/1", "b 2/1", "c", "d 3/1", "e 4/2")
+    }))
+
+  it("make smaller batches if they are large", () => {
+    const change = (settings: Settings) => ({
+      ...settings,
+      connection: { ...settings.connection, mailboxBytes: 1_000 }
+    })
+    const large = "x".repeat(600)
+    return withClients({ files, change }, async ({ client, delivered }) => {
+      client.send(publish(large), publish(large), publish(large))
+      await delivered(`${large} 1/1`, `${large} 2/1`, `${large} 3/2`)
+    })
+  })
+
+  it("reach each of several plugins in their order", () =>
+    withClients({ files: { ...files, "a.js": numbering("t/2") } }, async ({ client, delivered }) => {
+      client.send(publish("a", { topic: "t/2" }), publish("b"))
+      await delivered("a 1/1 1/1", "b 2/1")
+    }))
+
+  it("reach an asynchronous hook one after the other", () => {
+    const plugin = `let open = 0
+      export default { api: 1, topics: ["t/#"], hooks: { async onMessage(message) {
+        const together = ++open
+        await new Promise(setImmediate)
+        open--
+        return { payload: message.text() + " " + together }
+      } } }`
+    return withClients({ files: { "a.js": plugin } }, async ({ client, delivered }) => {
+      client.send(publish("a"), publish("b"), publish("c"))
+      await delivered("a 1", "b 1", "c 1")
+    })
+  })
+
+  it("do not reach the plugin if the access rules deny them", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "emqttd-acl-"))
+    const path = join(directory, "acl.config")
+    writeFileSync(path, `{deny, all, publish, ["t/denied"]}.\n{allow, all}.\n`)
+    const change = (settings: Settings): Settings => ({
+      ...settings,
+      authorization: { ...settings.authorization, sources: [{ type: "acl_config", path }] }
+    })
+    await withClients({ files, change }, async ({ client, delivered }) => {
+      client.send(
+        ...["t/1", "t/denied", "t/1"].map((topic, index) => publish("a", { topic, qos: 1, messageId: index + 1 }))
+      )
+      for (const reasonCode of [0, 0x87, 0]) await client.receive("puback", { reasonCode })
+      await delivered("a 1/1", "a 2/2")
+    }).finally(() => rmSync(directory, { recursive: true }))
+  })
+
+  it("do not reach the plugin if they are above the rate of the client", () => {
+    const change = (settings: Settings): Settings => ({
+      ...settings,
+      limits: { ...settings.limits, byteRate: 1, byteBurst: 100, whenExceeded: "refuse" }
+    })
+    return withClients({ files, change }, async ({ at, client, delivered }) => {
+      client.send(publish("x".repeat(10_000), { topic: "t/1" }), publish("b", { qos: 1, messageId: 1 }))
+      await client.receive("puback", { reasonCode: 0x97 })
+      await delivered(`${"x".repeat(10_000)} 1/1`)
+      assert.strictEqual(at.status("b").results.changed, 1)
+    })
+  })
+
+  it("do not reach the plugin again if they are duplicates with QoS 2", () =>
+    withClients({ files }, async ({ client, delivered }) => {
+      const exactlyOnce = (payload: string, messageId: number) => publish(payload, { qos: 2, messageId })
+      client.send(
+        exactlyOnce("a", 1),
+        exactlyOnce("a", 1),
+        exactlyOnce("b", 2),
+        exactlyOnce("a", 1),
+        exactlyOnce("c", 3),
+        { cmd: "pubrel", messageId: 3 },
+        exactlyOnce("d", 3)
+      )
+      for (const messageId of [1, 1, 2, 1, 3]) await client.receive("pubrec", { messageId })
+      await client.receive("pubcomp", { messageId: 3 })
+      await client.receive("pubrec", { messageId: 3 })
+      await delivered("a 1/1", "b 2/2", "c 3/3", "d 4/4")
+    }))
+
+  it.each(
+    [
+      ["DISCONNECT", "e0 00"],
+      ["a PUBLISH with QoS 3", "36 04 00 01 74 00"],
+      ["a length that is not valid", "30 ff ff ff ff 01"]
+    ] as const
+  )(
+    "are delivered before %s ends the connection",
+    (_, last) =>
+      withClients({ files }, async ({ client, delivered }) => {
+        client.send(publish("a"), publish("b"), last, publish("c"))
+        while (await client.nextOrClosed() !== undefined);
+        await delivered("a 1/1", "b 2/1")
+      })
+  )
+
+  it("keep their answers if a later one switches the plugin off", () => {
+    const plugin = `export default { api: 1, topics: ["t/#"], hooks: { onMessage(message) {
+      if (message.text() === "a") return "drop"
+      throw new Error("broken")
+    } } }`
+    return withClients({ files: { "a.js": plugin }, plugins: { maxFailures: 1 } }, async (clients) => {
+      clients.client.send(publish("a"), publish("b"))
+      await clients.delivered("b")
+      assert.strictEqual(clients.at.status("a").state, "off")
+    })
+  })
+})
+
+describe("a bridge beside a plugin in a thread", () => {
+  it("counts each message of the peer once, and publishes its status", async () => {
+    const peer = await startInnerBroker()
+    await withClients({ files }, async ({ at: { broker }, delivered }) => {
+      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+      const more = { localStatusTopic: "t/status", clientId: "bridge" }
+      const bridges = [bridgeSettings("peer", address, [{ filter: "t/1", direction: "in" }], more)]
+      await Effect.runPromise(broker.bridges.apply({ ...broker.services.settings, bridges }))
+      await delivered("0 1/1", "1 2/2")
+      await eventually("the bridge has subscribed", () => peer.session("bridge").subscriptions !== null)
+      const publisher = await peer.connect(5)
+      publisher.send(publish("a"), publish("b"))
+      await delivered("a 3/3", "b 4/3")
+      assert.strictEqual(broker.bridges.current?.list()[0]?.messagesIn, 2)
+    }).finally(peer.stop)
+  })
+})
