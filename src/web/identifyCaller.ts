@@ -80,7 +80,8 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
     }
-    if (user !== undefined) return user
+    // The authenticator may know the caller by other names than the one in the request, and bans apply to those too.
+    if (user !== undefined) return bans.refusal({ ...user.subject, address }) === undefined ? user : banned()
     chain.countGuess(credentials, credentialsKey(credentials))
     return unauthorized("The name or the password is wrong, or the key has expired.", haveUsers)
   }

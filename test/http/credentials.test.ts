@@ -1,10 +1,11 @@
 // Who may use the HTTP API: keys that `emqttd ctl keys` makes, keys of a file, and MQTT users.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Redacted } from "effect"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Settings } from "../../src/config/Settings.ts"
+import { secret, sign } from "../access/authentication/tokens.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { type HttpBroker, startHttpBroker } from "./httpBroker.ts"
@@ -204,6 +205,26 @@ describe("an MQTT user", () => {
       // Without a password, clients on this machine may connect. That gives them no rights here.
       assert.strictEqual((await broker.ask(status, "somebody:")).status, 401)
     }, withUsers))
+
+  it.each([["user_name", "bob"], ["client_id", "d1"]])(
+    "meets a ban of the %s that its authenticator gives it, whichever name it sends",
+    (kind, value) =>
+      withBroker(async (broker) => {
+        const exp = Math.floor(Date.now() / 1000) + 3_600
+        const token = await sign({ algorithm: "HS256", privateKey: secret }, { sub: "bob", device: "d1", exp })
+        const publish = () =>
+          broker.ask("/api/v1/publish", `other:${token}`, { method: "POST", body: `{"topic":"a","payload":"b"}` })
+        assert.strictEqual((await publish()).status, 200)
+        await adminCall(broker, "POST", "/api/v1/bans", { kind, value, reason: "", milliseconds: null })
+        const { status, text } = await publish()
+        assert.strictEqual(status, 403)
+        assert.include(text, "banned")
+      }, (settings) => ({
+        ...settings,
+        authentication: { ...settings.authentication, links: ["jwt"] },
+        auth_jwt: { ...settings.auth_jwt, secret: Redacted.make(secret.toString()), claimClientId: "device" }
+      }))
+  )
 
   it("is unknown if http.users_of is empty", () =>
     withBroker(async (broker) => {
