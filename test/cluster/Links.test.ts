@@ -194,6 +194,16 @@ describe("Links", () => {
     assert.deepStrictEqual(late.logged, [`cluster: node refused {"node":"a","reason":"different cluster secret"}`])
   })
 
+  it("an address is tried again if its node has only claimed the name of a linked one", async () => {
+    const [a] = await pair()
+    const stranger = await node("b", { secrets: ["another secret"] })
+    a.call(stranger)
+    await until(() => a.counters.cluster_links_refused_total === 1)
+    assert.deepStrictEqual([...a.links.dialer.targets].map(({ name }) => name), ["b", undefined])
+    a.pass(1_000)
+    await until(() => a.counters.cluster_links_refused_total === 2)
+  })
+
   it("both sides must send a proof", async () => {
     const a = await node("a")
     const b = await node("b", { secrets: ["another"] })

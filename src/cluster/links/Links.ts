@@ -378,7 +378,9 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   refused(link: Link, byUs: boolean, code: number, detail: string): void {
     const target = this.targets.get(link)
-    if (target !== undefined && link.theirs !== undefined) target.name = link.theirs.name
+    // Anybody can claim a name. If that of a linked node were believed, this address would not be tried again.
+    const isProved = link.secret !== undefined
+    if (target !== undefined && link.theirs !== undefined && isProved) target.name = link.theirs.name
     if (code === Refusal.Twice || code === Refusal.Myself) {
       if (target === undefined) return
       if (code === Refusal.Myself) target.name = this.self.name
