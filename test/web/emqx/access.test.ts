@@ -192,6 +192,9 @@ describe("EMQX's calls for users and access rules", () => {
     const { json, status } = await call("/api/v5/listeners/tcp:default")
     assert.deepStrictEqual([status, json.code], [404, "NOT_FOUND"])
     assert.include(json.message, "/api/v1/listeners/")
+    for (const path of ["/api/v2/nodes", "/api/v4/clients"]) {
+      assert.include((await call(path)).json.message, `does not support ${path}.`)
+    }
     const patched = await call(users, "-X", "PATCH")
     assert.deepStrictEqual([patched.status, patched.json.code], [405, "METHOD_NOT_ALLOWED"])
   })
