@@ -17,7 +17,7 @@ const roleOf = (text: string | undefined): KeyRole | undefined =>
 
 /** `now` becomes the creation time of the keys, in ms since 1970. */
 export const readKeysFile = (text: string, now: number): KeysInFile => {
-  const keys: Array<ApiKey> = []
+  const keys = new Map<string, ApiKey>()
   const faults: Array<KeysFileFault> = []
   for (const [index, line] of text.split(/\r\n|\r|\n/).entries()) {
     const content = line.trim()
@@ -30,8 +30,8 @@ export const readKeysFile = (text: string, now: number): KeysInFile => {
     else if (!isKeyName(name)) fault("the name of a key has 1 to 64 letters, digits and . _ @ -")
     else if (known === undefined) fault(`expected one of the roles ${keyRoles.join(", ")}`)
     else if (more.length > 0) fault("scopes are not supported: give the key a role with fewer rights")
-    else if (keys.some((key) => key.name === name)) fault(`the key ${name} is there twice`)
-    else keys.push({ name, secretHash: hashSecret(secret), role: known, topics: [], since: now, expiresAt: null })
+    else if (keys.has(name)) fault(`the key ${name} is there twice`)
+    else keys.set(name, { name, secretHash: hashSecret(secret), role: known, topics: [], since: now, expiresAt: null })
   }
-  return { keys, faults }
+  return { keys: [...keys.values()], faults }
 }
