@@ -15,7 +15,8 @@ import type {
 } from "./accessApi.ts"
 import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
-import type { Ban, BansPage, Counts, ListenerStatus, NewBan, Reloaded, Status, TreePart } from "./Api.ts"
+import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./Api.ts"
+import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AdminBridges } from "./AdminBridges.ts"
 import type { AdminMessageRules } from "./AdminMessageRules.ts"
 import type { AdminPlugins } from "./AdminPlugins.ts"
@@ -247,7 +248,9 @@ export interface AdminNode {
   readonly subscriptions: AdminSubscriptions
   readonly topics: AdminTopics
   readonly retained: AdminRetained
-  readonly bans: (limit: number) => BansPage
+  /** Returns all bans in force. */
+  readonly bans: () => ReadonlyArray<Ban>
+  readonly bansPage: (query: BansQuery) => Effect.Effect<Page<Ban>, Invalid>
   /**
    * Adds a ban, or replaces the ban of the same client id, user name or address. Completes when it is on disk, like
    * `unban`.

@@ -5,6 +5,7 @@
 import { about } from "./about.ts"
 import { missing } from "./allNodes/missing.ts"
 import { RoleCheck } from "./Caller.ts"
+import { BansApi } from "./bansApi.ts"
 import { BridgesApi } from "./bridgesApi.ts"
 import { MessageRulesApi } from "./messageRulesApi.ts"
 import { PluginsApi } from "./pluginsApi.ts"
@@ -98,30 +99,6 @@ export const TreePart: Schema.Codec<TreePart> = Schema.Struct({
 
 export const Counts = Schema.Record(Schema.String, Schema.Finite)
 
-export const Ban = Schema.Struct({
-  kind: Schema.Literals(["client_id", "user_name", "address"]),
-  value: Schema.String,
-  reason: Schema.String,
-  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
-  by: Schema.String,
-  since: Schema.Finite,
-  /** Null for a ban without end. */
-  until: Schema.NullOr(Schema.Finite)
-})
-
-export const BansPage = Schema.Struct({ total: Schema.Int, bans: Schema.Array(Ban) })
-
-export const NewBan = Schema.Struct({
-  kind: Ban.fields.kind,
-  value: Schema.String,
-  reason: Schema.String,
-  /** Null for a ban without end. */
-  milliseconds: Schema.NullOr(Schema.Finite)
-})
-
-export type Ban = typeof Ban.Type
-export type BansPage = typeof BansPage.Type
-export type NewBan = typeof NewBan.Type
 export type ListenerStatus = typeof ListenerStatus.Type
 export type ReachedLimit = typeof ReachedLimit.Type
 export type Status = typeof Status.Type
@@ -182,23 +159,6 @@ class ListenersApi extends HttpApiGroup.make("listeners").add(
     )
   )
 ).prefix("/api/v1/listeners").annotateMerge(about("Listeners", "The addresses on which MQTT clients connect.")) {}
-
-class BansApi extends HttpApiGroup.make("bans").add(
-  HttpApiEndpoint.get("list", "/", { query: { limit }, success: BansPage }).annotateMerge(
-    about("List the bans", "limit is 1,000 by default and at most 10,000.")
-  ),
-  HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }).annotateMerge(
-    about(
-      "Ban a client id, a user or an address",
-      "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end."
-    )
-  ),
-  HttpApiEndpoint.delete("remove", "/", {
-    query: { kind: Ban.fields.kind, value: Schema.String },
-    success: HttpApiSchema.NoContent,
-    error: [NotFound, Refused]
-  }).annotateMerge(about("Remove a ban", "kind and value name the ban, as in the list."))
-).prefix("/api/v1/bans").annotateMerge(about("Bans", "Clients that may not connect.")) {}
 
 export class Api extends HttpApi.make("emqttd")
   .add(NodeApi)

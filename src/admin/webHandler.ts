@@ -21,6 +21,7 @@ import { messagesHandlers } from "./messagesHandlers.ts"
 import { supportHandlers } from "./supportHandlers.ts"
 import { overviewHandlers } from "./overviewHandlers.ts"
 import { topicTreeHandlers } from "./topicTreeHandlers.ts"
+import { pageAnswer } from "./pageAnswer.ts"
 import { traceHandlers } from "./traceHandlers.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api, NotFound, Refused } from "./Api.ts"
@@ -75,7 +76,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
     })))
   const bans = HttpApiBuilder.group(Api, "bans", (handlers) =>
     Effect.succeed(handlers.handleAll({
-      list: ({ query }) => Effect.sync(() => node.bans(within(query.limit, defaultLimit))),
+      list: ({ query }) => Effect.flatMap(node.bansPage(query), (page) => pageAnswer(node.inSlices, "bans", page)),
       add: ({ payload }) => node.ban(payload),
       remove: ({ query: { kind, value } }) =>
         Effect.filterOrFail(

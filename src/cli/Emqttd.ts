@@ -14,7 +14,7 @@ import { ruleCommand } from "./rule/command.ts"
 import { clientSubcommands, completionsWithClients } from "./client/command.ts"
 import { copyCommand } from "./copy/command.ts"
 import { ctlCommand } from "./ctl/command.ts"
-import { ExitCode, type ExitWith, exitWith } from "./Exit.ts"
+import { ExitCode, type ExitWith, exitWith, jsonError } from "./Exit.ts"
 import { helpText } from "./helpText.ts"
 import { importCommand } from "./import/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
@@ -309,15 +309,15 @@ const presenter: CliOutput.Presenter = {
         )
       case "Version":
         return Console.log(`${event.name} ${event.version}`)
-      case "InvalidInvocation":
-        return Effect.forEach(
-          [
-            ...event.errors.map(({ message }) => `emqttd: ${oneLine(message)}`),
-            `Try '${event.commandPath.join(" ")} --help'.`
-          ],
-          (line) => Console.error(line),
-          { discard: true }
-        )
+      case "InvalidInvocation": {
+        const lines = [
+          ...event.errors.map(({ message }) => `emqttd: ${oneLine(message)}`),
+          `Try '${event.commandPath.join(" ")} --help'.`
+        ]
+        // The parser has failed, so the flag has no value yet.
+        const asJson = event.commandPath[1] === "ctl" && process.argv.includes("--json")
+        return Console.error(asJson ? jsonError("Invalid", lines) : lines.join("\n"))
+      }
     }
   }
 }

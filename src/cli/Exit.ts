@@ -36,6 +36,9 @@ const tags = new Map<number, string>([
   [ExitCode.Unavailable, "Unavailable"]
 ])
 
+export const jsonError = (tag: string, lines: ReadonlyArray<string>): string =>
+  JSON.stringify({ _tag: tag, message: lines.map((line) => line.replace(/^emqttd: /, "")).join("\n") })
+
 /** `tag` names the kind of the error in JSON. */
 export const exitWith = (
   code: number,
@@ -43,9 +46,7 @@ export const exitWith = (
   tag = tags.get(code) ?? "Failed"
 ): Effect.Effect<never, ExitWith> =>
   Effect.gen(function* () {
-    if (lines.length > 0 && (yield* JsonErrors)) {
-      const message = lines.map((line) => line.replace(/^emqttd: /, "")).join("\n")
-      console.error(JSON.stringify({ _tag: tag, message }))
-    } else for (const line of lines) console.error(line)
+    if (lines.length > 0 && (yield* JsonErrors)) console.error(jsonError(tag, lines))
+    else for (const line of lines) console.error(line)
     return yield* new ExitWith({ code })
   })

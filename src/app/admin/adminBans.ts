@@ -1,23 +1,37 @@
 // The actions of the management API on bans. It answers when the change is on disk.
 import { Effect } from "effect"
-import { type Ban, banValue } from "../../access/bans/Ban.ts"
+import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Author } from "../../admin/Caller.ts"
 import { Refused } from "../../admin/faults.ts"
-import type { Ban as BanAnswer } from "../../admin/Api.ts"
+import type { Ban as BanAnswer } from "../../admin/bansApi.ts"
+import type { InSlices } from "../../admin/pageAnswer.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { awaitDisk } from "./awaitDisk.ts"
+import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
 
 export const adminBans = (
   bans: Bans,
   journal: Journal,
+  inSlices: InSlices,
   now: () => number
-): Pick<AdminNode, "bans" | "ban" | "unban"> => ({
-  bans: (limit) => {
-    const inForce = [...bans.list.values()].filter(({ until }) => now() < until)
-    return { total: inForce.length, bans: inForce.slice(0, limit).map(asAnswer) }
-  },
+): Pick<AdminNode, "bans" | "bansPage" | "ban" | "unban"> => ({
+  bans: () => [...bans.list.values()].filter(({ until }) => now() < until).map(asAnswer),
+  bansPage: (query) =>
+    Effect.andThen(
+      checkCursor(query),
+      inSlices(() =>
+        makePage(query, {
+          entries: atMost(bans.list.size, bans.list.values()),
+          nameOf: banKey,
+          searchedOf: ({ value }) => value,
+          keyOf: (ban) => query.sort === "value" ? ban.value : ban.since,
+          matches: ({ until }) => now() < until,
+          rowOf: asAnswer
+        })
+      )
+    ),
   ban: ({ kind, milliseconds, reason, value: given }) =>
     Effect.gen(function* () {
       const refused = (message: string) => new Refused({ message })

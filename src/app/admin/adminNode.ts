@@ -193,7 +193,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     trace: adminTrace(broker.services, traced),
     ...events,
     support: adminSupport(broker, () => node),
-    ...adminBans(bans, broker.services.journal, Date.now),
+    ...adminBans(bans, broker.services.journal, slices, Date.now),
     kick: (clientId) =>
       Effect.suspend(() => {
         const isThere = disconnectClients(broker, (connection) => connection.clientId === clientId) > 0

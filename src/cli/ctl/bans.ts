@@ -1,10 +1,11 @@
 // Carries out `emqttd ctl bans`: each function sends a request to the node and prints the answer.
 import { Effect } from "effect"
-import type { Ban, BansPage } from "../../admin/Api.ts"
+import type { Ban, BansQuery } from "../../admin/bansApi.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
+import { printPage } from "./lists.ts"
 import { print } from "./questions.ts"
-import { aligned, plain } from "./render.ts"
+import { plain } from "./render.ts"
 import { ask, type Target } from "./askNode.ts"
 
 type Told = Effect.Effect<void, ExitWith>
@@ -16,18 +17,15 @@ const wordOf = { client_id: "client", user_name: "user", address: "address" } as
 
 const untilText = ({ until }: Ban): string => until === null ? "for ever" : `until ${new Date(until).toISOString()}`
 
-export const banLines = ({ bans, total }: BansPage): ReadonlyArray<string> => [
-  ...aligned([
-    ["KIND", "VALUE", "ENDS", "BY", "REASON"],
-    ...bans.map((ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)])
-  ]),
-  ...(total > bans.length ? [`${bans.length} of ${total} bans`] : [])
-]
-
-export const bansList = (target: Target, limit: number | undefined): Told =>
+export const bansList = (target: Target, query: BansQuery): Told =>
   Effect.gen(function* () {
-    const answer = yield* ask(target, (node) => node.bans.list({ query: { limit } }))
-    yield* print(target, answer, banLines)
+    const { bans, ...page } = yield* ask(target, (node) => node.bans.list({ query }))
+    yield* printPage<Ban & { readonly node?: undefined }>(target, { ...page, rows: bans }, {
+      field: "bans",
+      noun: "bans",
+      headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
+      cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
+    })
   })
 
 export const banAdd = (

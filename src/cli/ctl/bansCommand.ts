@@ -1,7 +1,9 @@
 // Defines the command `emqttd ctl bans` with its help. bans.ts does the work and is loaded only when a command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
+import { banSorts } from "../../admin/bansApi.ts"
 import type { ExitWith } from "../Exit.ts"
+import { given, listFlags, sortFlag } from "./listFlags.ts"
 import { namedArgument } from "./namedArgument.ts"
 import type { Target } from "./askNode.ts"
 
@@ -12,15 +14,12 @@ const kind = Argument.Literals("kind", kinds).pipe(
 )
 const value = namedArgument("value", "The client id, the user name, the IP address, or a network as in 10.0.0.0/8")
 
-export const bansCommand = <R>(
-  target: Effect.Effect<Target, ExitWith, R>,
-  limit: Flag.Flag<Option.Option<number>>
-) => {
+export const bansCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) => {
   const questions = Effect.promise(() => import("./bans.ts"))
 
-  const list = Command.make("list", { limit }, ({ limit }) =>
+  const list = Command.make("list", { ...listFlags, sort: sortFlag(banSorts) }, (flags) =>
     Effect.gen(function* () {
-      yield* (yield* questions).bansList(yield* target, Option.getOrUndefined(limit))
+      yield* (yield* questions).bansList(yield* target, given(flags))
     })).pipe(Command.withDescription("List the bans with their end, origin and reason"))
 
   const add = Command.make("add", {

@@ -163,7 +163,7 @@ export const ctlCommand = <R>(
     Command.withSubcommands([listenersList, listenersStart, listenersStop])
   )
 
-  const bans = bansCommand(target, limit)
+  const bans = bansCommand(target)
 
   return shared.pipe(
     Command.withDescription("Show the state of a running node, and change it"),

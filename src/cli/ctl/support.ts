@@ -41,7 +41,8 @@ export const diagnostics = (target: Target, file: string, withNames: boolean): T
     const text = JSON.stringify({ contains, left_out, missing, nodes }, null, 2)
     if (file === "-") return yield* Console.log(text)
     const written = Effect.tryPromise({
-      try: () => writeFile(file, `${text}\n`, { mode: 0o600 }),
+      // "wx" follows no link, and does not write into a file that other users can read.
+      try: () => writeFile(file, `${text}\n`, { flag: "wx", mode: 0o600 }),
       catch: fileErrorReason
     })
     yield* Effect.catch(

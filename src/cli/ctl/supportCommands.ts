@@ -59,7 +59,7 @@ export const settingsCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =
 export const diagnosticsCommand = <R>(target: Effect.Effect<Target, ExitWith, R>) =>
   Command.make("diagnostics", {
     file: Argument.String("file").pipe(
-      Argument.withDescription("The file to write, or - for standard output"),
+      Argument.withDescription("The file to create, or - for standard output"),
       Argument.withDefault("emqttd-diagnostics.json")
     ),
     names: Flag.Boolean("names").pipe(

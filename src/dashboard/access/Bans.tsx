@@ -1,5 +1,5 @@
 // The clients, users and addresses that may not connect.
-import type { BansPage } from "../../admin/Api.ts"
+import type { BansPage } from "../../admin/bansApi.ts"
 import type { ClientsPage } from "../../admin/clientsApi.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"

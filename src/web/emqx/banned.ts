@@ -2,7 +2,7 @@
 import { Effect, Schema } from "effect"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { Ban } from "../../admin/Api.ts"
+import type { Ban } from "../../admin/bansApi.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
@@ -60,14 +60,14 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
   {
     path: "/banned",
     methods: {
-      GET: ({ query }) => Effect.map(pageAsked(query), (asked) => pageOf(node.bans(Infinity).bans.map(asEmqx), asked)),
+      GET: ({ query }) => Effect.map(pageAsked(query), (asked) => pageOf(node.bans().map(asEmqx), asked)),
       POST: ({ request }) =>
         Effect.gen(function* () {
           const { as, reason = "", until, who } = yield* readBody(request, NewBan)
           const kind = yield* kindOf(as)
           const end = yield* endOf(until)
           const value = banValue(kind, who)
-          const known = node.bans(Infinity).bans.find((one) => one.kind === kind && one.value === value)
+          const known = node.bans().find((one) => one.kind === kind && one.value === value)
           if (known !== undefined) {
             const message = `There is a ban of ${as} ${who} already.`
             // EMQX answers 400 here, unlike for users.
