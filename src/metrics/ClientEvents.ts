@@ -1,7 +1,8 @@
 // The latest events of each client, for the question "why is this client gone?". The code that writes a reason into the
 // log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
 // sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
-// Invariant: clients, events of one client and memory have limits. Beyond them the oldest events go first.
+// Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
+// are dropped first.
 
 export const eventNames = [
   "connected",
@@ -57,7 +58,7 @@ export interface HistoryLimits {
   readonly maxMemoryBytes: number
 }
 
-/** These sizes are a little above the memory of an event and of a client without events. Texts count in addition. */
+/** The bytes of one event, and of a client without events, rounded up. Their texts are counted separately. */
 const eventBytes = 200
 const subjectBytes = 200
 /** The share of the memory that the events of addresses may take. */

@@ -30,7 +30,7 @@ export class Counters {
   /** Clients that got a successful CONNACK, and how many of them have disconnected. */
   clients_connected_total = 0
   clients_disconnected_total = 0
-  /** Rejected when the socket was accepted, or in CONNACK. */
+  /** Connections that the broker rejected, either at once or with a CONNACK. */
   connections_refused_total = 0
   /**
    * How often a limit of [overload] or of a listener was reached. Each overload counts once, until load falls again.
@@ -42,7 +42,7 @@ export class Counters {
   connections_denied_total = 0
   /** Rejected because of a connection rate, of a listener or of one address. Included in the refused connections. */
   connections_rate_exceeded_total = 0
-  /** Closed when the socket was accepted, or rejected with 0x8A. */
+  /** Connections of banned clients. The broker closed them at once, or rejected them with 0x8A. */
   connections_banned_total = 0
   /** Client ids that connected and disconnected too often. */
   flapping_detected_total = 0
@@ -218,7 +218,7 @@ export class Counters {
   forward_sent_total = 0
   forward_resent_total = 0
   forward_stored_total = 0
-  /** QoS 0 messages for a node without a link, or with a full one. */
+  /** QoS 0 messages that were dropped because the link to their node was down or full. */
   forward_dropped_qos0_total = 0
   /** Dropped because the outbox was full (cluster.outbox_messages, cluster.outbox_size). */
   forward_dropped_full_total = 0

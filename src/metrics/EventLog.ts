@@ -51,7 +51,7 @@ const shortened = (value: LogFields[string]): LogFields[string] =>
     : `${value.slice(0, longestField)}… (${value.length} characters)`
 
 export class EventLog {
-  /** The same events by client, whatever the level of the log is. */
+  /** The latest events of each client. They are recorded at every log level. */
   readonly history: ClientEvents
   /** The last warnings and errors. */
   readonly lastLines = new LastLines()

@@ -22,7 +22,7 @@ export const bucketMillis: ReadonlyArray<number> = [
 ]
 
 export class Histogram {
-  /** The number of times in each bucket, not added up. */
+  /** The number of measurements in each bucket. A bucket does not include the lower ones. */
   readonly counts = new Float64Array(bucketMillis.length + 1)
   sumMillis = 0
 

@@ -62,7 +62,7 @@ const isCount = ({ type }: Family): boolean => type !== "gauge"
 const added = (families: Families, former: Families): Families =>
   former.length === 0 ? families : [
     ...families.filter((family) => !isCount(family)),
-    // Counts have no label for the worker, so its number does not matter here.
+    // Counters have no label `worker`, so any worker number works here.
     ...combineFamilies([{ worker: 0, families: families.filter(isCount) }, { worker: 0, families: former }])
   ]
 

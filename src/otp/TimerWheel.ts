@@ -90,9 +90,9 @@ export class TimerWheel<T> {
   }
 
   /**
-   * Fires the due timers tick by tick. The order is undefined within a tick, and after a pause longer than one
-   * revolution. The callback may schedule, move and cancel timers. If it throws, the caller gets the error, and the
-   * next `advance` continues with the next timer. A time before the last advance fires nothing.
+   * Fires the due timers tick by tick. Timers of one tick fire in no particular order. After a pause longer than one
+   * revolution, all due timers do. The callback may schedule, move and cancel timers. If it throws, the caller gets the
+   * error, and the next `advance` continues with the next timer. A time before the last advance fires nothing.
    */
   advance(now: number, onDue: (item: T) => void): void {
     const target = Math.floor(now / this.tickMillis)

@@ -1,7 +1,7 @@
 // The retained messages of a node as a tree of topic levels, so that a wildcard subscription visits only branches that
 // can match. Pure. The Retainer owns it; other code only reads.
-// Invariant: each node has a message or a message below it. `size`, `payloadBytes`, `packetBytes` and `expiring` are
-// the sums over all messages in the tree.
+// Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `packetBytes` and
+// `expiring` are the sums over all messages in the tree.
 import type { Message } from "../mqtt/Message.ts"
 import { RetainedCursor } from "./RetainedCursor.ts"
 import { RetainedNode } from "./RetainedNode.ts"

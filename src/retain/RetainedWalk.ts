@@ -4,7 +4,7 @@
 // not visited, and new nodes may or may not be visited.
 import { RetainedNode } from "./RetainedNode.ts"
 
-/** Used instead of a position in the filter: all nodes below match. */
+/** Stands in for a position in the filter. It means that all nodes below match. */
 const everything = -1
 /** For the first levels under the filter "#": all nodes below match, except "$" topics. */
 const allButDollar = -2

@@ -178,8 +178,8 @@ export class Retainer extends MailboxActor<Message> {
 
   /** The setting that prevents this message from being retained at the moment. For the acknowledgement with 0x97. */
   limitFor(message: Message): string | undefined {
-    // Counts all waiting messages as new topics: a rejection is better than an acknowledgement for a message that is
-    // not retained.
+    // Each waiting message counts as a new topic. This may reject too early, but the broker never acknowledges a
+    // message that it then cannot retain.
     const waiting = this.mailbox.size
     if (waiting > 0 && this.tree.size + waiting >= this.settings.maxMessages && this.get(message.topic) === undefined) {
       return message.payloadLength > 0 ? limitNames.max_messages : undefined

@@ -4,8 +4,8 @@
 import type { DurableState } from "./DurableState.ts"
 
 /**
- * Up to this number, each identifier has its own time. Further ones take one bit each (8 KiB for all possible
- * identifiers) and share one time.
+ * The set keeps the arrival time of this many identifiers. Further identifiers share one arrival time and take one bit
+ * each, 8 KiB at most.
  */
 const timedAtMost = 256
 

@@ -19,7 +19,7 @@ export type ConnectionEvent =
   | { readonly _tag: "Unsubscribed"; readonly packetIdentifier: number; readonly reasonCodes: ReadonlyArray<number> }
   /**
    * The server ends the connection: another one took over the session, an administrator closed it, the session crashed,
-   * or the broker stops. `detail` is the reason for the log if it says more than the client may know.
+   * or the broker stops. `detail` is a longer reason for the log. The client does not get it.
    */
   | {
     readonly _tag: "Close"
@@ -87,7 +87,7 @@ export type SessionCommand =
     readonly connect: Connect
     readonly expiryMillis: number
     readonly sessionPresent: boolean
-    /** The session has disconnected its former client already, and has waited for the access rules since then. */
+    /** True if this Attach runs again after waiting for the access rules, and its first run disconnected a client. */
     readonly takenOver?: boolean
     /** The store has to commit this batch before CONNACK. 0: CONNACK does not wait. */
     readonly batch: number
@@ -132,7 +132,7 @@ export interface SessionHandle {
   readonly awaitingPubrel: AwaitingPubrel
   /** Too many acknowledgements wait in the session. The connection stops reading until the session wakes it. */
   readonly isBehind: boolean
-  /** The client is a bridge of another broker, as far as its subscriptions show it. */
+  /** True if the options of its subscriptions suggest that the client is a bridge of another broker. */
   readonly isForBridge: boolean
   /**
    * The client has sent PUBACK, PUBREC or PUBCOMP. `packed` is packet identifier | reason code << 16 | packet type <<

@@ -27,7 +27,7 @@ export class DurableState {
   deliveredIn = 0
   /** The highest sequence that the store had when the broker started. */
   readonly storedSequence: number
-  /** The size of the deliveries that the store had then. */
+  /** The size of the deliveries that the store had when the broker started. */
   readonly storedBytes: number
   private sequence: number
   private over = false

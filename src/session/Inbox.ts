@@ -8,7 +8,7 @@ import type { SessionCommand } from "./ClientConnection.ts"
 import type { DurableState } from "./DurableState.ts"
 import type { Outgoing } from "./outgoing/Outgoing.ts"
 
-/** Lists without an array share this one. Nothing is ever written to it. */
+/** All lists share this array until they get their first entry. Nothing is ever written to it. */
 const none: Array<never> = []
 
 /** Arrays that became longer than this are released, so that an idle session does not keep them. */
@@ -104,8 +104,8 @@ export class Inbox {
   }
 
   /**
-   * Removes the messages that have also come from another node. The others are recorded again. So they follow the
-   * messages from that node in the store too.
+   * Removes the messages that have also come from another node. The remaining messages are recorded again, so that the
+   * store also has them after the messages from that node.
    */
   placeBehind(durable: DurableState | null, hasCome: (message: Message) => boolean): void {
     const { messages, records, routes } = this

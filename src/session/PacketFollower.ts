@@ -12,7 +12,7 @@ export interface FollowedClient {
   readonly mountpoint: string
   /** False until CONNACK has been written. Until then the client id may change. */
   readonly accepting: boolean
-  /** The serial number of the current traces, if none of them follows this client. 0: this is not known yet. */
+  /** If no trace follows this client, this is the serial number of the traces that were checked. 0: not checked yet. */
   unfollowed: number
   /** Returns the topic of an alias. `isSent` selects the broker's aliases instead of the client's. */
   topicOfAlias(alias: number, isSent: boolean): string | undefined

@@ -111,7 +111,9 @@ export class Session extends Actor
   /** Retained messages go in the next turn, after the connection has written SUBACK. */
   private awaitsSuback = false
 
-  /** The connection that waits until the access rules have answered about the subscriptions that are here. */
+  /**
+   * The connection that wants to resume the session. It waits until the access rules have checked the subscriptions.
+   */
   private resuming: ClientConnection | null = null
   /** The client for which the session was checked last, and the serial number of the rules. */
   checkedFor: ClientIdentity | null = null
@@ -120,8 +122,8 @@ export class Session extends Actor
   /** The token of the client's last connection to this session (RemoteSessions.ts). 0: there was no cluster. */
   token = 0
   /**
-   * The message positions of all nodes at the client's last SUBSCRIBE during the absence of a node. Null: no node was
-   * absent.
+   * If the client subscribes while a node is absent, the session notes the message positions of all nodes here. Null:
+   * no node was absent.
    */
   subscribedAt: ReadonlyArray<Place> | null = null
   private crashes = 0
@@ -346,8 +348,8 @@ export class Session extends Actor
   }
 
   /**
-   * The command came too late for this session. A connection that wanted to attach gets another session, the other
-   * commands need no answer.
+   * The command came too late for this session. A connection that wanted to attach gets another session. A move and an
+   * administrator learn that the session has ended. The other commands need no answer.
    */
   private refuse(command: SessionCommand): void {
     if (command._tag === "Attach") this.owner.reopen(command, this.clientId)
@@ -419,8 +421,8 @@ export class Session extends Actor
   }
 
   /**
-   * The store keeps the will of a session that ends with its connection, so that a crash of the broker does not lose
-   * it.
+   * A session that ends with its connection is not stored, but its will is. So a crash of the broker does not lose the
+   * will.
    */
   private keepWill(): void {
     this.isCutOff = false
@@ -792,8 +794,8 @@ export class Session extends Actor
   }
 
   /**
-   * A new session replaces this one. Ends this one in the store at once and returns the batch, because the CONNACK for
-   * the new session waits for it.
+   * A new session replaces this one. This call ends the old session in the store at once. It returns the batch for
+   * which the CONNACK of the new session has to wait.
    */
   forget(): number {
     // If the session has messages of shared subscriptions, it first reads them to hand them over. If the broker

@@ -363,7 +363,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return claimed > latest ? claimed : Math.max(token, claimed, remote.attached(clientId))
   }
 
-  /** Brings a session in line with what its client has done on other nodes. */
+  /** Updates a session after its client has connected to another node. */
   private applyFact(session: Session | undefined): void {
     const { cluster: { reconciler }, settings } = this.services
     if (reconciler === null || session === undefined || session.isFinished || !session.isOfClient) return
@@ -454,8 +454,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   /**
-   * Returns true if the session belongs to this user or to nobody. A client that waits here for its session counts as
-   * its user.
+   * Returns true if the session belongs to this user or to nobody. If a client waits here for the session, the session
+   * counts as that client's.
    */
   private isUsers(clientId: string, mark: string): boolean {
     const session = this.byClientId.get(clientId)
@@ -592,7 +592,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `begin` on. */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): Session {
     const { clientId, zone } = stored.row
-    // The broker was killed when this session had just taken the place of another one.
+    // The store has two sessions of this client, because the broker was killed just after one replaced the other.
     this.byClientId.get(clientId)?.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: "" })
     this.byClientId.delete(clientId)
     const session = this.create(clientId, this.servicesOf(zone ?? ""))

@@ -1,6 +1,6 @@
 // One QoS 1 or 2 message for one durable session. The session keeps it in its queue or inflight window until the client
 // has acknowledged it.
-// Invariant: after its batch went to the writer, only later batches of the Journal change it on disk.
+// Invariant: once the writer has the batch of a delivery, each further change of the delivery goes into a later batch.
 import type { Recorded } from "../mqtt/Message.ts"
 import { type DeliveryRow, DeliveryState } from "./Engine.ts"
 

@@ -35,9 +35,7 @@ export interface SessionRow {
   readonly will: WillRow | null
   /** The zone whose limits apply. "" or missing: the limits of the node. */
   readonly zone?: string
-  /**
-   * The user name of the client. Null if it had none; missing in a row of an earlier version, which does not know it.
-   */
+  /** The user name of the client. Null if the client gave none. Rows of earlier versions do not have this field. */
   readonly userName?: string | null
   /**
    * The token with which the cluster gave the client id to this node. The session with the greater token is the newer
@@ -160,8 +158,8 @@ export interface StoredDelivery extends DeliveryRow {
 }
 
 /**
- * Deliveries of one session. `more` says whether others may follow, because the length does not always tell: a page
- * ends early after `deliveryPageBytes`, and damaged rows are missing in it.
+ * Deliveries of one session. `more` says whether another page may follow. A short page need not be the last one: a page
+ * ends early at `deliveryPageBytes`, and it omits damaged rows.
  */
 export type DeliveryPage = ReadonlyArray<StoredDelivery> & { readonly more?: boolean }
 
@@ -173,8 +171,8 @@ export const pageOf = (rows: Array<StoredDelivery>, more: boolean): DeliveryPage
 export const hasMore = (page: DeliveryPage, limit: number): boolean => page.more ?? page.length >= limit
 
 /**
- * "failing": a fault of the disk, the file system or the database server that has no kind of its own. "other": an
- * invalid change, or a defect.
+ * "failing": any other fault of the disk, the file system or the database server. "other": an invalid change, or a
+ * defect.
  */
 export type StoreFailureKind =
   | "full"

@@ -43,8 +43,8 @@ export interface JournalOptions {
 }
 
 /**
- * Changes that nobody waits for are committed at the next tick, or as soon as there are this many. Each commit updates
- * the rows of all messages in flight, so the number is far above the window of a bridge.
+ * Changes that nobody waits for are committed at the next tick, or as soon as there are this many. The number is far
+ * above the window of a bridge, because each commit has to update the rows of all messages in flight.
  */
 const lazyAtMost = 16_384
 
@@ -64,8 +64,8 @@ export class Journal implements Task {
   /** The highest committed batch; Infinity if nothing is recorded. */
   committed: number
   /**
-   * Number of changes that somebody waits for. If it stays the same during some work, that work has nothing to wait
-   * for.
+   * Counts the changes that an acknowledgement has to wait for. `publish` and the cluster read it before and after they
+   * deliver a message. If it is the same, the message needs no commit.
    */
   changes = 0
   /** Why the store accepts no changes at the moment; null if it does. */
@@ -353,7 +353,8 @@ export class Journal implements Task {
   batchCommitted(): void {
     const handed = this.handed
     if (handed === null) return
-    // These messages were withdrawn during the attempt that succeeded, so the next batch deletes their deliveries.
+    // These messages were withdrawn while the commit ran. The store has them now, so the next batch deletes their
+    // deliveries.
     for (const delivery of this.withdrawn.size === 0 ? [] : handed.changes.deliveries) {
       if (!this.withdrawn.has(delivery.message)) continue
       this.forming.finish(delivery)

@@ -23,7 +23,7 @@ interface Asked {
 export class StoreReads {
   /** All unanswered requests, oldest first. */
   private readonly open = new Set<Asked>()
-  /** Unanswered requests that no worker handles at the moment. */
+  /** Unanswered requests that no fiber of the reader has taken yet. */
   private ready = new Set<Asked>()
   private idle: Array<() => void> = []
 

@@ -1,6 +1,6 @@
-// Updates the time of a file beside the data while the store accepts no changes. After a crash, the next start reads
-// this time: until then the broker was running, and its sessions count as connected. The time of a file can be changed
-// even on a full disk. If that fails, only the time of the last commit is known.
+// Updates the time of a file beside the data while the store accepts no changes. After a crash, this time tells the
+// next start how long the broker ran. Its clients count as connected until then. The time of a file can be changed even
+// on a full disk. If that fails, only the time of the last commit is known.
 // Invariant: the file is updated only while the store fails, and errors here have no effect.
 import { Clock, Effect } from "effect"
 import * as fs from "node:fs/promises"
@@ -23,7 +23,7 @@ export const aliveAt = (dataDirectory: string): Effect.Effect<number> =>
 export const markingAlive = (dataDirectory: string, journal: Journal): Effect.Effect<never> => {
   const mark = Effect.flatMap(
     Clock.currentTimeMillis,
-    // `lutimes` does not follow a link of another user.
+    // `lutimes` does not follow a symbolic link that another user may have put here.
     (now) => Effect.ignore(Effect.tryPromise(() => fs.lutimes(fileIn(dataDirectory), now / 1000, now / 1000)))
   )
   const failing = Effect.suspend(() =>

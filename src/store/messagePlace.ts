@@ -1,5 +1,5 @@
 // In a cluster, a stored message has its place: the node where it was published and its position there. Sessions
-// recognise a message by it. In a row the place follows the publisher's client id, so rows keep their layout.
+// recognise a message by its place. In a row the place follows the publisher's client id, so rows keep their layout.
 // Invariant: U+0000 separates the parts, because neither a client id nor a node name can contain it.
 import type { Message, Recorded } from "../mqtt/Message.ts"
 

@@ -1,7 +1,7 @@
 // Remembers clients that were allowed to connect. If such a client soon connects again, no hash and no request is
-// needed. Each Authentication has its own, so a reload starts with none. Invariants: only an allow is remembered, for a
-// limited time, and their number is bounded. The key is `credentialsKey`, so another password, address or listener
-// counts as another client.
+// needed. Each Authentication has its own, so a reload starts with none. Invariants: it remembers only verdicts that
+// allow, only for a limited time, and only a limited number of them. The key is `credentialsKey`, so another password,
+// address or listener counts as another client.
 import type { Verdict } from "./Authenticator.ts"
 
 interface Remembered {
@@ -14,7 +14,7 @@ export class VerifiedCache {
   private readonly ttlMillis: number
   private readonly entries = new Map<string, Remembered>()
 
-  /** If either is 0, it remembers nothing. */
+  /** If the capacity or the time is 0, the cache remembers nothing. */
   constructor(capacity: number, ttlMillis: number) {
     this.capacity = ttlMillis === 0 ? 0 : capacity
     this.ttlMillis = ttlMillis

@@ -97,7 +97,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   cluster.add(time, membership, introductions, bridges, apiRequests)
   const handOver: ClusteredNode["handOver"] = []
   let state: ClusteredNode["state"] = "member"
-  /** Runs `act` in the turn of the cluster's actor. Done when the frames that it wrote are sent. */
+  /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
   const inClusterTurn = (act: () => void): Effect.Effect<void> =>
     Effect.callback<void>((resume) => {
       const posted = cluster.post(() => {

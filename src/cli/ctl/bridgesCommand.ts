@@ -8,7 +8,7 @@ import { namedArgument } from "./namedArgument.ts"
 
 const name = namedArgument("name", "The name of the bridge, as in [bridges.<name>]")
 
-/** The commands of the original emqttd name a node and a topic instead. */
+/** The original emqttd identifies a bridge by a node and a topic, not by a name. */
 const nodeOr = namedArgument("name", "The name of the bridge, or the address of another broker with a topic")
 const topic = Argument.String("topic").pipe(
   Argument.withDescription("The topic filter of a bridge that is not in the settings"),

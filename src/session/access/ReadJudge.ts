@@ -38,8 +38,8 @@ export class ReadJudge {
   private removed = true
 
   /**
-   * `permissions` are those of the connection's client. With `checksAll` the judge stays, because subscriptions are
-   * wider than what the client may read.
+   * `permissions` are those of the connection's client. `checksAll` says that a subscription is wider than the client
+   * may read. Then the judge checks as long as the connection lasts.
    */
   constructor(
     connection: ClientConnection,

@@ -12,7 +12,7 @@ import type { BridgeSpread } from "./BridgeSpread.ts"
 /** The packet identifiers for messages are divided into this many ranges. Identifiers above them are for SUBSCRIBE. */
 const ranges = 15
 const rangeSize = 4_095
-/** At most this many retained messages for other connections are skipped at a time. */
+/** The session skips retained messages that belong to other connections. It skips at most this many at a time. */
 const passedAtOnce = 1_000
 
 export class BridgeSession extends Session {
@@ -57,7 +57,7 @@ export class BridgeSession extends Session {
     return this.owed + this.inbox.messageCount === 0
   }
 
-  /** From now on, `hasPassedMark` tells whether the messages that are here now have gone. */
+  /** Notes which messages wait now. `hasPassedMark` says later whether all of them have left. */
   mark(): void {
     this.taken = 0
   }

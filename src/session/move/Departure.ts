@@ -213,7 +213,7 @@ const headOf = (
   received: move.receipts?.state
 })
 
-/** Stands for a message whose PUBREC has come, because only its identifier is needed. */
+/** A placeholder for a message whose PUBREC has come. After PUBREC only the packet identifier is needed. */
 const acknowledged = Message.make({
   topic: "-",
   payload: new Uint8Array(0),

@@ -15,7 +15,7 @@ const blockBytes = 32
 const blockPlaces = blockBytes * 8
 
 export interface ReceiptsState {
-  /** Before the record began, the session had received the messages of each node up to these places. */
+  /** One place for each node. The session had received the messages up to that place before this record began. */
   readonly before: ReadonlyArray<Place>
   readonly blocks: ReadonlyArray<readonly [name: string, bits: Uint8Array]>
 }

@@ -1,5 +1,6 @@
-// The sessions of other nodes, as the registry sees them. Before it opens a session that this node does not hold, it
-// claims the client id, and it may get the session that another node has. Declared here and implemented by the cluster.
+// The sessions of other nodes, as the registry sees them. If this node does not hold a client id, the registry claims
+// the id before it opens the session. The answer may bring the session from another node. Declared here and implemented
+// by the cluster.
 // A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
 // turn of its own.
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"

@@ -1,6 +1,6 @@
-// Takes deliveries from other nodes into a session, and decides which messages another node delivers. A session gets
-// this part when it begins to move, or when another node sends something for it. Without a cluster, no session has this
-// part. The methods run in the session's turn.
+// Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
+// session gets this part when it begins to move, or when another node sends something for it. Without a cluster, no
+// session has this part. The methods run in the session's turn.
 // Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
 import type { Place } from "../../router/RemoteRoutes.ts"
@@ -83,7 +83,10 @@ export class SessionMove {
 
   // --- messages that other nodes have for the session --------------------------------------------------------------
 
-  /** Returns true if the session gets this message of the router on another node, or has already got it there. */
+  /**
+   * Returns true if the session must skip this message of the router, because it gets or got the message on another
+   * node.
+   */
   isElsewhere(message: Message): boolean {
     if (this.comesAnotherWay()) return true
     const { receipts } = this

@@ -91,7 +91,10 @@ export class Backlog {
   private arrived: DeliveryPage | null = null
   /** The batch that has the newest unread delivery. */
   private batch = 0
-  /** The committed batch when the last page was requested. `askedWhole`: that batch had all unread deliveries. */
+  /**
+   * The highest batch that was committed when the last page was requested. `askedWhole` is true if the store had all
+   * unread deliveries by then.
+   */
   private askedAt = -1
   private askedWhole = false
   private short = false
@@ -101,8 +104,8 @@ export class Backlog {
   private freshBytes = 0
   private unreadBytes: number
   /**
-   * The size of a delivery in this range is `deliveryBytes`, as in the store's sum. For other deliveries it is the size
-   * of the packet.
+   * The deliveries from before the restart. Each counts with its `deliveryBytes`, as in the store's sum. Other
+   * deliveries count with the size of their packet.
    */
   private restored: Range
 

@@ -1,6 +1,6 @@
-// The messages that a session cannot send yet, in a bounded queue with a named policy for when it is full. Owned by one
-// session. Invariant: it never holds more than `capacity` messages. It exceeds `maxBytes` only if it holds a single
-// message. It returns every message that it drops, and the caller counts it.
+// The messages that a session cannot send yet, in a bounded queue. A policy says which message is dropped when the
+// queue is full. Owned by one session. Invariant: it never holds more than `capacity` messages. It exceeds `maxBytes`
+// only if it holds a single message. It returns every message that it drops, and the caller counts it.
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"

@@ -108,8 +108,8 @@ export class QueuedMemory {
   }
 
   /**
-   * Returns true if the message has to wait because sockets hold too much. Null stands for a message that is not known
-   * yet. The session is woken when the message may go.
+   * Returns true if the message has to wait because sockets hold too much. `message` is null if the session has not
+   * read the message yet. The session is woken when the message may go.
    */
   postpones(message: Message | null, session: Waiter): boolean {
     if (this.unsent <= this.limit / 2 || (message !== null && sizeOf(message) < largeMessage)) return false
@@ -139,8 +139,8 @@ const bytesOf = (holders: ReadonlyArray<MemoryHolder>): number =>
   holders.reduce((sum, { heldBytes }) => sum + heldBytes, 0)
 
 /**
- * Returns the holders with the most bytes, until they have `wanted` bytes together. It groups them by powers of two,
- * which costs less than sorting.
+ * Returns the largest holders, as many as are needed to reach `wanted` bytes. It groups them by powers of two, which
+ * costs less than sorting.
  */
 const largest = (holders: ReadonlyArray<MemoryHolder>, wanted: number): ReadonlyArray<MemoryHolder> => {
   const sums = new Map<number, number>()

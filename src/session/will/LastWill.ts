@@ -17,8 +17,8 @@ import { storedNode, storedSubject, subjectText, withNode } from "./storedSubjec
 import type { WillCopy } from "../move/Reconciler.ts"
 
 /**
- * The shape of a packet from `Message.make`, without the expiry, because the expiry of a will counts from its
- * publication.
+ * Returns the shape of a packet from `Message.make`. The shape omits the expiry, because the expiry of a will starts
+ * only when the will is published.
  */
 const willShape = (packet: Uint8Array): number => Shape.Version5 | ((packet[0] ?? 0) & (Shape.QoS | Shape.Retain))
 

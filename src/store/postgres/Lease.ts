@@ -4,7 +4,8 @@
 //
 // A holder with a direct connection to the server is alive as long as it has the advisory lock (prepareWriter.ts).
 // Behind a pooler such a lock has no meaning. So the holder also updates the row every two seconds. After ten seconds
-// without an update, another broker may take over behind a pooler, and another member of the cluster may adopt the store.
+// without an update, the holder counts as dead. Then a broker behind a pooler may take the lease, or another member of
+// the cluster may adopt the store.
 //
 // Invariant: no token is used twice, and a broker that has lost its token never gets another one.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"

@@ -21,8 +21,8 @@ const answerWithin = "30 seconds"
 export class PgConnector {
   /**
    * True if a pooler such as PgBouncer is between the broker and the server. Then a server connection belongs to one
-   * transaction only, and session settings do not last. This is known after the first connect, because a pooler reports
-   * a process id of its own.
+   * transaction only, and settings made with SET do not last. This is known after the first connect, because a pooler
+   * reports a process id of its own.
    */
   isPooled = false
   private readonly address: PgAddress

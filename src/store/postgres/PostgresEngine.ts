@@ -123,8 +123,8 @@ class PostgresEngine implements Engine {
       return writer.use((connection) =>
         Effect.gen(function* () {
           yield* connection.query("BEGIN")
-          // Behind a pooler, a session setting would affect other clients of the pooler. The time-out keeps a frozen
-          // broker from locking the row of its lease for ever.
+          // Behind a pooler, a setting for the whole connection would affect other clients of the pooler. The time-out
+          // keeps a frozen broker from locking the row of its lease for ever.
           if (writer.isPooled) {
             yield* connection.query(
               `SELECT set_config('synchronous_commit', '${synchronous(durability)}', true), ` +

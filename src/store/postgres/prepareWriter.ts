@@ -21,7 +21,7 @@ export interface WriterOptions {
   readonly adopts: boolean
 }
 
-/** After a broker was killed, its server session ends within moments. The next broker waits for that. */
+/** After a broker was killed, the server closes its connection within moments. The next broker waits for that. */
 const lockWithin = "3s"
 
 const lockKeys = "hashtext($1), 1883"
@@ -30,7 +30,7 @@ const lockName = (schema: string) => [PgTypes.text(`emqttd ${schema}`)]
 /** The lock lasts as long as the connection. */
 const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
   Effect.gen(function* () {
-    // These settings end the session of a machine that lost power, and release its lock.
+    // With these settings, the server closes the connection of a machine that lost power, and releases its lock.
     yield* connection.query("SET tcp_keepalives_idle = 10")
     yield* connection.query("SET tcp_keepalives_interval = 5")
     yield* connection.query("SET tcp_keepalives_count = 3")

@@ -25,7 +25,7 @@ import { takeLock } from "./takeLock.ts"
 
 export type Notice = (message: string, fields: Readonly<Record<string, string | number>>) => void
 
-/** Number of pages in SQLite's log that makes a checkpoint due: 16 MiB. */
+/** A checkpoint is due when SQLite's log has this many pages, which is 16 MiB. */
 const checkpointPages = 4096
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
