@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises"
 import { promisify } from "node:util"
 import { builtExecutable, freePort, residentBytes, scratchFolder, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, program, type Result } from "./loadGenerator.ts"
+import { millisOf } from "./millisOf.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { median } from "./report.ts"
 import { writeSection } from "./writtenSection.ts"
@@ -64,11 +65,7 @@ const startGenerator = (index: number, port: number) => {
   return { child, says, output: text(child.stdout) }
 }
 
-const secondsOf = async (work: () => Promise<unknown>): Promise<number> => {
-  const began = performance.now()
-  await work()
-  return (performance.now() - began) / 1000
-}
+const secondsOf = async (work: () => Promise<unknown>): Promise<number> => (await millisOf(work)) / 1000
 
 buildLoadGenerator()
 const data = scratchFolder()

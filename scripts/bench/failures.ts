@@ -8,6 +8,7 @@ import * as os from "node:os"
 import { setTimeout as pause } from "node:timers/promises"
 import { withSchema } from "../../src/config/storeUrl.ts"
 import { freePort, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
+import { millisOf } from "./millisOf.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { writeSection } from "./writtenSection.ts"
 
@@ -28,12 +29,6 @@ const publish = (client: ProbeClient, topic: string) => {
 
 const receive = async (client: ProbeClient): Promise<void> =>
   client.send({ cmd: "puback", messageId: (await client.next("publish")).messageId ?? 0 })
-
-const millisOf = async (work: Promise<unknown>): Promise<number> => {
-  const began = performance.now()
-  await work
-  return performance.now() - began
-}
 
 /** The run fails if a client of a healthy node waits longer, in ms. */
 const goalMillis = 500
@@ -83,12 +78,12 @@ const measure = async (signal: "SIGKILL" | "SIGSTOP", postgres: string | undefin
       longest.connack = millis
       return receive(client)
     })
-    void millisOf(roaming).then((millis) => (longest.session = millis))
+    void millisOf(() => roaming).then((millis) => (longest.session = millis))
     for (const deadline = performance.now() + 90_000; longest.session === 0; await pause(10)) {
       if (performance.now() > deadline) throw new Error("the stored message did not arrive")
       const [puback, delivery] = await Promise.all([
-        millisOf(publish(publisher, "live")),
-        millisOf(receive(subscriber))
+        millisOf(() => publish(publisher, "live")),
+        millisOf(() => receive(subscriber))
       ])
       longest.puback = Math.max(longest.puback, puback)
       longest.delivery = Math.max(longest.delivery, delivery)
