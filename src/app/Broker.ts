@@ -113,7 +113,7 @@ export class Broker {
   private readonly root: Supervisor
   /** The settings of the start. */
   private readonly settings: Settings
-  /** The current settings, including changes by reloads. */
+  /** The settings of the start, with the live tables of the last reload (config/changedSettings.ts). */
   private current: Settings
   private readonly shutdownState: Shutdown
   /** Undefined in all workers but the first one. */
@@ -151,7 +151,7 @@ export class Broker {
     this.shutdownState = shutdown
   }
 
-  /** The broker listens when this returns. Tests give `openEngine`, which stands in for `[store]`. */
+  /** The broker listens when this returns. Tests may pass `openEngine` to replace the engine of `[store]`. */
   static readonly start = Effect.fn("Broker.start")(
     function* (given: Settings, openEngine?: OpenEngine) {
       const settings = withNodeName(given)
@@ -197,8 +197,8 @@ export class Broker {
       // rules.
       const plugins = yield* preparePlugins(core, store)
       for (const fault of yield* plugins.apply(settings)) {
-        // If a plugin cannot be loaded, its topics are unknown. So the broker can start without it only if its policy
-        // is "pass".
+        // If a plugin cannot be loaded, the broker does not know which topics it guards. So the broker starts without
+        // it only if `plugins.on_failure` is "pass".
         if (settings.plugins.onFailure !== "pass") {
           return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
         }
@@ -367,9 +367,9 @@ export class Broker {
   }
 
   /**
-   * Makes /readyz fail and waits for `node.shutdown_delay`, so that a load balancer can notice. Then it lets no new
-   * client in and disconnects the others, MQTT 5 clients with 0x8B. Waits until they have received what was sent to
-   * them, for `node.shutdown_timeout` at most.
+   * Makes /readyz fail and waits for `node.shutdown_delay`, so that a load balancer can notice. Then it refuses new
+   * clients and disconnects the connected ones. MQTT 5 clients get 0x8B. Waits until they have received what was sent
+   * to them, for `node.shutdown_timeout` at most.
    */
   get shutdown(): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {

@@ -14,7 +14,7 @@ import type { Foundation } from "./makeFoundation.ts"
 import type { Core } from "./startCore.ts"
 
 export interface Shutdown {
-  /** True from the signal on. Clients may still connect until `hasBegun`. */
+  /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
   isAnnounced: boolean
   hasBegun: boolean
 }

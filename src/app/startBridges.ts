@@ -19,7 +19,7 @@ export interface RunningBridges {
   readonly current: Bridges | undefined
   /** Takes the bridges of these settings, and those that an operator has made. */
   readonly apply: (settings: Settings) => Effect.Effect<void>
-  /** Applies what an operator has made or removed. Finishes when each bridge has its session. */
+  /** Starts and ends the bridges that an operator has made or removed. Finishes when each bridge has its session. */
   readonly renew: Effect.Effect<void>
 }
 

@@ -166,8 +166,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.idle.stop()
       if (this.ended) this.listener.closed(this)
     } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
-      // No unread DISCONNECT is left here. When thousands of clients leave at once, the broker first serves the
-      // remaining clients.
+      // All packets are handled, so no DISCONNECT can follow. When thousands of clients leave at once, the broker first
+      // serves the remaining clients.
       this.detach()
       this.wakeLast()
     } else this.wake()

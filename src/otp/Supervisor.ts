@@ -334,7 +334,8 @@ export class Supervisor {
       const delays = [...this.crashedMeanwhile.values()]
       this.crashedMeanwhile.clear()
       if (delays.length === 0 || this.phase !== "up") return
-      // The first waiting child is not always one that has crashed. Its group includes all other waiting children.
+      // The group of the first waiting child includes all other waiting children. That child need not be one that has
+      // crashed.
       const first = [...this.byId.values()].find(({ status }) => status === "restarting")
       if (first !== undefined) this.regroup(first, Math.max(...delays))
     })

@@ -44,7 +44,8 @@ export class BridgeMarks implements Marks {
   /** The way of messages that begin here. */
   private own: MarkWay | undefined = undefined
   /**
-   * Maps each incoming way to the same way with this broker at its end. Null: the way has crossed this broker already.
+   * A way lists the brokers that a message has crossed. This maps each incoming way to the same way with this broker
+   * added. Null: the way has crossed this broker already.
    */
   private longer = new WeakMap<MarkWay, MarkWay | null>()
 

@@ -363,7 +363,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return claimed > latest ? claimed : Math.max(token, claimed, remote.attached(clientId))
   }
 
-  /** Updates a session after its client has connected to another node. */
+  /** Applies the cluster's fact about a client to its session here: the session or its will may be outdated. */
   private applyFact(session: Session | undefined): void {
     const { cluster: { reconciler }, settings } = this.services
     if (reconciler === null || session === undefined || session.isFinished || !session.isOfClient) return

@@ -130,7 +130,7 @@ export class Sys extends Actor implements Timed {
 
   private beat(now: number): void {
     const { gauges, router, settings } = this.options
-    // This line comes first: a defect in the lines below then occurs only once a heartbeat.
+    // The next heartbeat is set first. So if the code below throws, it does not run again before that heartbeat.
     this.beatAt = now + settings.heartbeatMillis
     this.peaks.look(gauges())
     if (!router.wantsSystem) return

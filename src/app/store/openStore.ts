@@ -16,8 +16,8 @@ export interface DurableStore {
   readonly reads: StoreReads
   readonly clock: StoredClock
   /**
-   * While the store accepts no changes, a process records the time in a file. This is the last such time of the former
-   * process, in ms. 0 means unknown.
+   * The last time that the former process recorded in a file while its store accepted no changes, in ms. 0 means
+   * unknown.
    */
   readonly aliveAt: number
 }

@@ -22,7 +22,10 @@ const startMillis = 2_000
 /** Limit of nodes whose bridges are known. Membership has a limit too, but news of a node may come before the node. */
 const mostNodes = 10_000
 
-/** The bridges that a node has announced. The greater epoch (a restart) is newer, then the greater version. */
+/**
+ * The bridges that a node has announced. The offer with the greater epoch (a restart) is newer. Within one epoch, the
+ * greater version is newer.
+ */
 interface Offer {
   readonly epoch: number
   readonly version: number
@@ -83,7 +86,7 @@ export class BridgePlaces implements BusPart, MembersListener {
     this.decide()
   }
 
-  /** This node stops or leaves. Returns the bridges that another node takes over from it. */
+  /** This node stops or leaves. Returns the bridges that other nodes now take over. */
   withdraw(): ReadonlyArray<string> {
     this.isWithdrawn = true
     this.change(new Map())

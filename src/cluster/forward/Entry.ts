@@ -28,7 +28,10 @@ export const mostHops = 3
  */
 export const mostHopsInFrame = 7
 
-/** A gap key replaces the key of a group. It selects the sessions that have this gap (gapFrames.ts). */
+/**
+ * A gap key may stand where a target has the key of a shared group. It selects the sessions that have this gap
+ * (gapFrames.ts).
+ */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 
 /**
@@ -47,8 +50,8 @@ export const isAfter = (one: Position, other: Position): boolean =>
   one.epoch > other.epoch || (one.epoch === other.epoch && one.sequence > other.sequence)
 
 /**
- * A copy for a gap may need a new position in its stream. Then its last key has the former epoch and the distance to
- * the former sequence. A node of protocol 1 treats this as a gap that no session has.
+ * A copy for a gap may need a new position in its stream. Then the last key of its target records the former position:
+ * the epoch, and the distance to the former sequence. A node of protocol 1 treats this as a gap that no session has.
  */
 const movedKey = "$gap/from "
 

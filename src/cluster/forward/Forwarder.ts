@@ -303,8 +303,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (status === "alive") {
       if (stream !== undefined) stream.isDown = false
     } else if (status === "dead") {
-      // While its link is up, the node is alive. The report that it is dead came late, and its clients still get
-      // messages.
+      // While its link is up, the node is alive. In that case the report of its death is outdated, and its clients
+      // still get messages.
       this.dead.add(name)
       if (!this.bus.peers.has(name)) this.stream(name).down(this.options.now())
     } else if (status === "left" || status === "forgotten") {

@@ -1,6 +1,6 @@
 // Fills the gaps that other nodes report (SessionGaps.ts). After a session has moved, this node may still keep messages
-// for its former node. If the session has not got them anywhere, they are copied into the stream of its present node,
-// for this session only. This code runs in the cluster's turns.
+// for its former node. If the session has not got them on any node, they are copied into the stream to its present
+// node. Only this session gets the copies. This code runs in the cluster's turns.
 // Invariants: a gap is filled once. A copy is stored on disk if its original is. Nothing is sent to a peer before the
 // gaps of all peers are filled.
 import { markApart } from "../../mqtt/markApart.ts"

@@ -1,6 +1,6 @@
-// The gaps of the sessions on this node. When a session moved, some member may have been out of reach and may still
-// keep messages for the session's former node. This node reports the gap when it reaches that member, which is called
-// the origin. The origin then sends the missing messages (GapFiller.ts). This code runs in the cluster's turns.
+// The gaps of the sessions on this node. A member may have been out of reach while a session moved. That member, the
+// origin, may still keep messages for the session's former node. This node reports the gap as soon as it reaches the
+// origin. The origin then sends the missing messages (GapFiller.ts). This code runs in the cluster's turns.
 // Takeover.ts reports sessions that arrive and leave.
 // Invariants: a gap is kept, also on disk, until its origin has filled it or has left for ever. It moves with its
 // session.

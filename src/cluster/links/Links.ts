@@ -378,7 +378,8 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   refused(link: Link, byUs: boolean, code: number, detail: string): void {
     const target = this.targets.get(link)
-    // Anybody can claim a name. If that of a linked node were believed, this address would not be tried again.
+    // Only a proved name counts. Otherwise any program could claim the name of a linked node, and this address would
+    // not be tried again.
     const isProved = link.secret !== undefined
     if (target !== undefined && link.theirs !== undefined && isProved) target.name = link.theirs.name
     if (code === Refusal.Twice || code === Refusal.Myself) {

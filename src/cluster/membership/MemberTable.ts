@@ -1,6 +1,7 @@
 // The members that this node knows. It decides which of two entries about a member is newer. Pure.
 // Invariant: entries applied in any order and any number of times give the same table. The greater epoch (a restart)
-// wins, then the greater incarnation (the member's own statement), then the worse status.
+// wins. Within one epoch, the greater incarnation wins, which only the member itself raises. If both are equal, the
+// worse status wins.
 import type { BodyReader } from "../BodyReader.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import type { MemberStatus } from "../Bus.ts"

@@ -191,8 +191,8 @@ export class Membership implements BusPart, Members {
   }
 
   /**
-   * The host of a member has refused a connection, so its process has probably ended. The member counts as dead as soon
-   * as it is suspected. Until then others can still reach it, because a firewall may refuse only this node.
+   * The host of a member has refused a connection, so its process has probably ended. But a firewall may refuse only
+   * this node. So the member counts as dead only when it is also suspected.
    */
   refused(name: string): void {
     if (this.present.includes(name) && !this.bus.peers.has(name)) this.refusing.add(name)

@@ -1,5 +1,6 @@
 // The time by which nodes order connections and changes. Every node follows the clock that is furthest ahead, and keeps
-// its pace when that node is gone. Otherwise an earlier connection on a node with a fast clock would count as the later one.
+// this lead when the node with that clock is gone. Otherwise an earlier connection on a node with a fast clock would
+// count as the later one.
 // Invariant: this time is never behind the system clock, and at most a day ahead of it.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"

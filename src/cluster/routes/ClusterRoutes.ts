@@ -310,7 +310,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   linkDown(): void {}
   receive(): void {}
 
-  /** Nobody reports that clients of group members connect or disconnect, so a tick compares the counts. */
+  /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
   tick(now: number): void {
     this.filler.work()
     if (this.expected.size > 0) this.tickExpected(now)
@@ -525,8 +525,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       return null
     }
     const sequence = forwarder.nextSequence()
-    // Nobody sends the message again after a crash, because this batch deletes its former record or stores its sender's
-    // position.
+    // This batch deletes the former record of the message, or stores the position of its sender. So after a crash the
+    // message would not come again.
     return forwarder.keep(stream, {
       message,
       target,

@@ -79,8 +79,8 @@ interface PeerRoutes {
     }
     | undefined
   /**
-   * Counts the digests until this node may repeat its request. A request sets it to 2, so that many changes after a gap
-   * cause only one request.
+   * How many digests must arrive before this node may repeat its request. Each request sets it to 2. So a lost frame
+   * causes only one request, however many changes follow it.
    */
   asked: 0 | 1 | 2
   /** The complete set of this node that is being sent to the peer. */

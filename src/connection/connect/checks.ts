@@ -96,8 +96,8 @@ function checkClientIdLength({ connect, connection }: ConnectAttempt): CheckResu
 /** A client without a client id gets one from the server [MQTT-3.1.3-6] [MQTT5-3.1.3-6] [MQTT5-3.1.3-7]. */
 function assignClientId(attempt: ConnectAttempt): CheckResult {
   const { cleanStart, clientId, protocolVersion } = attempt.connect
-  // [MQTT-3.1.3-7] [MQTT-3.1.3-8] [MQTT-3.1.3-9] [MQTT31-4] A session that stays needs a client id. MQTT 3.1 always
-  // needs one.
+  // [MQTT-3.1.3-7] [MQTT-3.1.3-8] [MQTT-3.1.3-9] [MQTT31-4] A session that outlives its connection needs a client id.
+  // MQTT 3.1 always needs one.
   if (clientId === "" && (protocolVersion === 3 || (protocolVersion === 4 && !cleanStart))) {
     return refuse(ReasonCode.ClientIdentifierNotValid, "empty client id")
   }

@@ -228,7 +228,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const known = awaitingPubrel.release(packetIdentifier)
     if (!known) this.services.counters.acknowledgementMissed(PacketType.Pubrel)
     // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP with success. A
-    // client repeats PUBREL if PUBCOMP was lost, and it would report the publish as failed if the answer were 0x92.
+    // client repeats PUBREL if PUBCOMP was lost. With the answer 0x92 it would report the publish as failed.
     // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
     // leaves: otherwise the new message would count as a duplicate after a crash.
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)

@@ -134,7 +134,7 @@ export class WaitingPublishes {
       if (!handler.handleReceived(next, this.judgements[this.handled])) return this.wait()
       // An answer that was fetched for this message does not hold for the next one.
       handler.permissions?.settle()
-      // Without a missing answer, `wait` only lets other clients have their turn.
+      // If no answer is missing, `wait` only lets other clients have their turn.
       if (++this.handled < packets.length && this.services.scheduler.spend(stepsPerPacket)) return this.wait()
     }
     this.afterwards?.()

@@ -57,7 +57,9 @@ export class FilterRequest {
     this.decoder = new RequestDecoder(reader, connection.version, tag)
   }
 
-  /** For the first request of a connection. In a busy cluster it waits for the requests of other new clients. */
+  /**
+   * Called for the first request of a connection. In a busy cluster, this request waits for those of other new clients.
+   */
   joinBatch(): void {
     this.awaitsBatch = this.connection.services.router.remote.holdsSubscribe(() => {
       this.awaitsBatch = false

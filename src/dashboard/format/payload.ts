@@ -12,7 +12,7 @@ export const toBase64 = (bytes: Uint8Array): string => btoa(latin1(bytes))
 export const fromBase64 = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text), (one) => one.charCodeAt(0))
 
-/** SVG is missing, because it can contain scripts. */
+/** SVG is left out, because it can contain scripts. */
 const images = [["image/png", /^\x89PNG\r\n\x1a\n/], ["image/jpeg", /^\xff\xd8\xff/], [
   "image/webp",
   /^RIFF.{4}WEBP/s

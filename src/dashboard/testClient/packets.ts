@@ -80,7 +80,10 @@ export const disconnectPacket = packet(0xe0)
 
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
-/** The properties that the page shows, and the sizes of those that are numbers. All others have a length before them. */
+/**
+ * The names of the properties that the page shows, and the sizes of numeric properties. All other properties begin with
+ * their length.
+ */
 const propertyNames = new Map([[0x02, "message_expiry_interval"], [0x03, "content_type"], [0x08, "response_topic"], [
   0x09,
   "correlation_data"

@@ -1,6 +1,6 @@
 // Creates and restores backups. A backup is a copy of the database at one moment. A broker may write to the database at
 // the same time.
-// Invariant: the target file appears only when it is complete. A replaced store is kept.
+// Invariant: the target file appears only when it is complete. A restore keeps the store that it replaces.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"

@@ -1,5 +1,5 @@
-// Creates database files before SQLite does. SQLite would create them readable for everybody and follow a link at the
-// path. SQLite gives its log the owner and permissions of the database.
+// Creates database files before SQLite does. SQLite would make them readable for everybody, and would follow a symbolic
+// link at their path. Its log needs no such care, because it gets the owner and permissions of the database.
 import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 
 /**

@@ -1,5 +1,5 @@
 // The messages between the engine on the event loop and the writer's thread. Bytes are transferred as whole buffers and
-// not copied. Deno needs 60 ns a byte for a view of a buffer.
+// not copied. A view of a buffer would be copied, which takes Deno 60 ns a byte.
 import type { StoredHighest, StoreFailureKind, StoreStats } from "../Engine.ts"
 
 export interface OpenOptions {

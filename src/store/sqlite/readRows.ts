@@ -156,7 +156,8 @@ export const readDeliveryPage = (
       }
       to.float64(last)
       to.uint32(exchange)
-      // A view without the checksum would cost more than the copy, because the runtime makes an ArrayBuffer for it.
+      // The checksum is copied too. Cutting it off first would cost more, because the runtime makes an ArrayBuffer for
+      // each view.
       to.raw(body)
       to.length -= checksumSize
       if (stored !== null) to.raw(stored)

@@ -1,5 +1,6 @@
 // Copies the readable rows of a damaged database into a new one, in the writer's thread. The damaged database is kept
-// beside it. At an unreadable page the scan searches the next readable key, and reads back from there to the page.
+// beside it. If a page is unreadable, the scan searches the next readable key behind it. From that key it reads
+// backwards until it meets the damage.
 // Invariant: only rows with a correct checksum are copied; others go to the table `damaged`. The old file is never
 // changed.
 import { DatabaseSync, type SQLInputValue } from "node:sqlite"
@@ -218,9 +219,9 @@ const scan = (from: DatabaseSync, table: Table, put: (row: Row) => void): number
 const rowsAtOnce = 256
 
 /**
- * Reads the rows between two keys, without the keys themselves, until it reaches an unreadable page. It uses small
- * steps, with a LIMIT that shrinks before that page. One statement would be simpler, but Deno's iterator ends there
- * without an error.
+ * Reads the rows between two keys, without the keys themselves, until it reaches an unreadable page. It reads in small
+ * steps, and lowers the LIMIT as it nears that page. One statement would be simpler, but Deno's iterator ends at such a
+ * page without an error.
  */
 const walk = (
   from: DatabaseSync,
