@@ -14,7 +14,7 @@ const carried = (topics: string | undefined, filter: string, from: string, to: s
   return own?.startsWith(from) ? to + own.slice(from.length) : undefined
 }
 
-/** A message that still returns after this number of rounds would return for ever. */
+/** If a message still comes back after this number of rounds, it would loop for ever. */
 const rounds = 4
 
 /** Returns true if the peer's messages would loop for ever: in through one mapping and out through the other. */

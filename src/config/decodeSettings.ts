@@ -147,7 +147,8 @@ export const decodeSettings = (
         faults.push({ origin: nearestOrigin(path), path: path.join("."), message })
         faulty.add(path.join("."))
       }
-      // Adds the defaults again: a listener without type or port would be a fault that the user did not make.
+      // Removing faulty values may leave a listener without type or port. The defaults are added again, so that this is
+      // not reported as a further fault.
       tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }

@@ -50,7 +50,9 @@ export const settingsOfMade = (made: MadeBridge): BridgeSettings => ({
   }]
 })
 
-/** Adds the bridges of `emqttd ctl` to the settings. Bridges in the settings take precedence. */
+/**
+ * Adds the bridges of `emqttd ctl` to the settings. If the settings have a bridge of the same name, that one counts.
+ */
 export const withMadeBridges = (settings: Settings, made: ReadonlyArray<MadeBridge>): Settings => {
   if (made.length === 0) return settings
   const names = new Set(settings.bridges.map(({ name }) => name))

@@ -92,7 +92,7 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
   },
   // https://learn.microsoft.com/azure/iot/iot-mqtt-connect-to-iot-hub
   // https://learn.microsoft.com/azure/iot-hub/iot-hub-devguide-quotas-throttling
-  // Its limits of messages a second apply to the whole hub and depend on what was paid for.
+  // The message rates of IoT Hub apply to the whole hub and depend on its plan.
   "azure-iot-hub": {
     ...noLimits,
     service: "Azure IoT Hub",

@@ -12,8 +12,8 @@ import type { RequestFault } from "./RequestFault.ts"
 /** The client of a request. */
 export interface HttpPeer {
   /**
-   * Behind a proxy on this machine this is the client that the proxy names, or `unknownAddress`. So a loopback address
-   * always stands for a program on this machine.
+   * If the request comes through a proxy on this machine, this is the address that the proxy names, or
+   * `unknownAddress`. So a loopback address always stands for a program on this machine.
    */
   readonly address: string
   readonly port: number

@@ -16,8 +16,8 @@ export type Judged = Judgement | undefined
 
 export interface MessageHooks {
   /**
-   * After `undefined`, the publisher waits with `whenAnswered` and publishes the same message again. Each publisher has
-   * a source of its own and waits for one message at a time.
+   * If this returns undefined, the publisher waits with `whenAnswered` and publishes the same message again. Each
+   * publisher has a source of its own and waits for one message at a time.
    */
   judge(message: Message, source: Source): Judged
   /**

@@ -18,8 +18,8 @@ export type Answer = (typeof Answer)[keyof typeof Answer]
 
 export interface Source {
   /**
-   * The access step asks these rules. It is null for the broker itself, which may publish everything. `publish` of the
-   * rules may return `awaited`: then the answer comes later, and `fetch` says when.
+   * The access step asks these rules. It is null for the broker itself, which may publish everything. If
+   * `permissions.publish` returns `awaited`, the answer comes later, and `permissions.fetch` reports its arrival.
    */
   readonly permissions: Pick<Permissions, "publish" | "fetch" | "settle"> | null
   /** The mount point, with which all topics of this publisher begin. */

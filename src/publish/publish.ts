@@ -40,8 +40,8 @@ export interface PublishResult {
 
 export interface Publish {
   /**
-   * The result is one object, used again for the next message: read it at once. A message with a `judgement` has been
-   * with the plugins already.
+   * The result is one object, used again for the next message: read it at once. `judgement` is the answer of the
+   * plugins, if they have seen the message already.
    */
   (message: Message, source: Source, judgement?: Judgement): PublishResult
   /** The plugins and the topic tree put their hooks here. */

@@ -3,7 +3,7 @@
 // is what `match` would compute now.
 //
 // A change of a filter without wildcards invalidates the answer for one topic. A change of a filter with wildcards
-// invalidates all answers. The cache is bounded, so even many changes cost no more than computing the answers did.
+// invalidates all answers. The cache is bounded. So invalidating answers never costs more than computing them did.
 import type { SharedStrategy } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"

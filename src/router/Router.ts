@@ -88,8 +88,8 @@ export interface RouterOptions {
   readonly marks?: Marks
   /**
    * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the error that caused
-   * the new table. If a supervisor has already reported that error, `defect` is the first error of a failed
-   * subscription.
+   * the rebuild. After a crash the supervisor has reported that error already, so `defect` is then the error of the
+   * first failed subscription.
    */
   readonly onRebuild?: (
     report: { readonly subscriptions: number; readonly failed: number; readonly defect: unknown }

@@ -1,4 +1,4 @@
-// Exports a session and its subscription as the router sees them. They are declared in two files because a Subscriber
-// takes Routes.
+// Exports the types of a session and its subscription, as the router sees them. `Subscriber` is declared in Route.ts,
+// because the two types refer to each other.
 export type { Subscriber } from "./Route.ts"
 export type { Subscription } from "./Subscription.ts"

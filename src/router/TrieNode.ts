@@ -1,7 +1,7 @@
-// One node of the TopicTrie. Its label has all levels until two filters differ or a filter ends. So a filter with a
-// hundred levels is one node, if it shares no level with other filters. One child is kept in a field, several are in a
-// hash table with linear probing that is at most three quarters full. Invariant: the children of a node differ in their
-// first level.
+// One node of the TopicTrie. Its label has one or more levels. It ends where two filters differ or where a filter ends.
+// So a filter with a hundred levels is one node, if it shares no level with other filters. One child is kept in a
+// field, several are in a hash table with linear probing that is at most three quarters full. Invariant: the children
+// of a node differ in their first level.
 import { hashOf, slash, type TopicLevels, withLevel } from "./TopicLevels.ts"
 
 const plusSign = 43

@@ -48,7 +48,9 @@ export interface HttpSettings extends HttpListenerSettings {
   readonly frameAncestors: ReadonlyArray<string>
   /** Memory for the topic tree and the rates of clients, 64 KiB to 4 GiB. Above it new topics are left out. */
   readonly topicTreeMemory: number
-  /** 1 to 100,000. Above it the connection that has waited longest for its client is closed. */
+  /**
+   * Open connections, 1 to 100,000. Above the limit, the connection that has waited longest for its client is closed.
+   */
   readonly maxConnections: number
   /** Requests that are answered at the same time, 1 to 100,000. Others get 503. */
   readonly maxRequests: number
