@@ -64,8 +64,8 @@ const goodAfterMillis = 10_000
 /** The interval at which a lazy bridge checks for waiting messages. */
 const lookMillis = 1_000
 /**
- * If this many connections in a row end without an acknowledgement, the lane sends one message at a time. If that
- * message ends the same number of connections, it is dropped.
+ * If this many connections in a row end without an acknowledgement, the lane sends one message at a time. If as many
+ * connections then end at the same message, the lane drops it.
  */
 const barrenAllowed = 2
 const strikesAllowed = 3

@@ -1,6 +1,6 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
-// sinks. Invariants: the session of each rule exists before clients can publish. A rule with a fault changes nothing
-// for the others.
+// sinks. Invariants: the session of each rule exists before clients can publish. A rule with a fault does not affect
+// the others.
 import { Effect, Exit, type Fiber, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { ruleZone } from "../config/ruleNames.ts"

@@ -67,8 +67,8 @@ for (const [name, code] of Object.entries(ReasonCode)) if (!names.has(code)) nam
 export const reasonName = (code: number): string => names.get(code) ?? `Reason 0x${code.toString(16).padStart(2, "0")}`
 
 /**
- * The CONNACK return code of MQTT 3.1 and 3.1.1 (3.1.1 table 3.1) that is closest to the reason code. 0 only for
- * success. 3, "Server unavailable", for all reasons that those versions do not have.
+ * Returns the closest CONNACK return code of MQTT 3.1 and 3.1.1 (3.1.1 table 3.1). Only success becomes 0. All reasons
+ * that those versions do not have become 3, "Server unavailable".
  */
 export const connackReturnCode = (reasonCode: number): 0 | 1 | 2 | 3 | 4 | 5 => {
   switch (reasonCode) {

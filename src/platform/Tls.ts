@@ -156,9 +156,9 @@ const farewellMillis = 1_000
 let farewells = 0
 
 /**
- * Closes with a TLS alert, if the runtime can, so that the client does not suspect the network. For a missing
- * certificate the runtime has already sent a fatal alert, which must not be lost. For a rejected certificate there is
- * only close_notify.
+ * Closes with a TLS alert if the runtime can. Without an alert, the rejection would look like a network fault to the
+ * client. For a missing certificate the runtime has already sent a fatal alert, which must not be lost. For a rejected
+ * certificate there is only close_notify.
  */
 const closeWithAlert = (socket: Socket): void => {
   socket.on("error", () => {})

@@ -26,7 +26,7 @@ export interface Allow {
   readonly superuser: boolean
   /** The user name that was checked, as the source spells it. Undefined means that none was checked. */
   readonly userName?: string | undefined
-  /** The client id from now on. Undefined keeps the client's own. */
+  /** Replaces the client id. Undefined keeps the one that the client gave. */
   readonly clientId?: string | undefined
   /** Rules for this client alone, from claims of a JWT. They are asked before all other sources. */
   readonly rules?: RuleFile | undefined

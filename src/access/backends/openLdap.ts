@@ -48,7 +48,8 @@ export const openLdap = (
     const tls = secure || settings.tls
       ? yield* tlsOptions(name, settings, socketPath === undefined ? hostname.replace(/^\[(.*)\]$/, "$1") : undefined)
       : undefined
-    // The library copies the whole answer for each chunk. The connection is closed before that takes long.
+    // The library copies the whole answer for each chunk, so a long answer would block the event loop. The connection
+    // is closed if an answer gets too long.
     let answered = 0
     const bounded = <S extends net.Socket>(socket: S): S => {
       socket.on("data", (chunk: Buffer) => {

@@ -50,8 +50,8 @@ const isNonce = (text: string): boolean => /^[\x21-\x2b\x2d-\x7e]+$/.test(text)
 export const readClientFirst = (text: string): ClientFirst | string => {
   const [, gs2Header, flag, authorization, bare] = /^(([^,]*),([^,]*),)(.*)$/s.exec(text) ?? []
   if (gs2Header === undefined || flag === undefined || bare === undefined) return "other-error"
-  // The broker offers no mechanism with channel binding, so "y" is not a downgrade, and "p" asks for a mechanism that
-  // does not exist here.
+  // The broker offers no mechanism with channel binding. So the flag "y" is not a downgrade, and the flag "p" asks for
+  // a mechanism that does not exist here.
   if (flag.startsWith("p=")) return "server-does-support-no-channel-binding"
   if (flag !== "n" && flag !== "y") return "other-error"
   const given = authorization === "" ? undefined : /^a=(.*)$/s.exec(authorization ?? "")?.[1]

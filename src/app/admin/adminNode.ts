@@ -204,7 +204,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   return node
 }
 
-/** Writes a line for each change of the cluster that an administrator asks for. */
+/** Logs each change of the cluster that an administrator asks for. */
 const withAuthors = (cluster: AdminCluster, log: EventLog): AdminCluster => ({
   ...cluster,
   join: (address) => Effect.andThen(logChange(log, "cluster: asked to join", { address }), cluster.join(address)),

@@ -51,8 +51,8 @@ export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
 }
 
 /**
- * PEM is ASCII, so it is safe to remove a byte order mark and the extra bytes of UTF-16. `decodePem` would load Effect,
- * and the clients would start later.
+ * PEM is ASCII, so it is safe to remove a byte order mark and the extra bytes of UTF-16. `decodePem` is not used,
+ * because it loads Effect, which would slow the start of the clients.
  */
 const pemOf = (file: string): string =>
   Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()

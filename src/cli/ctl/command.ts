@@ -1,6 +1,6 @@
 // Defines the command `emqttd ctl` with its help. questions.ts and the HTTP client are loaded only when a command runs.
-// Invariant: exit code 0 if the node carried out the command or is well, 1 if it refused or reports a problem, 69 if it
-// cannot be reached.
+// Invariant: exit code 0 if the node carried out the command or is healthy, 1 if it refused or reports a problem, 69 if
+// it cannot be reached.
 import { Effect, Option } from "effect"
 import { Command, Flag } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"

@@ -11,8 +11,8 @@ export interface RouterSettings {
   /** Topics whose subscribers are cached, 256 to 16,777,216, rounded up to a power of two. */
   readonly topicCache: number
   /**
-   * SUBSCRIBE and UNSUBSCRIBE requests that may wait, 16 to 1,048,576. Above it: SUBACK or UNSUBACK 0x83 Implementation
-   * specific error (3.1.1: 0x80).
+   * SUBSCRIBE and UNSUBSCRIBE requests that may wait, 16 to 1,048,576. Above it, a SUBSCRIBE gets SUBACK 0x83
+   * Implementation specific error (3.1.1: 0x80). An UNSUBSCRIBE is always accepted.
    */
   readonly mailboxCapacity: number
   /**

@@ -8,6 +8,6 @@ export const openSink: OpenSink = (settings) =>
   openSqlSink(settings, {
     open: openMysql,
     sign: () => "?",
-    // BOOLEAN is a number there, and refuses the text "true".
+    // In MySQL a BOOLEAN column is a number, and it refuses the text "true".
     parameter: (value) => parameterOf(typeof value === "boolean" ? Number(value) : value)
   })
