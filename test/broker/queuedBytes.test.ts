@@ -125,4 +125,20 @@ describe("queue.max_bytes", () => {
       await again.expectNothing()
     }
   )
+
+  it("counts the messages that were stored before a restart", async () => {
+    const broker = durable = await new DurableBroker(withQueue({ maxBytes: 64 * KIB, whenFull: "drop_newest" })).start()
+    const client = await broker.durable(5, "away")
+    await client.subscribe("q/#", 1)
+    await client.disconnect()
+    const publishFour = async () => {
+      const publisher = await broker.connect(5, { clientId: "p" })
+      for (let index = 0; index < 4; index++) await publisher.publish("q/1", payloadOf(index), { qos: 1 })
+      await publisher.disconnect()
+    }
+    await publishFour()
+    await broker.restart()
+    await publishFour()
+    expect(broker.broker.counters.deliveries_dropped_queue_full_total).toBe(2)
+  })
 })
