@@ -12,7 +12,7 @@ export type Item =
   | { readonly _tag: "Repeat"; readonly item: Item; readonly least: number; readonly most: number }
 
 export const maxPatternLength = 256
-/** The highest number of characters once counted repetitions are written out. */
+/** The size limit of an expression in characters, after repetitions such as `a{3}` are written out. */
 export const maxSize = 1000
 
 const maxDepth = 16

@@ -69,7 +69,7 @@ export interface MessageChange {
 export interface Refusal {
   /** The reason, for the log of the broker. */
   readonly refuse: string
-  /** What an MQTT 5 client gets, from 0x80 on. Without it the broker chooses one. SUBACK always says 0x87. */
+  /** The code for MQTT 5 clients, from 0x80 on. Without it the broker chooses one. SUBACK always says 0x87. */
   readonly reasonCode?: number
 }
 

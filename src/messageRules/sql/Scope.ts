@@ -48,7 +48,7 @@ export class Scope {
     setPart(this.selected, path, value)
   }
 
-  /** A name of SELECT hides the field of the message. Null if there is none. */
+  /** A name that SELECT has defined hides a field of the same name. Null if there is none. */
   get(name: string): Value {
     if (this.element?.name === name) return this.element.value
     return (Object.hasOwn(this.selected, name) ? this.selected[name] : this.columns.get(name)) ?? null

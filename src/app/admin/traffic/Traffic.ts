@@ -44,8 +44,9 @@ const mostUnsettled = 128
 const mostOpened = 32
 const openedMillis = 30_000
 /**
- * Counting a message is cheap if its topic has just had another message. This limits all other counted messages per
- * second. Above it, only a random sample is counted, and each sampled message counts `sampleWeight` times.
+ * Counting a message is cheap if its topic has just had another message. All other messages are counted exactly up to
+ * this number per second. Above it, only a random sample is counted, and each sampled message counts `sampleWeight`
+ * times.
  */
 const exactPerSecond = 20_000
 const sampleWeight = 32

@@ -1,5 +1,5 @@
-// Remembers where each member has its store in PostgreSQL. The records are in the store of this node, so it can also
-// adopt a member that does not return from a power failure of the whole cluster.
+// Remembers where each member has its store in PostgreSQL. The records are in the store of this node, so they survive a
+// power failure of the whole cluster. This node can then still adopt a member that does not return.
 // Invariant: each store records its own random id (`storeMark`) under the name of its node. So nobody adopts a schema
 // of the same name in another database, or a store that was adopted before.
 import { Effect, Option, Schema } from "effect"
