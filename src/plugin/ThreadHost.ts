@@ -16,6 +16,8 @@ const loadMillis = 10_000
  * their answers.
  */
 const patienceMillis = 250
+/** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that does not answer. */
+export const callsPerBatch = 2_048
 
 interface Asked extends Call {
   readonly done: (outcome: Outcome) => void
@@ -142,9 +144,7 @@ export class ThreadHost implements PluginHost {
   private send(): void {
     if (!this.isReady || this.isBusy || this.unsent.length === 0) return
     this.isBusy = true
-    const calls = this.unsent
-    this.unsent = []
-    this.thread?.postMessage(packCalls(calls), [])
+    this.thread?.postMessage(packCalls(this.unsent.splice(0, callsPerBatch)), [])
   }
 
   private take({ deeds, isFree, passed, replies }: Extract<FromThread, { readonly _tag: "Done" }>): void {

@@ -6,6 +6,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Settings } from "../../src/config/Settings.ts"
+import type { Outcome } from "../../src/plugin/calls.ts"
+import { callsPerBatch, ThreadHost } from "../../src/plugin/ThreadHost.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -174,6 +176,26 @@ describe("messages that a client has sent together", () => {
       assert.strictEqual(clients.at.status("a").state, "off")
     })
   })
+})
+
+describe("the thread of a plugin", () => {
+  it("gets the calls of many clients in several batches", () =>
+    withPlugins({ files }, async ({ directory }) => {
+      const timeLimitMillis = 30_000
+      const file = join(directory, "b.js")
+      const start = { file, name: "b", node: "", settings: {}, state: new Map(), maxStateBytes: 0, timeLimitMillis }
+      const host = await ThreadHost.open(() => start, timeLimitMillis, { deed() {}, crashed() {}, gone() {} })
+      const about = { topic: "t", qos: 0, retain: false, userName: undefined, receivedAt: 0, properties: null } as const
+      const ask = (clientId: string) =>
+        new Promise<Outcome>((resolve) =>
+          host.ask({ hook: "onMessage", input: { ...about, clientId, payload: Buffer.from("a") } }, resolve)
+        )
+      const outcomes = await Promise.all(Array.from({ length: callsPerBatch + 1 }, (_, index) => ask(`c${index}`)))
+      host.end()
+      const last = outcomes.at(-1)
+      const payload = last?._tag === "Change" ? last.change.payload : undefined
+      assert.strictEqual(new TextDecoder().decode(payload), `a ${callsPerBatch + 1}/2`)
+    }))
 })
 
 describe("a bridge beside a plugin in a thread", () => {

@@ -198,6 +198,26 @@ describe("the directory of plugins", () => {
       }
     }))
 
+  it("clients and messages reach the new version if it takes over while an earlier plugin has them", () => {
+    const waiting: Array<() => void> = []
+    const hold = () => new Promise<void>((resolve) => waiting.push(resolve))
+    const hooks = (hook: string) =>
+      `export default { api: 1, topics: ["t"], hooks: { onSubscribe: ${hook}, onMessage: ${hook} } }`
+    return withPlugins({
+      files: { "a.js": hooks("(_, context) => context.settings.hold()"), "b.js": hooks(`() => ({ refuse: "no" })`) },
+      own: [{ ...inProcess("a"), values: { hold } }]
+    }, async (at) => {
+      const [publisher, subscriber] = [await at.connect(5), await at.connect(5)]
+      publisher.send({ cmd: "publish", topic: "t", payload: "", qos: 1, messageId: 1, dup: false, retain: false })
+      subscriber.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "t", qos: 1 }] })
+      await eventually("the first plugin has both", () => waiting.length === 2)
+      await at.broker.plugins.current?.load("b")
+      for (const goOn of waiting) goOn()
+      await publisher.receive("puback", { reasonCode: 0x83 })
+      assert.deepStrictEqual([...(await subscriber.receive("suback")).granted], [0x87])
+    })
+  })
+
   it("a plugin can be unloaded and loaded", () =>
     withPlugins({ files: { "a.js": dangerous } }, async (at) => {
       const { current } = at.broker.plugins

@@ -50,9 +50,15 @@ export const textOf = (value: Value): string => {
   return typeof value === "object" ? jsonOf(value) : String(value)
 }
 
-/** Bytes become text if they are UTF-8, and base64 otherwise. */
+const hasBytes = (value: Value): boolean =>
+  typeof value === "object" && value !== null &&
+  (value instanceof Uint8Array || (isList(value) ? value : Object.values(value)).some(hasBytes))
+
+const withoutBytes = (_: string, inner: unknown): unknown => inner instanceof Uint8Array ? textOf(inner) : inner
+
+/** Bytes become text if they are UTF-8, and base64 otherwise. A replacer makes JSON.stringify much slower. */
 export const jsonOf = (value: Value): string =>
-  JSON.stringify(value, (_, inner: unknown) => inner instanceof Uint8Array ? textOf(inner) : inner) ?? "null"
+  JSON.stringify(value, hasBytes(value) ? withoutBytes : undefined) ?? "null"
 
 /** Undefined: the value is not a number, and not the text of one. */
 export const numberOf = (value: Value): number | undefined => {
