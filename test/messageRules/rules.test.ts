@@ -130,6 +130,35 @@ describe("a message rule", () => {
     })
   })
 
+  it("takes deliveries, dropped deliveries and the end of a subscription", () => {
+    const sql = `SELECT event, topic, from_clientid, reason FROM "$events/message/delivered",
+      "$events/message/delivery_dropped", "$events/session/unsubscribed" WHERE clientid = 'c1'`
+    return withRules([rule({ sink: "f", sql })], [file], async (at) => {
+      const client = await at.connect(5, { clientId: "c1", properties: { maximumPacketSize: 200 } })
+      await client.subscribe("a", 1)
+      const publisher = await at.connect(5, { clientId: "c2" })
+      await publisher.publish("a", "x".repeat(300), { qos: 1 })
+      await publisher.publish("a", "x", { qos: 1 })
+      await client.receive("publish")
+      client.send({ cmd: "unsubscribe", messageId: 9, unsubscriptions: ["a"] })
+      const reason = "larger than the Maximum Packet Size of the client"
+      await eventually("three events are in the file", () => linesOf(at).length === 3)
+      assert.deepEqual(linesOf(at), [
+        { event: "delivery.dropped", topic: "a", from_clientid: "c2", reason },
+        { event: "message.delivered", topic: "a", from_clientid: "c2", reason: null },
+        { event: "session.unsubscribed", topic: "a", from_clientid: null, reason: null }
+      ])
+    })
+  })
+
+  it("writes a payload that is not UTF-8 in base64, also inside a list", () =>
+    withRules([rule({ sink: "f", sql: `SELECT payload, [payload] AS list FROM "t/#"` })], [file], async (at) => {
+      const client = await at.connect(5)
+      client.send({ cmd: "publish", topic: "t/a", payload: Buffer.of(0xff, 0), qos: 0, dup: false, retain: false })
+      await eventually("the result is in the file", () => linesOf(at).length === 1)
+      assert.deepEqual(linesOf(at), [{ payload: "/wA=", list: ["/wA="] }])
+    }))
+
   it("that is gone from the settings gets no more messages, and its results wait for a week", async () => {
     const blocked = { ...file, path: ".", retryMinMillis: 100, retryMaxMillis: 100 }
     let rules = [rule({ sink: "f" })]

@@ -113,6 +113,19 @@ describe("the hook step", () => {
       await subscriber.expectNothing()
     }))
 
+  it("a connection that ends in the turn of the answer stays closed", () =>
+    withHook(async (at, hook) => {
+      const subscriber = await at.connect(5)
+      await subscriber.subscribe("slow/#")
+      const client = await at.connect(5, { clientId: "c" })
+      client.send({ cmd: "publish", topic: "slow/1", payload: "", qos: 1, messageId: 1, dup: false, retain: false })
+      await eventually("the hook has the message", () => hook.pending.length === 1)
+      hook.answer()
+      at.connection("c").post({ _tag: "Close", reasonCode: 0x8e, reason: "taken over" })
+      await client.expectRefused(0x8e)
+      await subscriber.expectNothing()
+    }))
+
   it("wills, $SYS, HTTP and rules pass through it", () =>
     withHook(async (at, hook) => {
       const client = await at.connect(4, {
