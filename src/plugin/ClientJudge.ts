@@ -56,7 +56,7 @@ const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, p
   told: reason
 })
 
-/** Asks about all filters of a packet at once, and waits for no answer in between. */
+/** Asks about all filters of a packet at once. It does not wait for one answer before it asks the next question. */
 const askForAll = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,

@@ -34,7 +34,10 @@ export class HostedPlugin {
   readonly host: PluginHost
   /** Why it is off. */
   offBecause: string | undefined
-  /** The version that has replaced this one. It answers clients that were with an earlier plugin at that moment. */
+  /**
+   * The version that has replaced this one. It gets the clients that were still waiting for an earlier plugin when the
+   * version changed.
+   */
   successor: HostedPlugin | undefined
   private failures = 0
 

@@ -1,4 +1,4 @@
-// The actions of the management API on bans. It answers when the change is on disk.
+// The actions of the management API on bans. Each answers when its change is on disk.
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"

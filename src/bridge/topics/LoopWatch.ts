@@ -44,8 +44,8 @@ const windowMillis = 10_000
 /** With fewer returns in this time, a loop does little harm, and two devices may just publish equal messages. */
 const mostReturns = 50
 /**
- * A loop returns each message many times. A remote device with equal messages publishes about as often as the local
- * one.
+ * A loop returns each message many times. This tells it from a remote device that just publishes equal messages, about
+ * as often as the local one.
  */
 const returnsForEach = 10
 export const stoppedMillis = 10 * 60_000
