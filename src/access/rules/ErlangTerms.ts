@@ -139,7 +139,8 @@ class TermReader {
     for (;;) {
       const c = this.peek
       if (c === "") {
-        // The unclosed string contains the rest of the file, but the lines after its first one may be correct.
+        // An unclosed string would swallow the rest of the file. So reading goes back, because the following lines may
+        // be correct.
         this.at = start
         this.line = line
         while (this.at < this.text.length && this.peek !== "\n") this.at++

@@ -22,7 +22,7 @@ class Level {
   levels: Map<string, Level> | undefined = undefined
   /** The levels below with %u or %c, by their text. */
   personal: Map<string, Level> | undefined = undefined
-  /** The lowest order at this level and below it: first among all entries, then among the denials only. */
+  /** The lowest order at this level and below it. `first` covers all entries, and the next field only the denials. */
   first = Infinity
   firstDenial = Infinity
 

@@ -1,7 +1,7 @@
 // Makes one page of a long list from the pages of several nodes. Each node sends a page of its own entries as lines
 // (pageAnswer.ts). The first line describes the page. Each further line has a cursor and its row.
-// Invariant: the page never goes past the last row of a node that has further rows. So the cursor of the page is right
-// for all nodes.
+// Invariant: if a node has further rows, the merged page ends at the last row that this node has sent, or earlier. So
+// the cursor of the page is right for all nodes.
 import { Buffer } from "node:buffer"
 import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"

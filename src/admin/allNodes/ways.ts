@@ -72,7 +72,7 @@ export const askAll = async ({ ask, nodes }: Pick<Question, "ask" | "nodes">) =>
   return { answers, missing }
 }
 
-/** Asks all nodes for a request that only reads. Returns a joint answer if there is nothing to combine. */
+/** Asks all nodes for a request that only reads. If there is nothing to combine, it returns the final answer. */
 export const readAll = async (
   question: Question
 ): Promise<JointAnswer | { readonly there: All<NodeAnswer<ApiAnswer>>; readonly missing: ReadonlyArray<Missing> }> => {

@@ -122,8 +122,8 @@ export const topicsList = (target: Target, query: TopicsQuery): Told =>
     target,
     query,
     (node) => Effect.map(node.topics.list({ query }), ({ topics, ...page }) => ({ ...page, rows: topics })),
-    // In a cursor, each worker adds its name to the filter. So this position has to come after the filter with any
-    // name.
+    // In a cursor, each worker adds its name to the filter. So this position has to sort after all such cursors,
+    // whatever the name.
     ({ topic_filter }) => at(query.order === "desc" ? topic_filter : `${topic_filter}\0\uffff`),
     {
       field: "topics",

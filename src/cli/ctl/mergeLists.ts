@@ -1,6 +1,6 @@
 // Merges the pages from the workers of a node into one page. Plain function without I/O.
-// Invariant: if a worker has further rows, the merged page ends at the last row of that worker at the latest. So the
-// cursor is right for all workers.
+// Invariant: if a worker has further rows, the merged page ends at the last row that this worker has sent, or earlier.
+// So the cursor is right for all workers.
 import type { Missing } from "../../admin/allNodes/missing.ts"
 import { comparePositions, type Position, withinLimit, writeCursor } from "../../admin/pages.ts"
 
