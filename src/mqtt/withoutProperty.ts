@@ -4,7 +4,8 @@ import { headerLength } from "./FrameReader.ts"
 import type { Frame } from "./Message.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
-// Copies share blocks of memory, as received packets do, because a buffer for each would cost more than the copy.
+// Many copies lie in one block of memory, as received packets do. A separate buffer for each would cost more than the
+// copying.
 // `Message.detach` takes a message out of its block if it is kept for a long time.
 const blockSize = 64 * 1024
 let block = Buffer.allocUnsafeSlow(0)
