@@ -15,7 +15,7 @@ import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
-import type { FollowedClient, PacketFollower } from "../session/PacketFollower.ts"
+import type { FollowedClient } from "../session/PacketFollower.ts"
 import type { Outlet } from "../session/outgoing/Outlet.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { Translation } from "../session/Translation.ts"
@@ -31,7 +31,7 @@ import type { ListenerHandle } from "./ListenerHandle.ts"
 import { type ConnectionServices, outletFor } from "./ConnectionServices.ts"
 import { IdleTimer } from "./IdleTimer.ts"
 import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
-import { Incoming } from "./publish/Incoming.ts"
+import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
 import { type OtherAnswer, RuleAsking } from "./RuleAsking.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
@@ -50,7 +50,7 @@ const noEvents: Array<ConnectionEvent> = []
 
 const pingrespBuffer = Buffer.from(pingresp)
 
-export class Connection extends Actor implements ConnectingClient, FollowedClient, Timed {
+export class Connection extends Actor implements ConnectingClient, FollowedClient, Publisher, Timed {
   readonly services: ConnectionServices
   readonly socket: TcpSocket
   version: ProtocolVersion = 4
@@ -254,11 +254,10 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return true
   }
 
-  /** Part of `FrameSource`. */
   nextFrame(): boolean {
     while (!this.reader.next()) if (!this.takeChunk()) return false
     this.services.counters.packetReceived(this.reader.header >> 4)
-    if (this.services.arena.follower !== null) this.follow(this.services.arena.follower)
+    this.services.arena.follower?.received(this, this.reader.buffer, this.reader.start, this.reader.end)
     return true
   }
 
@@ -275,11 +274,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) judgeFirstByte(chunk)
     this.reader.push(chunk)
     return true
-  }
-
-  private follow(follower: PacketFollower): void {
-    const { buffer, end, start } = this.reader
-    follower.received(this, buffer, start, end)
   }
 
   /** Part of `FollowedClient`. */
@@ -301,7 +295,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     )
   }
 
-  /** Part of `FrameSource`. */
   onFrame(): void {
     const type = this.reader.header >> 4
     // [MQTT5-3.1.2-30] [MQTT-7.0.0-2] Only a CONNECT, and the AUTH packets that belong to it, are handled before the
@@ -359,7 +352,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.ruleAsking ??= new RuleAsking(this)
   }
 
-  /** Part of `FrameSource`. */
   awaitAnswers(next: () => void, other: OtherAnswer): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
