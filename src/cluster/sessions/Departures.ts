@@ -18,6 +18,8 @@ interface Leaving extends Move {
   wanted: Wanted
   /** The member that has given the order. Undefined: this node. */
   readonly by: string | undefined
+  /** True if another move has brought the session to the same node while this order waited. */
+  isServed: boolean
   /** Both are null until the session is detached from the registry. */
   departure: SessionDeparture | null
   sender: SessionSender | null
@@ -126,6 +128,7 @@ export class Departures {
       peer: to,
       wanted,
       by,
+      isServed: false,
       phase: "ordered",
       deadline: 0,
       departure: null,
@@ -237,7 +240,7 @@ export class Departures {
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
     if (wanted === Wanted.Idle && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
     // A client may still wait for its session, even if it has connected here after its claim.
-    const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
+    const isClaimed = !move.isServed && (wanted === Wanted.State || wanted === Wanted.Idle)
     if (!isClaimed && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
     if (wanted === Wanted.Merge) this.options.onNewer(clientId)
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
@@ -307,7 +310,9 @@ export class Departures {
       },
       send: (move) => bus.peers.has(move.peer) ? move.sender?.sendSession() : this.moves.fire(move, "failed"),
       awaitFences: (move) => {
-        const { departure, fenced, peer, unfenced } = move
+        const { clientId, departure, fenced, peer, unfenced } = move
+        // A repeated search leaves several orders. They must not take the session away again when it comes back.
+        for (const other of this.moves.of(clientId)) if (other.peer === peer && isPending(other)) other.isServed = true
         // This node knows the routes of the other one now, so messages that are published here go there.
         fenced.add(here).add(peer)
         departure?.accepts((origin) => !fenced.has(origin))

@@ -81,6 +81,20 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "a repeated order does not take a session from a client that has come back": async (stage) => {
+    const { a, b } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    const { departures } = a.broker.clusteredNode.later.takeover
+    const order = departures.order.bind(departures)
+    departures.order = (one) => [one, { ...one, token: one.token + 1 }].forEach(order)
+    // The client is back before the first move has ended, so the second order still waits then.
+    a.disk.slowness = b.disk.slowness = 300
+    await stage.visit(client, b, 50)
+    await stage.visit(client, a, 10_000)
+    assert.ok(client.isConnected && client.visit.sessionPresent)
+  },
+
   "a message that the new node has passed still comes before the next one": async (stage) => {
     const { a, b, c, network, world } = stage
     const [mover, stayer, publisher] = ["sub0", "sub1", "pub0"].map((id) => stage.client(id))
