@@ -49,6 +49,8 @@ export interface ClusteredNode {
    * followed their clients to other nodes, or until the time limit.
    */
   prepareStop: () => Effect.Effect<void>
+  /** True from `prepareStop` on. */
+  isStopping: boolean
   /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
   readonly goAway: Effect.Effect<void>
   /** Reads the secret and the certificates again. If one of the files has a fault, nothing changes. */

@@ -61,7 +61,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     onMajority: (seen) => {
       const { minority } = settings.cluster
       if (seen) log.info("cluster: more than half of the members are seen again", {})
-      else log.warning("cluster: no more than half of the members are seen", { minority })
+      else if (!clustered.isStopping) log.warning("cluster: no more than half of the members are seen", { minority })
     },
     onFull: (name) =>
       log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
@@ -73,7 +73,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
   membership.listen({
     memberChanged: (node, status) => {
-      if (status === "dead") {
+      // The workers of a node stop together, which is no reason for a warning.
+      if (status === "dead" && !clustered.isStopping) {
         log.warning("cluster: member is dead", {
           node,
           forget_after: formatDuration(settings.cluster.forgetAfterMillis)
@@ -146,6 +147,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
           }))
         )
       }),
+    isStopping: false,
     prepareStop: () => Effect.void,
     goAway: inClusterTurn(() => membership.goAway()),
     shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),

@@ -100,6 +100,7 @@ export const prepareStopping = (
   const { cluster, links } = clusteredNode
   const { drainTimeoutMillis } = settings.cluster
   clusteredNode.prepareStop = () => {
+    clusteredNode.isStopping = true
     const awaited = sessions.keptOfClients()
     cluster.post(() => {
       takeover.sayClosing()

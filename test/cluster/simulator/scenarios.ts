@@ -134,6 +134,15 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "only a node that stays warns of a member that stops": async ({ a, b, c, world }) => {
+    const warnings = []
+    for (const { broker, name } of [b, c]) broker.services.log.warning = (text) => warnings.push(`${name}: ${text}`)
+    world.after(0, b.broker.clusteredNode.prepareStop, b.process)
+    a.run(a.broker.shutdown, () => {})
+    await world.advance(1_000)
+    assert.deepEqual(warnings, ["c: cluster: member is dead"])
+  },
+
   "two busy nodes leave together and lose no message": async (stage) => {
     const { a, b, c, world } = stage
     const publishers = ["pub0", "pub1", "pub2"].map((id) => stage.client(id))
