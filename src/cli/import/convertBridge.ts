@@ -54,8 +54,7 @@ const needless: ReadonlyMap<string, RegExp> = new Map([
   ["bridge_tls_version", /^tlsv1\.[23]$/]
 ])
 
-const noSharedKeys =
-  "TLS with shared keys is not supported; use certificates. Until then, only `ctl bridges start` starts it"
+const noSharedKeys = "TLS with shared keys is not supported; use certificates. The bridge does not start by itself"
 
 const reasons: ReadonlyMap<string, string> = new Map([
   ["notifications", "see remote_status_topic; sys.mosquitto = true shows the state here"],

@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import type { Client, ClientDetails, ClientsPage } from "../../admin/clientsApi.ts"
+import { databaseTypes } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, EmqxFault } from "./EmqxFault.ts"
@@ -86,7 +87,7 @@ export const clientsRoutes = (node: AdminNode, ask: AskApi, settings: () => Sett
   ]
 }
 
-const remembered: ReadonlySet<string> = new Set(["http", "postgres", "mysql", "redis"])
+const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 
 /** Returns the query for /api/v1. */
 const searchOf = (query: URLSearchParams): Effect.Effect<URLSearchParams, EmqxFault> => {
