@@ -18,8 +18,6 @@ interface Leaving extends Move {
   wanted: Wanted
   /** The member that has given the order. Undefined: this node. */
   readonly by: string | undefined
-  /** True if another move has brought the session to the same node while this order waited. */
-  isServed: boolean
   /** Both are null until the session is detached from the registry. */
   departure: SessionDeparture | null
   sender: SessionSender | null
@@ -73,6 +71,8 @@ const firstAskMillis = 100
 const longestAskMillis = 10_000
 
 const isPending = ({ phase }: Leaving): boolean => phase === "ordered" || phase === "waiting" || phase === "unreachable"
+
+const isClaimed = ({ wanted }: Leaving): boolean => wanted === Wanted.State || wanted === Wanted.Idle
 
 export class Departures {
   private readonly options: DeparturesOptions
@@ -128,7 +128,6 @@ export class Departures {
       peer: to,
       wanted,
       by,
-      isServed: false,
       phase: "ordered",
       deadline: 0,
       departure: null,
@@ -240,8 +239,7 @@ export class Departures {
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
     if (wanted === Wanted.Idle && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
     // A client may still wait for its session, even if it has connected here after its claim.
-    const isClaimed = !move.isServed && (wanted === Wanted.State || wanted === Wanted.Idle)
-    if (!isClaimed && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
+    if (!isClaimed(move) && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
     if (wanted === Wanted.Merge) this.options.onNewer(clientId)
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
   }
@@ -309,10 +307,14 @@ export class Departures {
           }))
       },
       send: (move) => bus.peers.has(move.peer) ? move.sender?.sendSession() : this.moves.fire(move, "failed"),
+      // A claim can leave several orders, for example by a search. They would take the session away when it comes back.
+      endRepeats: ({ clientId, peer }) => {
+        for (const move of this.moves.of(clientId)) {
+          if (move.peer === peer && isClaimed(move)) this.moves.fire(move, "served")
+        }
+      },
       awaitFences: (move) => {
-        const { clientId, departure, fenced, peer, unfenced } = move
-        // A repeated search leaves several orders. They must not take the session away again when it comes back.
-        for (const other of this.moves.of(clientId)) if (other.peer === peer && isPending(other)) other.isServed = true
+        const { departure, fenced, peer, unfenced } = move
         // This node knows the routes of the other one now, so messages that are published here go there.
         fenced.add(here).add(peer)
         departure?.accepts((origin) => !fenced.has(origin))
