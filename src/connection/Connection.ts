@@ -130,6 +130,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.request?.asksMore === true
   }
 
+  /** Part of `ClientConnection`. */
+  get isGone(): boolean {
+    return this.socketGone || this.phase === Phase.Closed
+  }
+
   get peer(): string {
     return `${this.socket.remoteAddress}:${this.socket.remotePort}`
   }

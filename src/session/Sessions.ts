@@ -444,10 +444,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token
-    // If this claim itself has ended the other session, one of the two connections has to stay.
+    // If this claim itself has ended the other session, one of the two connections has to stay. A connection that is
+    // gone cannot, and would only leave an empty session behind.
     const fact = reconciler?.factOf(clientId)
-    const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
-    if (isAlive && reconciler?.isSuperseded(clientId, token) === true) message.connection.post(superseded)
+    const isAlive = fact !== undefined && fact.token >= fact.endedBefore
+    const mayYield = state === null && (isAlive || message.connection.isGone === true)
+    if (mayYield && reconciler?.isSuperseded(clientId, token) === true) message.connection.post(superseded)
     else this.open(message, token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)

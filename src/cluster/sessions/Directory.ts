@@ -112,7 +112,8 @@ export class Directory implements BusPart, DirectoryOrders {
       table,
       now,
       isOurs: (clientId) => view.memberFor(clientId) === bus.self.name,
-      memberCount: () => view.names.length
+      memberCount: () => view.names.length,
+      isViewShared: () => view.isShared
     })
     this.waitingClaims = new WaitingClaims({
       now,

@@ -1,6 +1,7 @@
 // Client ids in this member's table for which another member is responsible now, because the members have changed. They
 // stay for a while, for claims of nodes that do not know the change yet. Then they are dropped. Plain state that is
-// handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move.
+// handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move, or while a peer sees
+// other members. That peer may be right, and it would not announce the client id again.
 import type { DirectoryTable } from "./DirectoryTable.ts"
 
 /** How long reassigned client ids stay for claims of nodes that do not know the change yet, in ms. */
@@ -15,6 +16,8 @@ export interface ReassignedIdsOptions {
   /** Returns true if this node is responsible for the client id. */
   readonly isOurs: (clientId: string) => boolean
   readonly memberCount: () => number
+  /** Returns true if all peers see the same members as this node. */
+  readonly isViewShared: () => boolean
 }
 
 export class ReassignedIds {
@@ -39,13 +42,13 @@ export class ReassignedIds {
   look(clientId: string): void {
     const { isOurs, now } = this.options
     if (isOurs(clientId)) return
-    if (this.marked.size === 0) this.until = now() + keptMillis
+    this.until = now() + keptMillis
     this.marked.add(clientId)
   }
 
   /** Does one slice of the work. Returns true if there is more that can be done at once. */
   some(): boolean {
-    const { isOurs, memberCount, now, table } = this.options
+    const { isOurs, isViewShared, memberCount, now, table } = this.options
     const count = Math.ceil(hashedPerSlice / memberCount())
     for (let seen = 0; this.toLook !== null && seen < count; seen++) {
       const { done, value } = this.toLook.next()
@@ -53,7 +56,7 @@ export class ReassignedIds {
       else this.look(value)
     }
     if (this.toLook !== null) return true
-    if (this.going === null && this.marked.size > 0 && now() >= this.until) {
+    if (this.going === null && this.marked.size > 0 && now() >= this.until && isViewShared()) {
       this.going = this.marked.values()
       this.marked = new Set()
     }

@@ -1,6 +1,7 @@
 // Scripted runs of three simulated nodes. Each one shows a defect that random runs meet only rarely.
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
+import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
 import { replacePlatform } from "./platform.ts"
 import type { Stage } from "./Stage.ts"
 
@@ -93,6 +94,36 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await stage.visit(client, b, 50)
     await stage.visit(client, a, 10_000)
     assert.ok(client.isConnected && client.visit.sessionPresent)
+  },
+
+  "the directory keeps a session whose node notices a lost member long before the others": async (stage) => {
+    const { a, b, c, world } = stage
+    const { links, later: { takeover: { directory } } } = b.broker.clusteredNode
+    const names = [..."ghijklmnopqrstuvwxyz"]
+    const id = names.find((one) => directory.view.memberFor(one) === a.name && rendezvous(["b", "c"], one) === c.name)
+    await stage.visit(stage.client(id), b)
+    a.losePower()
+    world.after(0, () => links.drop(a.name, "the test"), b.process)
+    await world.advance(12_000)
+    assert.equal(c.broker.clusteredNode.later.takeover.directory.table.holder(id), b.name)
+  },
+
+  "a CONNECT that its client has given up leaves no session after the end of a later one": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = stage.client()
+    await stage.visit(client, b)
+    // The session never arrives on a, so that CONNECT is served only after a time-out.
+    const { takeover } = a.broker.clusteredNode.later
+    takeover.onPart = () => {}
+    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+    await stage.visit(client, a, 300)
+    client.leave("close")
+    client.terms = { cleanStart: true, isDurable: false }
+    await stage.visit(client, c, 7_000)
+    assert.ok(client.isConnected)
+    client.leave("disconnect")
+    await world.advance(30_000)
+    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
   },
 
   "a message that the new node has passed still comes before the next one": async (stage) => {
