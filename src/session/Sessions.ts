@@ -75,6 +75,15 @@ const makeSession: MakeSession = (clientId, services, owner) => new Session(clie
 
 type Open = Extract<SessionsMessage, { readonly _tag: "Open" }>
 
+/** The CONNECTs that wait until the cluster has granted their client id. The times are tokens from their arrival. */
+interface Claiming {
+  /** The CONNECT that has caused the claim. */
+  readonly first: Open
+  readonly firstAskedAt: number
+  last: Open
+  askedAt: number
+}
+
 const mailboxCapacity = 1_048_576
 
 const anotherUsers: ConnectionEvent = {
@@ -108,11 +117,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
-  /**
-   * CONNECTs that wait until the cluster has granted their client id. Each entry has the CONNECT that caused the claim
-   * and the last CONNECT. `askedAt` is a token from the arrival of the last one.
-   */
-  private readonly claiming = new Map<string, { readonly first: Open; last: Open; askedAt: number }>()
+  private readonly claiming = new Map<string, Claiming>()
   /** Sessions that are leaving for another node. */
   private readonly departing = new Set<Session>()
 
@@ -407,7 +412,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       return
     }
     if (this.refused(message)) return
-    this.claiming.set(clientId, { first: message, last: message, askedAt })
+    this.claiming.set(clientId, { first: message, firstAskedAt: askedAt, last: message, askedAt })
     this.services.counters.sessions_claimed_total++
     // Even for a clean start, the session has to move here if this node must check its user.
     const byUser = isByUser(message.connection)
@@ -422,10 +427,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const waiting = this.claiming.get(clientId)
     this.claiming.delete(clientId)
     const message = waiting?.last
+    if (waiting !== undefined && this.remote !== null && this.needsOwnClaim(waiting, claimed)) {
+      return this.claim(this.remote, waiting.last, waiting.askedAt)
+    }
     if (claimed._tag !== "Granted") {
       if (message === undefined) return
-      // Another CONNECT has come after the claim, so it needs a claim of its own.
-      if (waiting?.first !== message && this.remote !== null) return this.claim(this.remote, message, waiting?.askedAt)
       return claimed._tag === "Refused" ? this.refuseOtherUser(message.connection) : message.connection.post(superseded)
     }
     const { state } = claimed
@@ -453,6 +459,15 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     else this.open(message, token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
+  }
+
+  /** True if another CONNECT has come after the claim, and the answer does not hold for it. */
+  private needsOwnClaim({ first, firstAskedAt, last }: Claiming, claimed: Claimed): boolean {
+    if (first === last) return false
+    if (claimed._tag !== "Granted") return true
+    // The client may have taken its session to another node between the two CONNECTs.
+    return claimed.state === null && !this.byClientId.has(last.clientId) &&
+      this.services.cluster.reconciler?.isSuperseded(last.clientId, firstAskedAt) === true
   }
 
   /**

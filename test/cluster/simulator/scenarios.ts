@@ -82,6 +82,20 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "a CONNECT does not share the answer to a search from before its client's last move": async (stage) => {
+    const { a, b, c } = stage
+    const client = stage.client()
+    blindDirectory(stage)
+    await stage.visit(client, c)
+    // The first search of a finds nothing.
+    const { directory } = a.broker.clusteredNode.later.takeover
+    directory.askAll = () => delete directory.askAll
+    await stage.visit(client, a, 50)
+    await stage.visit(client, b, 150)
+    await stage.visit(client, a, 10_000)
+    assert.ok(client.visit.sessionPresent)
+  },
+
   "a repeated order does not take a session from a client that has come back": async (stage) => {
     const { a, b } = stage
     const client = stage.client()
