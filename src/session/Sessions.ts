@@ -450,13 +450,14 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token
-    // If this claim itself has ended the other session, one of the two connections has to stay. A connection that is
-    // gone cannot, and would only leave an empty session behind.
+    // If this claim itself has ended the other session, one of the two connections has to stay.
     const fact = reconciler?.factOf(clientId)
-    const isAlive = fact !== undefined && fact.token >= fact.endedBefore
-    const mayYield = state === null && (isAlive || message.connection.isGone === true)
-    if (mayYield && reconciler?.isSuperseded(clientId, token) === true) message.connection.post(superseded)
-    else this.open(message, token)
+    const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
+    // A connection that is gone must not begin a session that outranks the one of a later connection.
+    const isAbandoned = message.connection.isGone === true && reconciler?.isSuperseded(clientId, askedAt) === true
+    if (isAbandoned || (isAlive && reconciler?.isSuperseded(clientId, token) === true)) {
+      message.connection.post(superseded)
+    } else this.open(message, token)
     this.opening = null
     if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
   }
@@ -466,7 +467,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (first === last) return false
     if (claimed._tag !== "Granted") return true
     // The client may have taken its session to another node between the two CONNECTs.
-    return claimed.state === null && !this.byClientId.has(last.clientId) &&
+    return claimed.state === null &&
       this.services.cluster.reconciler?.isSuperseded(last.clientId, firstAskedAt) === true
   }
 

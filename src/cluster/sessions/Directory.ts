@@ -10,6 +10,7 @@ import { Claims, type Granted } from "./Claims.ts"
 import { type Claim, type DirectoryOrders, DirectoryTable, Wanted } from "./DirectoryTable.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
+  type Answer,
   type Question,
   readAnswer,
   readClaim,
@@ -349,7 +350,7 @@ export class Directory implements BusPart, DirectoryOrders {
 
   answer(claim: Claim, token: number, from: string): void {
     const { claimant, clientId, request } = claim
-    if (claimant === this.self) return this.answered(request, clientId, token, from)
+    if (claimant === this.self) return this.answered({ request, clientId, token, from }, this.self)
     this.frames.send(claimant, FrameKind.ClaimAnswer, writeAnswer({ request, clientId, token, from }))
   }
 
@@ -402,11 +403,7 @@ export class Directory implements BusPart, DirectoryOrders {
         return this.claims.searchAgain(readClaim(body).request)
       case FrameKind.ClaimAnswer: {
         const { clientId, from, request, token } = readAnswer(body)
-        // A member that answers too late may not be responsible any more. Its table still waits for the move.
-        if (token > 0 && this.claims.get(request) === undefined && peer.name !== this.memberFor(clientId)) {
-          this.saySettled([peer.name], clientId, token)
-        }
-        this.answered(request, clientId, token, from)
+        this.answered({ request, clientId, token, from }, peer.name)
         // The responsible member does not know of an answer to a search.
         if (token > 0 && peer.name !== this.memberFor(clientId)) this.announce(clientId)
         return
@@ -477,7 +474,8 @@ export class Directory implements BusPart, DirectoryOrders {
     this.reassigned.lookAtAll()
   }
 
-  private answered(request: number, clientId: string, token: number, from: string): void {
+  /** `by` is the node that has answered. */
+  private answered({ clientId, from, request, token }: Answer, by: string): void {
     const claim = this.claims.take(request)
     if (token > 0) {
       this.options.clock.observe(token)
@@ -499,6 +497,8 @@ export class Directory implements BusPart, DirectoryOrders {
     // The answer is too late, and this node has continued without it. If the former holder still sends its session, it
     // is merged.
     this.settled(clientId, token)
+    // That node may not be responsible any more. Its table still waits for the move.
+    if (by !== this.memberFor(clientId)) this.saySettled([by], clientId, token)
     if (this.held.has(clientId)) return
     this.held.set(clientId, token)
     this.released(clientId)
@@ -511,7 +511,7 @@ export class Directory implements BusPart, DirectoryOrders {
     if (claim.member !== "") this.claims.unanswered++
     const { clientId } = claim
     const token = this.options.clock.next()
-    this.answered(request, clientId, token, "")
+    this.answered({ request, clientId, token, from: "" }, this.self)
     this.announcing.one(this.memberFor(clientId), clientId)
   }
 

@@ -58,7 +58,10 @@ export interface TakeoverOptions {
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
-  readonly reconciler?: Pick<ClusterReconciler, "absences" | "consultation" | "facts" | "isSuperseded">
+  readonly reconciler?: Pick<
+    ClusterReconciler,
+    "absences" | "consultation" | "facts" | "hasWaitedLong" | "isSuperseded"
+  >
 }
 
 export class Takeover implements BusPart, RemoteSessions {
@@ -241,7 +244,8 @@ export class Takeover implements BusPart, RemoteSessions {
         const { state } = claimed
         const isMissing = state === null || state.row.outdated === true
         // The node that has answered a search may have given the session to another claimant first.
-        const maySearch = searched === 0 || (from !== "" && searched < mostSearches)
+        const hasTries = searched === 0 || (from !== "" && searched < mostSearches)
+        const maySearch = hasTries && (state !== null || !this.isOvertaken(clientId, askedAt))
         const searches = isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
         if (searches && directory.search(clientId, answered(searched + 1))) {
           if (state !== null) this.arrivals.adopt(state, claimed.token)
@@ -260,6 +264,12 @@ export class Takeover implements BusPart, RemoteSessions {
         reconciler?.consultation.afterwards(ask)
       } else ask()
     })
+  }
+
+  /** True if the client has connected to another node since. A search would take the session from that connection. */
+  private isOvertaken(clientId: string, askedAt: number): boolean {
+    const { reconciler } = this.options
+    return reconciler !== undefined && reconciler.hasWaitedLong(askedAt) && reconciler.isSuperseded(clientId, askedAt)
   }
 
   /**

@@ -14,6 +14,25 @@ const blindDirectory = ({ machines }: Stage): void => {
   }
 }
 
+/** The session arrives on a only when its client has left a, and has a new session on c. */
+const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
+  const { a, b, c, world } = stage
+  const client = stage.client()
+  await stage.visit(client, b)
+  const { takeover } = a.broker.clusteredNode.later
+  const parts = []
+  takeover.onPart = (...part) => parts.push(part)
+  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+  await stage.visit(client, a, 300)
+  client.leave("close")
+  client.terms = { cleanStart, isDurable: true }
+  await stage.visit(client, c, 7_000)
+  delete takeover.onPart
+  world.after(0, () => parts.forEach((part) => takeover.onPart(...part)), a.process)
+  await world.advance(3_000)
+  assert.ok(client.isConnected)
+}
+
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "an executor that misses the facts keeps an old will from a later status": async (stage) => {
     const { a } = stage
@@ -138,6 +157,23 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     client.leave("disconnect")
     await world.advance(30_000)
     assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
+  },
+
+  "a CONNECT that its client has given up does not disconnect a later clean start": (stage) => serveLate(stage, true),
+
+  "a CONNECT that its client has given up does not disconnect a later one": (stage) => serveLate(stage, false),
+
+  "a former member ends the move for its own claim that another member has answered": async (stage) => {
+    const { a, b, world } = stage
+    const { table, view } = a.broker.clusteredNode.later.takeover.directory
+    const clientId = [..."stuvwxyz"].find((id) => view.memberFor(id) !== a.name)
+    await stage.visit(stage.client(clientId), b)
+    world.after(0, () => {
+      table.announce(clientId, b.name, 1, a.broker.services.scheduler.now)
+      table.claim({ clientId, claimant: a.name, request: 0, wanted: 0 }, a.broker.services.scheduler.now)
+    }, a.process)
+    await world.advance(1_000)
+    assert.equal(table.moving, 0)
   },
 
   "a message that the new node has passed still comes before the next one": async (stage) => {
