@@ -383,7 +383,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     } else if (token < fact.token && fact.node !== settings.node.name) {
       session.outdate()
       dismiss(ReasonCode.SessionTakenOver, takenOverElsewhere)
-    } else if (token < fact.willsBefore) {
+    } else if (token < fact.willsBefore || reconciler.hasWillOvertaken(clientId, token)) {
       dismiss(ReasonCode.UnspecifiedError, "another node has published its will while this node was out of reach")
     }
   }

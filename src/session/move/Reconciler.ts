@@ -47,6 +47,8 @@ export interface Reconciler {
   hasWaitedLong(token: number): boolean
   /** True if the client has connected to another node after a CONNECT with this token. */
   isSuperseded(clientId: string, token: number): boolean
+  /** True if a node that did not know of the connection with this token has published an older will during it. */
+  hasWillOvertaken(clientId: string, token: number): boolean
   factOf(clientId: string): ClientFact
   /** `connected` and `ended` each record a fact for all nodes. */
   connected(clientId: string, token: number, cleanStart: boolean): void

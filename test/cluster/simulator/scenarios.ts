@@ -46,6 +46,27 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.deepEqual(stage.statuses, ["online", "online", "online"])
   },
 
+  "a device renews its status after an executor has published the will of its former connection": async (stage) => {
+    const { a, network, world } = stage
+    const [executor, other] = stage.executorFirst(a)
+    const device = stage.device()
+    // The start of the cluster has to be so long ago that the nodes record no facts.
+    await world.advance(40_000)
+    await stage.visit(device, a)
+    // The executor misses the new will, but gets the new status.
+    const { copies } = a.broker.clusteredNode.later.reconciler
+    copies.willChanged = () => {}
+    await stage.visit(device, a)
+    delete copies.willChanged
+    Object.assign(device, { reconnects: true, nodes: [a.name] })
+    const heal = network.cut([executor, other].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+    await world.advance(25_000)
+    assert.equal(stage.statuses[1], "offline")
+    heal()
+    await world.advance(20_000)
+    assert.deepEqual(stage.statuses, ["online", "online", "online"])
+  },
+
   "a will that has moved still replaces the status of its own connection": async (stage) => {
     const { a, b, world } = stage
     const device = stage.device()

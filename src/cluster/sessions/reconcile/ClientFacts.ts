@@ -18,6 +18,8 @@ interface KeptFact extends ClientFact {
   readonly stamp: number
   /** True if this node has made a change. Then the fact is in its store. */
   readonly isOwn: boolean
+  /** The stamp of the change that has raised `willsBefore` last. It is not sent. */
+  readonly willStamp?: number
 }
 
 /** Facts that a peer still has to get. */
@@ -62,6 +64,11 @@ export class ClientFacts implements BusPart {
 
   get(clientId: string): ClientFact {
     return this.facts.get(clientId) ?? nothing
+  }
+
+  /** Returns about when a will of this client was last published, as a stamp. 0: there is no such fact. */
+  willStampOf(clientId: string): number {
+    return this.facts.get(clientId)?.willStamp ?? 0
   }
 
   /** The change is stored with the next batch, so it is on disk with the session that it is about. */
@@ -137,8 +144,10 @@ export class ClientFacts implements BusPart {
     const { node, token } = news.token > known.token ? news : known
     const endedBefore = Math.max(news.endedBefore, known.endedBefore)
     const willsBefore = Math.max(news.willsBefore, known.willsBefore)
+    const { author, stamp } = news
+    const willStamp = willsBefore > known.willsBefore ? stamp : this.willStampOf(clientId)
     this.facts.delete(clientId)
-    this.facts.set(clientId, { node, token, endedBefore, willsBefore, author: news.author, stamp: news.stamp, isOwn })
+    this.facts.set(clientId, { node, token, endedBefore, willsBefore, author, stamp, isOwn, willStamp })
     if (this.facts.size <= mostFacts) return true
     // One percent of the facts is dropped at once, because finding the start of a large map is slow after many
     // deletions.

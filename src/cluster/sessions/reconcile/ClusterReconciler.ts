@@ -104,6 +104,11 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return fact.node !== this.options.bus.self.name && fact.token > token
   }
 
+  hasWillOvertaken(clientId: string, token: number): boolean {
+    const { facts } = this
+    return facts.get(clientId).token < token && facts.willStampOf(clientId) > token + stampsIn(takeoverMillis)
+  }
+
   factOf(clientId: string): ClientFact {
     return this.facts.get(clientId)
   }
