@@ -131,7 +131,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /** Part of `ClientConnection`. */
-  get isGone(): boolean {
+  get hasClosed(): boolean {
     return this.socketGone || this.phase === Phase.Closed
   }
 

@@ -32,7 +32,7 @@ export interface ClientConnection {
   /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the answer to the last one waits for the store. */
   readonly asksMore?: boolean
   /** True if the connection has ended, or the client has closed it. */
-  readonly isGone?: boolean
+  readonly hasClosed?: boolean
   /** These services have the settings of the listener's zone. A session that this connection creates keeps them. */
   readonly services: SessionServices
   /** The client as the access rules know it. */

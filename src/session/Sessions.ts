@@ -454,7 +454,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const fact = reconciler?.factOf(clientId)
     const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
     // A connection that is gone must not begin a session that outranks the one of a later connection.
-    const isAbandoned = message.connection.isGone === true && reconciler?.isSuperseded(clientId, askedAt) === true
+    const isAbandoned = message.connection.hasClosed === true && reconciler?.isSuperseded(clientId, askedAt) === true
     if (isAbandoned || (isAlive && reconciler?.isSuperseded(clientId, token) === true)) {
       message.connection.post(superseded)
     } else this.open(message, token)
