@@ -110,7 +110,10 @@ export interface Bus {
    * full. If data must not be lost, the caller has to keep it until it is acknowledged.
    */
   send(peer: string, kind: FrameKind, body: Uint8Array): boolean
-  /** True if the send queue of the link is more than half full. A part with much data must wait for `writable`. */
+  /**
+   * True if there is no open link, or its send queue is more than half full. A part with much data must wait for
+   * `writable`.
+   */
   isCongested(peer: string): boolean
 }
 

@@ -166,7 +166,9 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   }
 
   isCongested(peer: string): boolean {
-    return this.byName.get(peer)?.queue.isCongested ?? true
+    const link = this.byName.get(peer)
+    // A closed link stays here until its next turn. Its queue is empty, but it takes no frames.
+    return link?.phase !== "up" || link.queue.isCongested
   }
 
   /** Closes the link to a node, if there is one. This node then connects again. */

@@ -161,7 +161,8 @@ export class Replica<A> implements BusPart {
 
   // --- out ---------------------------------------------------------------------------------------------------------
 
-  private sendChanges(name: string, changes: ReadonlyArray<Change<A>>): void {
+  /** Returns false if the link has not taken all changes. */
+  private sendChanges(name: string, changes: ReadonlyArray<Change<A>>): boolean {
     const { bus, codec, frames, now } = this.options
     const at = now()
     let index = 0
@@ -177,12 +178,14 @@ export class Replica<A> implements BusPart {
         break
       }
     }
+    if (index === changes.length) return true
     // The remaining keys are sent when there is space, with their content at that time.
     const pending = this.pending.get(name)
     for (; pending !== undefined && index < changes.length && pending.size < maxPending; index++) {
       const change = changes[index]
       if (change !== undefined) pending.add(change.key)
     }
+    return false
   }
 
   private sendPending(name: string): void {
@@ -197,7 +200,7 @@ export class Replica<A> implements BusPart {
         changes.push({ key, stamp: held.stamp, node: held.node, content })
         if (changes.length >= 256) break
       }
-      this.sendChanges(name, changes)
+      if (!this.sendChanges(name, changes)) return
     }
   }
 

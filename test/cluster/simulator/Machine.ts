@@ -28,6 +28,8 @@ const settingsOf = (name: string, names: ReadonlyArray<string>, isTraced: boolea
   }
 })
 
+const mostFramesAtOnce = 100_000
+
 const frameNames = new Map<number, string>(Object.entries(FrameKind).map(([name, kind]) => [kind, name]))
 
 export class Machine {
@@ -125,11 +127,14 @@ export class Machine {
         if (links.peers.has(node)) history.missedFences.push({ clientId, node, at: world.now })
       }
     }
-    if (world.trace === null) return
     const send = links.send.bind(links)
+    let [event, frames] = [0, 0]
     links.send = (peer, kind, body) => {
-      const texts = Buffer.from(body).toString("latin1").match(/[a-z]{3,}\d(#\d+)?|online|offline/g) ?? []
-      if (kind >= FrameKind.RoutesDelta) {
+      frames = event === world.events ? frames + 1 : 0
+      event = world.events
+      if (frames > mostFramesAtOnce) throw new Error(`${name} sends frames in an endless loop`)
+      if (world.trace !== null && kind >= FrameKind.RoutesDelta) {
+        const texts = Buffer.from(body).toString("latin1").match(/[a-z]{3,}\d(#\d+)?|online|offline/g) ?? []
         world.trace(`${name}>${peer} ${frameNames.get(kind)} ${[...new Set(texts)].join(" ")}`)
       }
       return send(peer, kind, body)

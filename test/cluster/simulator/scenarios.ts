@@ -236,6 +236,21 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "a node does not hang if a retained message changes while a link closes": async (stage) => {
+    const { a, b, world } = stage
+    const { broker: { clusteredNode: { links, later: { retained } }, services: { retainer } } } = a
+    const device = stage.device()
+    await stage.visit(device, a)
+    world.after(0, () => {
+      links.drop(b.name, "the test")
+      assert.ok(links.isCongested(b.name))
+      retained.changed("status", retainer.get("status"))
+      retained.flush()
+    }, a.process)
+    await world.advance(3_000)
+    assert.equal(links.peers.size, 2)
+  },
+
   "only a node that stays warns of a member that stops": async ({ a, b, c, world }) => {
     const warnings = []
     for (const { broker, name } of [b, c]) broker.services.log.warning = (text) => warnings.push(`${name}: ${text}`)
