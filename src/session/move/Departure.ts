@@ -65,6 +65,8 @@ export class Departure implements SessionDeparture {
   private last: Delivery | undefined
   private begun = false
   private over = false
+  /** The origins whose messages the session still took after an earlier move. Null: all. */
+  private readonly accepted: SessionMove["accepts"]
   /** Steps that wait until the session has left its shared groups. */
   private afterSeal: Array<() => void> | null = null
 
@@ -72,6 +74,7 @@ export class Departure implements SessionDeparture {
     this.head = headOf(session)
     this.session = session.durable?.number ?? 0
     this.departing = session
+    this.accepted = session.move.accepts
     this.services = services
     this.marked = session.durable?.lastSequence ?? 0
   }
@@ -104,7 +107,9 @@ export class Departure implements SessionDeparture {
 
   accepts(origin: (name: string) => boolean): void {
     if (this.over) return
-    this.departing.move.accepts = origin
+    // If the session has skipped messages of an origin, later ones would overtake them on the other node.
+    const { accepted } = this
+    this.departing.move.accepts = accepted === null ? origin : (name) => accepted(name) && origin(name)
     this.step(() => this.departing.outdate())
   }
 

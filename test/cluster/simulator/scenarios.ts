@@ -222,6 +222,33 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     }
   },
 
+  "a copy that has skipped messages takes no later ones in its next move": async (stage) => {
+    const { a, b, c, world } = stage
+    const [mover, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    mover.topicFilter = "data"
+    await stage.visit(mover, a)
+    await stage.visit(publisher, c)
+    // The move fails at its end, so the copy on a comes back and is merged. In that move c is slow to confirm.
+    const { departures } = a.broker.clusteredNode.later.takeover
+    const taken = departures.taken.bind(departures)
+    let answers = 0
+    departures.taken = (clientId, token, routes) => {
+      if (++answers === 2) {
+        departures.fencePassed = () => {}
+        a.disk.slowness = 200
+        return departures.refused(clientId, token)
+      }
+      if (answers !== 3) return taken(clientId, token, routes)
+      publisher.publish("data", "first", 1)
+      world.after(50, () => {
+        taken(clientId, token, routes)
+        publisher.publish("data", "second", 1)
+      }, a.process)
+    }
+    await stage.visit(mover, b, 20_000)
+    assert.deepEqual(mover.received.map(({ payload }) => payload), ["first", "second"])
+  },
+
   "a client waits for its offered session when the responsible member leaves too": async (stage) => {
     const { a, b, c, world } = stage
     const { view } = a.broker.clusteredNode.later.takeover.directory
