@@ -174,9 +174,10 @@ export class GapFiller implements BusPart, MembersListener {
     if (job.source === undefined) return true
     const entries = forwarder.known(job.source)?.entriesAfter(job.from, entriesATime) ?? []
     for (const entry of entries) this.copy(job, job.source, entry)
-    const last = entries[entries.length - 1]
+    // After a slice that is not full, the next source is read from its beginning.
+    const last = entries[entriesATime - 1]
     job.from = last === undefined ? nowhere : { epoch: last.epoch, sequence: last.sequence }
-    if (entries.length < entriesATime) job.source = undefined
+    if (last === undefined) job.source = undefined
     return false
   }
 
