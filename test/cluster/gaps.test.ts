@@ -1,7 +1,8 @@
 // A node keeps messages for a session that has moved without its knowledge. They must arrive once and in order. Three
 // nodes have a network in memory and a disk each. A session is a list of its messages.
 import { assert, describe, it } from "@effect/vitest"
-import { filledKind, gapKind } from "../../src/cluster/forward/gapFrames.ts"
+import { nowhere } from "../../src/cluster/forward/Entry.ts"
+import { filledKind, forever, gapKind } from "../../src/cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
 import { ClusterRoutes, type LocalRouter, peerKind } from "../../src/cluster/routes/ClusterRoutes.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -353,6 +354,28 @@ describe("a session that moves out of a node's sight", () => {
     three.atRest()
     assert.deepStrictEqual(p.sessions.get("s")?.got, numbers(1, 9))
     assert.deepStrictEqual(b.sessions.get("v")?.got, numbers(1, 9))
+  })
+
+  it("sessions from two former nodes get all messages that were kept for either", () => {
+    const three = new Three()
+    const { a, b, network, p } = three
+    a.subscribe("s", "s/#")
+    b.subscribe("v", "v/#")
+    three.run()
+    network.split(["p"], ["a", "b"])
+    for (const number of numbers(1, 4)) p.publish(2, number, Number(number) % 2 === 0 ? "s/x" : "v/x")
+    p.subscribe("s", "s/#")
+    p.subscribe("v", "v/#")
+    const here = { node: "p", after: nowhere, until: forever }
+    const gapOf = (clientId: string, node: string) => ({
+      id: clientId,
+      origin: "p",
+      clientId,
+      stays: [{ node, after: nowhere, until: nowhere }, here]
+    })
+    p.cluster.filler.fill("p", [gapOf("s", "a"), gapOf("v", "b")])
+    three.run()
+    assert.deepStrictEqual([...p.sessions.values()].map(({ got }) => got), [["2", "4"], ["1", "3"]])
   })
 
   it("outbox records of an earlier version go only to their original node", () => {
