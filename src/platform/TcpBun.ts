@@ -174,13 +174,13 @@ const bunSocketBelow = <S>(socket: NodeSocket): Socket<BunSocket<S> | undefined>
  */
 export const acceptOnBun = <S>(
   socket: NodeSocket,
+  { remoteAddress, remotePort }: Pick<TcpSocket, "remoteAddress" | "remotePort">,
   handlers: TcpHandlers<S>,
   reasonOf: (error: Error) => string = messageOf
 ): boolean => {
   const below = bunSocketBelow<S>(socket)
   if (below === undefined) return false
   const early: unknown = socket.read()
-  const { remoteAddress, remotePort } = socket
   below.data = undefined
   below.reload({
     socket: {

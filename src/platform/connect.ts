@@ -5,6 +5,7 @@
  */
 import { connect as connectPlain, isIP, type Socket } from "node:net"
 import { connect as connectTls, type ConnectionOptions } from "node:tls"
+import { acceptOnBun } from "./TcpBun.ts"
 import { accept, NodeSocket, UnixNodeSocket } from "./TcpNode.ts"
 import { type TcpHandlers, unixPath } from "./Tcp.ts"
 
@@ -63,6 +64,11 @@ export const whenOpen = (
   return () => end(undefined)
 }
 
+/** Connects a socket that this node has opened to the handlers, in the cheapest way that the runtime has. */
+export const handOver: typeof accept = (socket, seen, handlers, reasonOf) => {
+  if (!acceptOnBun(socket, seen, handlers, reasonOf)) accept(socket, seen, handlers, reasonOf)
+}
+
 /** Returns a function that cancels the attempt. It does nothing once the connection is open. */
 export const connect = <S>(
   options: ConnectOptions,
@@ -75,7 +81,7 @@ export const connect = <S>(
   const openEvent = tls === undefined || isUnix ? "connect" : "secureConnect"
   return whenOpen(
     { socket, openEvent, timeoutMillis },
-    () => accept(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
+    () => handOver(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
     ({ code, message }: NodeJS.ErrnoException) => failed(message, code)
   )
 }

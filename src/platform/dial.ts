@@ -5,13 +5,12 @@
  */
 import { connect as connectPlain, type Socket } from "node:net"
 import { TLSSocket } from "node:tls"
-import { whenOpen } from "./connect.ts"
+import { handOver, whenOpen } from "./connect.ts"
 import { type DialAddress, dialAddress, hostHeader } from "./dialAddress.ts"
 import { connectionReason, type DialFailure, dialFailure } from "./dialFailure.ts"
 import { connectTls, type DialTls, type SeenCertificate, seenCertificate, untrusted } from "./dialTls.ts"
 import type { TcpHandlers } from "./Tcp.ts"
-import { acceptOnBun } from "./TcpBun.ts"
-import { accept, NodeSocket } from "./TcpNode.ts"
+import { NodeSocket } from "./TcpNode.ts"
 import { TlsNodeSocket } from "./Tls.ts"
 import { openWebSocket } from "./websocket/openWebSocket.ts"
 
@@ -92,9 +91,8 @@ const judged = (socket: TLSSocket, name: string, { onCertificate }: DialWatch): 
 }
 
 const give = <S>(socket: Socket, handlers: TcpHandlers<S>): void => {
-  if (acceptOnBun(socket, handlers, connectionReason)) return
   const seen = socket instanceof TLSSocket ? new TlsNodeSocket(socket) : new NodeSocket(socket)
-  accept(socket, seen, handlers, connectionReason)
+  handOver(socket, seen, handlers, connectionReason)
 }
 
 const failSoon = (failure: DialFailure, failed: (failure: DialFailure) => void): () => void => {
