@@ -155,7 +155,10 @@ const relay = async () => {
   const open = new Set<net.Socket>()
   const server = net.createServer((client) => {
     const broker = net.connect(port(), "127.0.0.1")
-    for (const end of [client, broker]) end.on("error", () => {}).on("close", () => open.delete(end))
+    // A process that is killed with unread bytes resets its connection, and `pipe` passes on only an orderly end.
+    client.on("error", () => broker.destroy())
+    broker.on("error", () => client.destroy())
+    for (const end of [client, broker]) end.on("close", () => open.delete(end))
     open.add(client).add(broker)
     client.pipe(broker).pipe(client)
   })
