@@ -4,6 +4,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Door } from "../crash/MiniClient.ts"
 import { EmqttdProcess, type Ended, run } from "../cli/EmqttdProcess.ts"
+import { eventually } from "../support/eventually.ts"
 
 /** Where a node runs, if it is not to share this machine's network. */
 export interface Place {
@@ -99,6 +100,16 @@ export class ClusterNode {
   async linkedTo(name: string): Promise<void> {
     const isUp = () => this.count("cluster: link up", `node=${name}`) > this.count("cluster: link down", `node=${name}`)
     await this.process.until(`a link to ${name}`, () => isUp() || null)
+  }
+
+  /** Waits until it has the present routes of that node. A SUBACK does not wait for other nodes. */
+  async knowsRoutesOf(other: ClusterNode): Promise<void> {
+    const digestAt = async (node: ClusterNode): Promise<string | undefined> => {
+      const { members } = JSON.parse((await node.ctl("cluster", "status", "--json")).stdout)
+      return members.find(({ name }: { name: string }) => name === other.name)?.routes_digest
+    }
+    const own = await digestAt(other)
+    await eventually(`${this.name} knows the routes of ${other.name}`, async () => await digestAt(this) === own)
   }
 
   count(line: string, fields: string): number {

@@ -56,6 +56,7 @@ describe("nodes", { timeout: 300_000 }, () => {
     const subscriber = await TestClient.open(b.port, 5)
     await subscriber.connect({ clientId: "s", clean: false, properties: { sessionExpiryInterval: 1000 } })
     await subscriber.subscribe("q", 2)
+    await a.knowsRoutesOf(b)
     const publisher = await TestClient.open(a.port, 5)
     await publisher.connect({ clientId: "p" })
     await publisher.publish("q", "0", { qos: 1 })

@@ -134,6 +134,7 @@ describe("take-over between nodes", { timeout: 300_000 }, () => {
     const [a, b] = await three()
     const clients = await Promise.all([..."xyz"].map((clientId) => connect(a, clientId)))
     for (const client of clients) await client.subscribe("q", 1)
+    await b.knowsRoutesOf(a)
     const publisher = await connect(b, "p")
     await publisher.publish("q", "before", { qos: 1 })
     // Not acknowledged: it goes with the session.
