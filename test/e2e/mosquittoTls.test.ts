@@ -26,7 +26,6 @@ client_certificate = "required"
 certificate_as = "user_name_cn"
 mountpoint = "of/%u/"
 `)
-  await broker.logged(/is ready/)
 })
 beforeEach((context) => context.skip(lacks !== undefined, lacks))
 afterEach(endAll)

@@ -1,9 +1,8 @@
 // The broker as a user runs it: a process of its own (`src/main.ts` on the runtime of the tests, or EMQTTD_BINARY), on a free loopback port, its data in a
-// folder that goes with it. start() returns when the port answers and fails with what the process printed when it never does.
+// folder that goes with it. start() returns when the broker is ready and fails with what the process printed when it never is.
 // With E2E_PORT=1883 the clients' tests talk to a broker that runs already: it tells a wrong test from a wrong broker.
 import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
-import * as net from "node:net"
 import * as os from "node:os"
 import * as path from "node:path"
 import { brokerProgram } from "../../support/brokerCommand.ts"
@@ -13,16 +12,6 @@ export interface Ended {
   readonly code: number | null
   readonly signal: string | null
 }
-
-const answers = (port: number): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = net.connect(port, "127.0.0.1")
-    socket.once("connect", () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.once("error", () => resolve(false))
-  })
 
 export class BrokerProcess {
   readonly port: number
@@ -76,12 +65,13 @@ export class BrokerProcess {
     let end: Ended | undefined
     void broker.ended.then((ended) => (end = ended), () => (end = { code: null, signal: null }))
     const deadline = Date.now() + 100_000
-    while (!(await answers(port))) {
+    // The first port answers earlier. Then other listeners may still be closed, and after a signal no client gets 0x8B.
+    while (!broker.errors.includes("is ready")) {
       if (end !== undefined || Date.now() > deadline) {
         await broker.stop()
-        throw new Error(`the broker did not listen on port ${port}\n${broker.output}`)
+        throw new Error(`the broker did not get ready on port ${port}\n${broker.output}`)
       }
-      await new Promise((resolve) => setTimeout(resolve, 20)) // between two attempts to connect
+      await new Promise((resolve) => setTimeout(resolve, 20)) // between two looks at the log
     }
     return broker
   }
