@@ -46,6 +46,7 @@ it("each message passes rules and plugins once, and stored results outlast a nod
       await Promise.all([a.linkedTo(b.name), b.linkedTo(a.name)])
       await Promise.all([subscriber.connect(a.door), atA.connect(a.door), atB.connect(b.door)])
       await subscriber.subscribe("load/#", 1)
+      await b.knowsRoutesOf(a)
       for (const publisher of [atA, atB, atB]) publisher.one()
       assert.isTrue(await subscriber.seen(["a:1!", "b:1!", "b:2!"], 60_000))
       await atB.idle()

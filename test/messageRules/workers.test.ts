@@ -3,6 +3,8 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { expect, it, onTestFinished } from "vitest"
+import type { ClusterStatus } from "../../src/admin/clusterApi.ts"
+import { run } from "../cli/EmqttdProcess.ts"
 import { WorkerNode } from "../cli/WorkerNode.ts"
 import { eventually } from "../support/eventually.ts"
 import { withService } from "./withService.ts"
@@ -25,6 +27,17 @@ url = "${url}"
 timeout = "2m"
 `
 
+/** True if each worker has the routes of the other one. A SUBACK does not wait for that. */
+const haveSameRoutes = async ({ directory }: WorkerNode): Promise<boolean> => {
+  const routesAt = async (folder: string): Promise<string> => {
+    const socket = path.join(directory, folder, "emqttd.sock")
+    const { stdout } = await run(["ctl", "cluster", "status", "--json", "--socket", socket])
+    const { members }: ClusterStatus = JSON.parse(stdout)
+    return members.map(({ name, routes_digest }) => `${name} ${routes_digest}`).sort().join()
+  }
+  return await routesAt(".") === await routesAt("worker-2")
+}
+
 it(
   "workers run rules and plugins once for each message, and ctl reaches all of them",
   { timeout: 120_000 },
@@ -38,6 +51,7 @@ it(
       onTestFinished(() => node.close())
       const clients = await node.spread()
       for (const client of clients) await client.subscribe("t", 0)
+      await eventually("the workers know all subscriptions", () => haveSameRoutes(node))
       const expected = clients.map(() => JSON.stringify({ sockname: `127.0.0.1:${node.port}` }))
       const publishAll = async (added: string) => {
         for (const [index, publisher] of clients.entries()) {
