@@ -115,7 +115,8 @@ describe("the status of a bridge", () => {
       ]
     }))
     try {
-      await eventually("a connection", async () => (await laneOf(broker)).state === "connected")
+      const { clientId } = await laneOf(broker)
+      await eventually("the bridge has subscribed", () => Boolean(peer.broker.sessions.get(clientId)?.subscriptions))
       const [here, there] = [await broker.connect(5), await peer.connect(5)]
       for (let n = 0; n < 20; n++) {
         await here.publish("out", "x", { qos: 1 })

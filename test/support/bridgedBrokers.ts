@@ -1,6 +1,7 @@
 // Runs several brokers in this process, with bridges between them. `settle` waits until no message is on its way. The
 // brokers share one thread, so one look at all sessions gives an exact answer for QoS 1 and 2.
 import { Effect } from "effect"
+import { TopicMappings } from "../../src/bridge/topics/TopicMappings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import type { BridgeSettings, BridgeTopic, Settings } from "../../src/config/Settings.ts"
 import { eventually } from "./eventually.ts"
@@ -16,6 +17,8 @@ export interface Link {
   readonly more?: Partial<BridgeSettings>
 }
 
+const wholeTopic = (given: Partial<BridgeTopic>): BridgeTopic => ({ filter: "#", ...bridgeTopicDefaults, ...given })
+
 export const bridgeSettings = (
   name: string,
   address: string,
@@ -27,7 +30,7 @@ export const bridgeSettings = (
   addresses: [address],
   retryMinMillis: 100,
   retryMaxMillis: 500,
-  topics: topics.map((one) => ({ filter: "#", ...bridgeTopicDefaults, ...one })),
+  topics: topics.map(wholeTopic),
   ...more
 })
 
@@ -78,7 +81,17 @@ export class BridgedBrokers {
           (broker.bridges.current?.list() ?? []).every(({ lanes }) => lanes.every(({ state }) => state === "connected"))
         )
     )
+    await eventually("all bridges have subscribed", () => links.every((link, index) => this.hasSubscribed(link, index)))
     await this.settle()
+  }
+
+  /** A bridge counts as connected before its peer has read the SUBSCRIBE. A peer with an address is not checked. */
+  private hasSubscribed({ from, to, topics }: Link, index: number): boolean {
+    if (typeof to === "string") return true
+    const bridge = this.at(from).broker.bridges.current?.list().find(({ name }) => name === `link${index}`)
+    const subscriptions = this.at(to).broker.sessions.get(bridge?.lanes[0]?.clientId ?? "")?.subscriptions
+    const { remoteFilters } = new TopicMappings(topics.map(wholeTopic))
+    return [...remoteFilters.keys()].every((filter) => subscriptions?.get(filter) !== undefined)
   }
 
   at(index: number): InnerBroker {
