@@ -105,7 +105,10 @@ export class TestClient {
     return client
   }
 
-  /** Sends CONNECT (clean, keep alive 60) and awaits a successful CONNACK, which stays in `connack`. */
+  /**
+   * Sends CONNECT and awaits a successful CONNACK, which stays in `connack`. The default is a clean start with a keep
+   * alive of an hour, because this client sends no PINGREQ by itself.
+   */
   async connect(options: ConnectOptions = {}): Promise<this> {
     this.sendConnect(options)
     this.connack = await this.receive("connack", this.version === 5 ? { reasonCode: 0 } : { returnCode: 0 })
@@ -118,7 +121,7 @@ export class TestClient {
       protocolId: this.version === 3 ? "MQIsdp" : "MQTT",
       protocolVersion: this.version,
       clean: true,
-      keepalive: 60,
+      keepalive: 3_600,
       clientId: "",
       ...options
     }
