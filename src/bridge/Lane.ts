@@ -27,6 +27,7 @@ import { type PeerAccess, peerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 import { PeerConnection, type PeerEnding, type PeerOwner } from "./PeerConnection.ts"
 import { loginOf, statusPayload, waysTo } from "./peerLogin.ts"
+import type { FiltersAtPeer } from "./PeerSubscriptions.ts"
 import { RetryPause } from "./RetryPause.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
@@ -120,8 +121,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
   /** The time of the last attempt to reach the first address while another one is in use. */
   private lookedAt = 0
   private tls: PeerAccess["tls"] | undefined
-  /** By address: the filters to which the bridge has subscribed there. */
-  private readonly subscribed = new Map<string, ReadonlyMap<string, QoS>>()
+  /** The key is the address. */
+  private readonly filtersAtPeers = new Map<string, FiltersAtPeer>()
   private barren = 0
   private strikes = 0
   private readonly refusedTopics = new Set<string>()
@@ -363,6 +364,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
     const { scheduler, topics } = this.services
     const limits = peerLimits(settings.peer)
     const login = loginOf(settings, this.ways[this.way], peerClientId, access)
+    const atPeer: FiltersAtPeer = this.filtersAtPeers.get(this.addressInUse) ?? new Map()
+    this.filtersAtPeers.set(this.addressInUse, atPeer)
     return {
       ...consumer,
       login,
@@ -383,7 +386,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
       isCautious: this.barren >= barrenAllowed,
-      subscribed: this.subscribed.get(this.addressInUse)
+      atPeer
     }
   }
 
@@ -404,7 +407,6 @@ export class Lane extends Actor implements PeerOwner, Timed {
       return connection.disconnect("the peer answers, so it is asked for the newest version of MQTT again")
     }
     this.isAskedAgain = false
-    this.subscribed.set(this.addressInUse, this.parts.filters)
     if (this.way === 0) this.accepted.add(this.addressInUse)
     this.enter("connected", "")
     this.services.log.info("bridge connected", {

@@ -276,6 +276,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
         return this.publishing.onPubrel(decodeAcknowledgement(this.reader, this.version))
       case PacketType.Suback:
         return this.onSuback()
+      case PacketType.Unsuback:
+        return this.subscriptions.onUnsuback(this.reader)
       case PacketType.Pingresp:
         if (this.pingedAt !== 0) this.roundTripMillis = this.scheduler.refresh() - this.pingedAt
         this.pingedAt = 0
@@ -419,7 +421,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   }
 
   private onSuback(): void {
-    for (const { reasonCode, topicFilter } of this.subscriptions.refusedIn(this.reader)) {
+    for (const { reasonCode, topicFilter } of this.subscriptions.onSuback(this.reader)) {
       this.services.log.warning("bridge: the peer refuses a subscription", {
         client_id: this.clientId,
         topic_filter: topicFilter,

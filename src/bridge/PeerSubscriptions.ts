@@ -1,5 +1,7 @@
 // Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the peer, and reads the answers.
-// Plain state of one PeerConnection. Invariant: no packet has more topic filters than the peer accepts.
+// Plain state of one PeerConnection.
+// Invariants: no packet has more topic filters than the peer accepts. A subscription counts only if the peer has
+// confirmed it, so the next connection repeats a request that was lost or refused.
 import type { PeerLimits } from "../config/peerLimits.ts"
 import type { RefusedFilter } from "../consumer/SessionClient.ts"
 import { ByteReader } from "../mqtt/ByteReader.ts"
@@ -8,11 +10,14 @@ import type { FrameReader } from "../mqtt/FrameReader.ts"
 import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 
+/** The subscriptions in the session at a peer. "unsure": the peer may have this filter or not. */
+export type FiltersAtPeer = Map<string, QoS | "unsure">
+
 export interface WantedSubscriptions {
   /** The filters that the bridge subscribes to at the peer. */
   readonly filters: ReadonlyMap<string, QoS>
-  /** The value of `filters` when the bridge was last connected to this address. The peer may have kept them. */
-  readonly subscribed: ReadonlyMap<string, QoS> | undefined
+  /** All connections to one address share this map, and PeerSubscriptions keeps it up to date. */
+  readonly atPeer: FiltersAtPeer
   readonly peerLimits: PeerLimits
 }
 
@@ -25,43 +30,71 @@ export class PeerSubscriptions {
   private readonly version: ProtocolVersion
   /** The session counts its packet identifiers up from 1, so these count down from the other end. */
   private identifier = 65_535
-  /** The filters of each SUBSCRIBE that waits for its answer. */
+  /** The filters of each SUBSCRIBE and UNSUBSCRIBE that waits for its answer. */
   private readonly unanswered = new Map<number, ReadonlyArray<string>>()
+  /** What the peer had before this connection. */
+  private readonly before: FiltersAtPeer
 
   constructor(wanted: WantedSubscriptions, version: ProtocolVersion) {
     this.wanted = wanted
     this.version = version
+    this.before = new Map(wanted.atPeer)
+    // The CONNECT may begin a new session. If its CONNACK is lost, the next one says that a session is present.
+    for (const filter of this.before.keys()) wanted.atPeer.set(filter, "unsure")
   }
 
-  /** A peer that has kept the session has its subscriptions too, so it only gets the changes. */
+  /**
+   * A peer that has kept the session only gets the changes. With MQTT 3, a repeated SUBSCRIBE would bring all retained
+   * messages again.
+   */
   *requests(sessionPresent: boolean): Iterable<Uint8Array> {
-    const { version, wanted: { filters, subscribed } } = this
-    const known = sessionPresent ? subscribed : undefined
-    for (const topicFilters of this.inPackets([...known?.keys() ?? []].filter((filter) => !filters.has(filter)))) {
-      yield encodeUnsubscribe(version, this.identifier--, topicFilters, [])
+    const { before, version, wanted: { atPeer, filters } } = this
+    if (!sessionPresent) atPeer.clear()
+    for (const [filter, qos] of filters) {
+      atPeer.set(filter, sessionPresent && before.get(filter) === qos ? qos : "unsure")
+    }
+    for (const topicFilters of this.inPackets([...atPeer.keys()].filter((filter) => !filters.has(filter)))) {
+      yield encodeUnsubscribe(version, this.identifierFor(topicFilters), topicFilters, [])
     }
     for (const qos of [0, 1, 2] as const) {
-      const missing = [...filters.keys()].filter((filter) => filters.get(filter) === qos && known?.get(filter) !== qos)
+      const missing = [...filters.keys()].filter((filter) => filters.get(filter) === qos && atPeer.get(filter) !== qos)
       for (const topicFilters of this.inPackets(missing)) {
-        this.unanswered.set(this.identifier, topicFilters)
-        yield encodeSubscribe(version, this.identifier--, { topicFilters, qos, options, properties: [] })
+        yield encodeSubscribe(version, this.identifierFor(topicFilters), { topicFilters, qos, options, properties: [] })
       }
     }
   }
 
-  /** Reads a SUBACK. */
-  refusedIn({ bodyStart, buffer, end }: FrameReader): ReadonlyArray<RefusedFilter> {
+  /** Returns the filters that the peer refuses. */
+  onSuback({ bodyStart, buffer, end }: FrameReader): ReadonlyArray<RefusedFilter> {
+    const { atPeer, filters } = this.wanted
     const bytes = new ByteReader(buffer, bodyStart, end)
-    const identifier = bytes.uint16()
+    const topicFilters = this.answered(bytes.uint16())
     const propertiesLength = this.version === 5 ? bytes.variableByteInteger() : 0
     const codes = buffer.subarray(bytes.position + propertiesLength, end)
-    const filters = this.unanswered.get(identifier) ?? []
+    const refused: Array<RefusedFilter> = []
+    for (const [index, topicFilter] of topicFilters.entries()) {
+      const reasonCode = codes[index] ?? ReasonCode.UnspecifiedError
+      if (reasonCode >= 0x80) refused.push({ topicFilter, reasonCode })
+      else atPeer.set(topicFilter, filters.get(topicFilter) ?? "unsure")
+    }
+    return refused
+  }
+
+  onUnsuback({ bodyStart, buffer, end }: FrameReader): void {
+    for (const filter of this.answered(new ByteReader(buffer, bodyStart, end).uint16())) {
+      this.wanted.atPeer.delete(filter)
+    }
+  }
+
+  private identifierFor(topicFilters: ReadonlyArray<string>): number {
+    this.unanswered.set(this.identifier, topicFilters)
+    return this.identifier--
+  }
+
+  private answered(identifier: number): ReadonlyArray<string> {
+    const topicFilters = this.unanswered.get(identifier) ?? []
     this.unanswered.delete(identifier)
-    return filters.map((topicFilter, index) => ({
-      topicFilter,
-      reasonCode: codes[index] ?? ReasonCode.UnspecifiedError
-    }))
-      .filter(({ reasonCode }) => reasonCode >= 0x80)
+    return topicFilters
   }
 
   private *inPackets(filters: ReadonlyArray<string>): Iterable<ReadonlyArray<string>> {

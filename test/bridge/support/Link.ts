@@ -54,6 +54,8 @@ export class Link {
   delayMillis = 0
   /** A connection breaks instead of carrying this chunk from the bridge to its peer. */
   breaksAt: (chunk: Buffer) => boolean = () => false
+  /** The same for a chunk from the peer to the bridge. */
+  breaksAtAnswer: (chunk: Buffer) => boolean = () => false
   isStalled = false
   private isCut = false
   private readonly server: Server
@@ -117,6 +119,9 @@ export class Link {
     this.pairs.add(pair)
     near.on("data", (chunk: Buffer) => {
       if (this.breaksAt(chunk)) this.end(pair)
+    })
+    far.on("data", (chunk: Buffer) => {
+      if (this.breaksAtAnswer(chunk)) this.end(pair)
     })
     this.carry(pair, out, near, far)
     this.carry(pair, back, far, near)
