@@ -71,8 +71,11 @@ buildLoadGenerator()
 const data = scratchFolder()
 const httpPort = await freePort()
 const broker = await startEmqttd({ command: [executable], workers, data, more: ["[http]", `port = ${httpPort}`] })
+const status = ["ctl", "status", "--data", data]
 const questions = Object.entries({
-  "`emqttd ctl status`": () => promisify(execFile)(executable, ["ctl", "status", "--data", data]),
+  // Linux shares the cores between terminals first, and then between the processes of each terminal.
+  "`emqttd ctl status` in another terminal": () => promisify(execFile)("setsid", ["--wait", executable, ...status]),
+  "`emqttd ctl status` in the broker's terminal": () => promisify(execFile)(executable, status),
   "`/metrics`": async () => {
     const answer = await fetch(`http://127.0.0.1:${httpPort}/metrics`)
     if (!(await answer.text()).includes("emqttd_")) throw new Error(`/metrics: status ${answer.status}`)

@@ -1,6 +1,7 @@
 // `make bench-soak`: one hour of changing clients, topics, retained messages and sizes, without a limit on any rate. It
 // compares the broker's memory after 10 minutes and at the end. The exit code is 1 if they differ by 5 % or more, or if
 // a message was lost. Environment: MINUTES=60, EMQTTD. Only a run without them writes docs/benchmarks.md.
+import { execFileSync } from "node:child_process"
 import * as os from "node:os"
 import { builtExecutable, residentBytes, startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
@@ -30,12 +31,19 @@ const loadsOf = (round: number): ReadonlyArray<ReadonlyArray<string>> =>
   ].map((load, index) => `${load} --prefix soak${round}-${index} --network ${1 + round % 200}`.split(" "))
 
 buildLoadGenerator()
-const broker = await startEmqttd({ command: builtExecutable() })
-const samples: Array<{ readonly minute: number; readonly bytes: number }> = []
+const [executable = ""] = builtExecutable()
+const broker = await startEmqttd({ command: [executable], more: ["[sys]", 'interval = "2s"', "mosquitto = true"] })
+const heapBytes = (): number => {
+  const words = `sub -h 127.0.0.1 -p ${broker.port} -t $SYS/broker/heap/current -C 1`.split(" ")
+  return Number(execFileSync(executable, words, { encoding: "utf8", timeout: 60_000 }))
+}
+const samples: Array<{ readonly minute: number; readonly bytes: number; readonly heap: number }> = []
 const total = { messages: 0, clients: 0, faults: 0 }
-const memoryAt = (end: number): number =>
-  median(samples.filter(({ minute }) => minute > end - windowMinutes && minute <= end).map(({ bytes }) => bytes)) ?? NaN
-const megabytes = (minute: number): string => `${(memoryAt(minute) / 1e6).toFixed(0)} MB`
+const windowOf = (end: number) => samples.filter(({ minute }) => minute > end - windowMinutes && minute <= end)
+const memoryAt = (end: number): number => median(windowOf(end).map(({ bytes }) => bytes)) ?? NaN
+/** The heap is smallest after a full collection. A leak raises this figure. */
+const heapAt = (end: number): number => Math.min(...windowOf(end).map(({ heap }) => heap))
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`
 
 try {
   for (let round = 1, minute = 0; minute < minutes; round++) {
@@ -48,15 +56,19 @@ try {
       total.faults += faults
     }
     minute += Math.min(longestRoundMillis, performance.now() - began) / 60_000
-    samples.push({ minute, bytes: residentBytes(broker.pid) })
-    if (round % 20 === 0) console.log(`minute ${minute.toFixed(0)}: ${megabytes(minute)}, ${JSON.stringify(total)}`)
+    samples.push({ minute, bytes: residentBytes(broker.pid), heap: heapBytes() })
+    if (round % 20 !== 0) continue
+    const memory = `${megabytes(memoryAt(minute))}, heap ${megabytes(heapAt(minute))}`
+    console.log(`minute ${minute.toFixed(0)}: ${memory}, ${JSON.stringify(total)}`)
   }
 } finally {
   await broker.stop()
 }
 
-const growth = memoryAt(minutes) / memoryAt(Math.min(10, minutes)) - 1
+const growthOf = (at: (minute: number) => number): number => at(minutes) / at(Math.min(10, minutes)) - 1
 const marks = Array.from({ length: Math.floor(minutes / 10) }, (_, index) => 10 * (index + 1))
+const row = (title: string, at: (minute: number) => number): string =>
+  `| ${title} | ${marks.map((mark) => megabytes(at(mark))).join(" | ")} | ${(100 * growthOf(at)).toFixed(1)} % |`
 const section = [
   `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench-soak\`. ` +
   `${total.messages.toLocaleString("en")} messages, ${total.clients.toLocaleString("en")} clients, ` +
@@ -64,10 +76,11 @@ const section = [
   "",
   `| minute | ${marks.join(" | ")} | change |`,
   `| --- |${" ---: |".repeat(marks.length + 1)}`,
-  `| resident memory | ${marks.map(megabytes).join(" | ")} | ${(100 * growth).toFixed(1)} % |`
+  row("resident memory, median", memoryAt),
+  row("JavaScript heap, lowest", heapAt)
 ].join("\n")
 console.log(section)
 if (["MINUTES", "EMQTTD"].every((name) => process.env[name] === undefined)) {
   writeSection("benchmarks.md", "bench-soak", section)
 }
-process.exitCode = Math.abs(growth) < 0.05 && total.faults === 0 ? 0 : 1
+process.exitCode = Math.abs(growthOf(memoryAt)) < 0.05 && total.faults === 0 ? 0 : 1
