@@ -26,6 +26,7 @@ export interface Found {
  */
 const quietSteps = 4
 const stepMillis = 250
+const step = () => new Promise<void>((resolve) => setTimeout(resolve, stepMillis))
 
 /**
  * Waits until the broker has answered a PINGREQ and then sent nothing for a while, or until `isDone`. Mosquitto drops
@@ -35,11 +36,11 @@ const untilQuiet = async (client: BrokerClient, arrived: () => number, isDone = 
   let isAnswered = false
   let failure: unknown
   let before = -1
-  for (let quiet = 0, step = 0; !isDone() && (!isAnswered || quiet < quietSteps); step++) {
-    if (!isAnswered && step % quietSteps === 0) {
+  for (let quiet = 0, steps = 0; !isDone() && (!isAnswered || quiet < quietSteps); steps++) {
+    if (!isAnswered && steps % quietSteps === 0) {
       client.ping().then(() => isAnswered = true, (error: unknown) => failure = error)
     }
-    await new Promise<void>((resolve) => setTimeout(resolve, stepMillis))
+    await step()
     if (failure !== undefined) throw failure
     quiet = arrived() === before ? quiet + 1 : 0
     before = arrived()
@@ -68,6 +69,8 @@ const messageOf = ({ payload, properties, qos, retain, topic }: Delivery): Messa
 const mostPasses = 20
 const mostPassesInVain = 3
 const countTopic = "$SYS/broker/retained messages/count"
+/** Mosquitto reports a changed number after 11 seconds at the latest, by default. */
+const newCountMillis = 15_000
 
 export const findRetained = async (client: BrokerClient, topicFilter: string): Promise<Found> => {
   const messages = new Map<string, Message>()
@@ -91,6 +94,7 @@ export const findRetained = async (client: BrokerClient, topicFilter: string): P
     await subscribe(client, ["$SYS/#"], 0)
     await client.ping()
   }
+  const subscribedAt = performance.now()
   for (let pass = 0, inVain = 0; pass < mostPasses && inVain < mostPassesInVain; pass++) {
     const before = messages.size
     const granted = await subscribe(client, [topicFilter], 0)
@@ -99,6 +103,8 @@ export const findRetained = async (client: BrokerClient, topicFilter: string): P
     if (missing() === 0) break
     inVain = messages.size === before ? inVain + 1 : 0
   }
+  // Mosquitto counts its expired messages until a subscription finds them. So the first number may be too high.
+  while (missing() > 0 && performance.now() - subscribedAt < newCountMillis) await step()
   return { messages, missing: missing() }
 }
 
