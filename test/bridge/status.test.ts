@@ -126,6 +126,10 @@ describe("the status of a bridge", () => {
         const { inPerSecond, outPerSecond } = await statusOf(broker)
         return inPerSecond > 0 && outPerSecond > 0
       })
+      await eventually("all messages have crossed", async () => {
+        const { messagesIn, messagesOut } = await statusOf(broker)
+        return messagesIn >= 20 && messagesOut >= 20
+      })
       const { answers, lanes: [lane], messagesIn, messagesOut } = await statusOf(broker)
       assert.deepStrictEqual([messagesIn, messagesOut], [20, 20])
       assert.isAtLeast(answers.counts.reduce((sum, count) => sum + count), 1)
