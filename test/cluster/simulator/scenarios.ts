@@ -34,6 +34,29 @@ const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
 }
 
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "one session is left when connections with one client id race on starved nodes": async (stage) => {
+    const { machines, world } = stage
+    if (world.chance(0.5)) await stage.restart(stage.c)
+    for (const machine of machines) {
+      machine.broker.clusteredNode.later.reconciler.absences.trouble()
+      machine.disk.slowness = world.pick([0, 20, 200])
+      stage.starve(machine, world.pick([20, 200, 600]))
+    }
+    const clients = Array.from({ length: world.pick([4, 10, 30, 60]) }, () => stage.client())
+    for (const client of clients) {
+      client.connect()
+      await world.advance(world.spread(0.1, 100))
+    }
+    await world.advance(10_000)
+    // All of them may lose their connections (docs/cluster.md).
+    assert.ok(clients.filter(({ isConnected }) => isConnected).length <= 1)
+    assert.equal(machines.reduce((sum, { broker }) => sum + broker.sessions.size, 0), 1)
+    const last = stage.client()
+    await stage.visit(last, world.pick(machines), 10_000)
+    assert.ok(last.isConnected && last.visit.sessionPresent)
+    assert.ok(!clients.some(({ isConnected }) => isConnected))
+  },
+
   "an executor that misses the facts keeps an old will from a later status": async (stage) => {
     const { a } = stage
     const [executor, other] = stage.executorFirst(a)
