@@ -31,11 +31,12 @@ const loadsOf = (round: number): ReadonlyArray<ReadonlyArray<string>> =>
   ].map((load, index) => `${load} --prefix soak${round}-${index} --network ${1 + round % 200}`.split(" "))
 
 buildLoadGenerator()
-const [executable = ""] = builtExecutable()
-const broker = await startEmqttd({ command: [executable], more: ["[sys]", 'interval = "2s"', "mosquitto = true"] })
+const command = builtExecutable()
+const [executable = "", ...firstWords] = command
+const broker = await startEmqttd({ command, more: ["[sys]", 'interval = "2s"', "mosquitto = true"] })
 const heapBytes = (): number => {
   const words = `sub -h 127.0.0.1 -p ${broker.port} -t $SYS/broker/heap/current -C 1`.split(" ")
-  return Number(execFileSync(executable, words, { encoding: "utf8", timeout: 60_000 }))
+  return Number(execFileSync(executable, [...firstWords, ...words], { encoding: "utf8", timeout: 60_000 }))
 }
 const samples: Array<{ readonly minute: number; readonly bytes: number; readonly heap: number }> = []
 const total = { messages: 0, clients: 0, faults: 0 }
