@@ -121,7 +121,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   /** The time of the last attempt to reach the first address while another one is in use. */
   private lookedAt = 0
   private tls: PeerAccess["tls"] | undefined
-  /** The key is the address. */
+  /** The subscriptions at each peer, by its address. */
   private readonly filtersAtPeers = new Map<string, FiltersAtPeer>()
   private barren = 0
   private strikes = 0

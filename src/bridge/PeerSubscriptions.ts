@@ -32,7 +32,7 @@ export class PeerSubscriptions {
   private identifier = 65_535
   /** The filters of each SUBSCRIBE and UNSUBSCRIBE that waits for its answer. */
   private readonly unanswered = new Map<number, ReadonlyArray<string>>()
-  /** What the peer had before this connection. */
+  /** A copy of `atPeer` from before this connection. */
   private readonly before: FiltersAtPeer
 
   constructor(wanted: WantedSubscriptions, version: ProtocolVersion) {

@@ -65,7 +65,7 @@ export const whenOpen = (
 }
 
 /** Connects a socket that this node has opened to the handlers, in the cheapest way that the runtime has. */
-export const handOver: typeof accept = (socket, seen, handlers, reasonOf) => {
+export const acceptOpened: typeof accept = (socket, seen, handlers, reasonOf) => {
   if (!acceptOnBun(socket, seen, handlers, reasonOf)) accept(socket, seen, handlers, reasonOf)
 }
 
@@ -81,7 +81,7 @@ export const connect = <S>(
   const openEvent = tls === undefined || isUnix ? "connect" : "secureConnect"
   return whenOpen(
     { socket, openEvent, timeoutMillis },
-    () => handOver(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
+    () => acceptOpened(socket, isUnix ? new UnixNodeSocket(socket) : new NodeSocket(socket), handlers),
     ({ code, message }: NodeJS.ErrnoException) => failed(message, code)
   )
 }

@@ -5,7 +5,7 @@
  */
 import { connect as connectPlain, type Socket } from "node:net"
 import { TLSSocket } from "node:tls"
-import { handOver, whenOpen } from "./connect.ts"
+import { acceptOpened, whenOpen } from "./connect.ts"
 import { type DialAddress, dialAddress, hostHeader } from "./dialAddress.ts"
 import { connectionReason, type DialFailure, dialFailure } from "./dialFailure.ts"
 import { connectTls, type DialTls, type SeenCertificate, seenCertificate, untrusted } from "./dialTls.ts"
@@ -92,7 +92,7 @@ const judged = (socket: TLSSocket, name: string, { onCertificate }: DialWatch): 
 
 const give = <S>(socket: Socket, handlers: TcpHandlers<S>): void => {
   const seen = socket instanceof TLSSocket ? new TlsNodeSocket(socket) : new NodeSocket(socket)
-  handOver(socket, seen, handlers, connectionReason)
+  acceptOpened(socket, seen, handlers, connectionReason)
 }
 
 const failSoon = (failure: DialFailure, failed: (failure: DialFailure) => void): () => void => {

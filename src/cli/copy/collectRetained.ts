@@ -3,6 +3,7 @@
 // (max_queued_messages). With QoS 0 it drops the messages that the connection cannot take at once. With QoS 1 and 2 it
 // drops all messages after the first 1,000. So the first step finds the topics with QoS 0, in several passes. The
 // second step reads each message with its own QoS, a few at a time.
+import { setTimeout as sleep } from "node:timers/promises"
 import type { Delivery } from "../../mqtt/Delivery.ts"
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { Message } from "../../mqtt/Message.ts"
@@ -26,7 +27,6 @@ export interface Found {
  */
 const quietSteps = 4
 const stepMillis = 250
-const step = () => new Promise<void>((resolve) => setTimeout(resolve, stepMillis))
 
 /**
  * Waits until the broker has answered a PINGREQ and then sent nothing for a while, or until `isDone`. Mosquitto drops
@@ -36,11 +36,11 @@ const untilQuiet = async (client: BrokerClient, arrived: () => number, isDone = 
   let isAnswered = false
   let failure: unknown
   let before = -1
-  for (let quiet = 0, steps = 0; !isDone() && (!isAnswered || quiet < quietSteps); steps++) {
-    if (!isAnswered && steps % quietSteps === 0) {
+  for (let quiet = 0, step = 0; !isDone() && (!isAnswered || quiet < quietSteps); step++) {
+    if (!isAnswered && step % quietSteps === 0) {
       client.ping().then(() => isAnswered = true, (error: unknown) => failure = error)
     }
-    await step()
+    await sleep(stepMillis)
     if (failure !== undefined) throw failure
     quiet = arrived() === before ? quiet + 1 : 0
     before = arrived()
@@ -104,7 +104,7 @@ export const findRetained = async (client: BrokerClient, topicFilter: string): P
     inVain = messages.size === before ? inVain + 1 : 0
   }
   // Mosquitto counts its expired messages until a subscription finds them. So the first number may be too high.
-  while (missing() > 0 && performance.now() - subscribedAt < newCountMillis) await step()
+  while (missing() > 0 && performance.now() - subscribedAt < newCountMillis) await sleep(stepMillis)
   return { messages, missing: missing() }
 }
 
