@@ -118,7 +118,8 @@ export class FormingBatch {
     this.deliveries = this.deliveries.filter((one) => !one.done)
     this.messages = this.messages.filter(({ message, recorded }) => {
       if (recorded.users > 0) return true
-      if (message.recorded === recorded) message.recorded = undefined
+      // A new delivery has to record the message again. A moving session still recognises the message by its place.
+      if (message.recorded === recorded) message.recorded = { ...recorded, batch: 0 }
       this.bytes -= sizeOf(message)
       return false
     })

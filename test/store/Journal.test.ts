@@ -5,6 +5,7 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
 import { type Changes, DeliveryState, noChanges, type SessionRow, type StoreFailure } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
+import { placeIn, recordedPlace, setPlace } from "../../src/store/messagePlace.ts"
 import { messageOf } from "../../src/store/storedMessage.ts"
 import { settle } from "../otp/turns.ts"
 
@@ -154,6 +155,21 @@ describe("Journal", () => {
     await settle()
     assert.strictEqual(batches[0]?.deliveries.length, 1)
     assert.deepStrictEqual(batches[0]?.messages.map((row) => row.message), [batches[0]?.deliveries[0]?.message])
+  })
+
+  it("a message keeps its place in the cluster when thousands of deliveries finish before their batch", async () => {
+    const { batches, deliver, journal, park, settle } = setup()
+    const places = Array.from({ length: 3_000 }, (_, sequence) => ({ node: "a", epoch: 1, sequence }))
+    const messages = places.map(() => messageOn("a/1"))
+    const deliveries = messages.map((message) => deliver(message))
+    messages.forEach((message, at) => setPlace(message, places[at]))
+    for (const delivery of deliveries) journal.done(delivery)
+    assert.deepStrictEqual(messages.map(({ recorded }) => recordedPlace(recorded)), places)
+    for (const message of messages) deliver(message)
+    park()
+    await settle()
+    const stored = batches[0].messages.map(({ publisher }) => placeIn(publisher))
+    assert.deepStrictEqual(stored.sort((one, other) => one.sequence - other.sequence), places)
   })
 
   it("the end or the new state of a written delivery is in a later batch", async () => {
