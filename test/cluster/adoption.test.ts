@@ -5,6 +5,7 @@ import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
 import { noChanges } from "../../src/store/Engine.ts"
 import { Publisher, Subscriber } from "../crash/clients.ts"
 import { eventually } from "../support/eventually.ts"
+import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { type ClusterNode, NodeFarm } from "./ClusterNode.ts"
 import { enough } from "./ClusterRun.ts"
@@ -21,13 +22,13 @@ const publish = async (publisher: Publisher, count: number) => {
 }
 
 /** Nodes that know each other's stores. The last one has the session of the absent subscriber. */
-const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = "1s") => {
+const cluster = async (test: string, names: ReadonlyArray<string>, adoptAfter = "1s", database = server) => {
   const farm = new NodeFarm()
   farms.push(farm)
   const start = (name: string, ...more: ReadonlyArray<string>) => {
     const settings = [
       "store.engine=postgres",
-      `store.url=${server.url(`${test}_${name}`)}`,
+      `store.url=${database.url(`${test}_${name}`)}`,
       `cluster.adopt_after=${adoptAfter}`
     ]
     return farm.start(`${name}@test`, ...enough, ...settings.flatMap((one) => ["--set", one]), ...more)
@@ -87,8 +88,8 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       await getsAll(subscriber, back, publisher)
     })
 
-    it("a frozen node loses its store, and ends with code 74 when it runs again", async () => {
-      const { nodes: [a, b], subscriber } = await cluster("frozen", ["a", "b"])
+    const losesItsStore = async (test: string, database = server) => {
+      const { nodes: [a, b], subscriber } = await cluster(test, ["a", "b"], "1s", database)
       const publisher = new Publisher("sensor", 2)
       await publisher.connect(a.door)
       await publish(publisher, 100)
@@ -99,6 +100,13 @@ describe.skipIf(missingPostgres !== undefined).concurrent(
       assert.strictEqual(code, 74)
       assert.include(stderr, "another emqttd has taken over this store")
       await getsAll(subscriber, a, publisher)
+    }
+
+    it("a frozen node loses its store, and ends with code 74 when it runs again", () => losesItsStore("frozen"))
+
+    it.skipIf(missingPgBouncer !== undefined)("a frozen node also loses its store behind a pooler", async () => {
+      const pooler = await PgBouncer.start(server.url("pooled"))
+      await losesItsStore("pooled", pooler).finally(() => pooler.stop())
     })
 
     it("after a power failure, one node adopts two others and the messages that they had for each other", async () => {
