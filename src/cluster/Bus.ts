@@ -68,6 +68,10 @@ export const FrameKind = {
   Search: 0x58,
   /** The answer to a search while the session is between two nodes. */
   SearchAgain: 0x59,
+  /** Asked before an order closes a connection. The next two are the answers. */
+  AskWanted: 0x5a,
+  SessionWanted: 0x5b,
+  SessionUnwanted: 0x5c,
   /** The store has room for more parts of a long queue. */
   SessionRoom: 0x5f,
   /** Retained and other replicas. 0x60 to 0x6f */

@@ -450,12 +450,13 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token
-    // If this claim itself has ended the other session, one of the two connections has to stay.
+    // If this claim itself may have ended the other session, one of the two connections has to stay.
     const fact = reconciler?.factOf(clientId)
-    const isAlive = state === null && fact !== undefined && fact.token >= fact.endedBefore
+    const mayHaveEnded = fact !== undefined && fact.token < fact.endedBefore &&
+      (message.connect.cleanStart || fact.node === claimed.from)
     // A connection that is gone must not begin a session that outranks the one of a later connection.
     const isAbandoned = message.connection.hasClosed === true && reconciler?.isSuperseded(clientId, askedAt) === true
-    if (isAbandoned || (isAlive && reconciler?.isSuperseded(clientId, token) === true)) {
+    if (isAbandoned || (state === null && !mayHaveEnded && reconciler?.isSuperseded(clientId, token) === true)) {
       message.connection.post(superseded)
     } else this.open(message, token)
     this.opening = null

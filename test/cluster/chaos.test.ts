@@ -52,7 +52,7 @@ describeWhole(`a rolling restart under load, seed ${seed}`, { timeout: 180_000 }
 })
 
 describe("take-overs", { timeout: 180_000 }, () => {
-  it(`${races} of one client id racing on all nodes: one session and at most one connection are left`, async () => {
+  it(`${races} of one client id racing on all nodes: one connection and one session are left`, async () => {
     run = new ChaosRun(seed)
     await run.begin(3)
     const { nodes } = run
@@ -73,19 +73,8 @@ describe("take-overs", { timeout: 180_000 }, () => {
     }
     await Promise.all(Array.from({ length: 20 }, race))
     // The publishers are there too; one of them has a session.
-    const sessions = subscribers + run.publishers.length + 1
-    const afterRace = {
-      sessions,
-      // On starved nodes the last two may disconnect each other (docs/cluster.md).
-      get connections() {
-        return clients.every(({ closed }) => closed) ? sessions - 1 : sessions
-      }
-    }
-    assert.deepStrictEqual(await run.disagreements(afterRace), {})
-    const last = await MiniClient.connect(run.pick().door, { clientId: "one", expiry: 1000, onPacket: () => {} })
-    clients.push(last)
-    assert.deepStrictEqual(await run.disagreements({ sessions, connections: sessions }), {})
-    assert.deepStrictEqual([last.sessionPresent, last.closed], [true, false])
+    const connections = subscribers + run.publishers.length + 1
+    assert.deepStrictEqual(await run.disagreements({ sessions: connections, connections }), {})
     for (const client of clients) client.drop()
   })
 })

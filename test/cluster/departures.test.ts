@@ -60,6 +60,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     directory: { announce: () => {}, carriedOut: () => {}, gaveUp: () => {}, tokenOf: () => 4 },
     absent: () => new Set(),
     isBlocked: () => false,
+    connectionAtRisk: () => 0,
     detach: (_, __, reply) => reply(departure),
     onStep: () => {},
     holdAgain: (clientId) => said.push(`${clientId} stays`),

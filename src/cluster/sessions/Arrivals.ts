@@ -91,6 +91,11 @@ export class Arrivals {
     )
   }
 
+  /** True if a claim waits for this move. */
+  isAwaited(name: MoveName): boolean {
+    return this.of(name).some(({ answer }) => answer !== null)
+  }
+
   // --- events ------------------------------------------------------------------------------------------------------
 
   /**

@@ -5,6 +5,7 @@ import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
+import { writeWantedQuestion } from "./Confirmations.ts"
 import type { Directory } from "./Directory.ts"
 import type { Yield } from "./directoryFrames.ts"
 import { Wanted } from "./DirectoryTable.ts"
@@ -18,6 +19,8 @@ interface Leaving extends Move {
   wanted: Wanted
   /** The member that has given the order. Undefined: this node. */
   readonly by: string | undefined
+  /** The answer of the other node, until the order is considered again. */
+  isStillWanted: boolean | undefined
   /** Both are null until the session is detached from the registry. */
   departure: SessionDeparture | null
   sender: SessionSender | null
@@ -44,6 +47,8 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
   /** Asks the member to confirm as soon as it knows these routes of the other node. */
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
+  /** Returns the token of the client's connection here if an order may be out of date, and otherwise 0. */
+  readonly connectionAtRisk: (clientId: string) => number
   /** Tells the other node that the client has connected here after its claim. */
   readonly tellNewer: (move: Move) => void
   /** Another node has a newer session of this client. */
@@ -70,7 +75,8 @@ const mostRelays = 20_000
 const firstAskMillis = 100
 const longestAskMillis = 10_000
 
-const isPending = ({ phase }: Leaving): boolean => phase === "ordered" || phase === "waiting" || phase === "unreachable"
+const isPending = ({ phase }: Leaving): boolean =>
+  phase === "ordered" || phase === "asking" || phase === "waiting" || phase === "unreachable"
 
 const isClaimed = ({ wanted }: Leaving): boolean => wanted === Wanted.State || wanted === Wanted.Idle
 
@@ -128,6 +134,7 @@ export class Departures {
       peer: to,
       wanted,
       by,
+      isStillWanted: undefined,
       phase: "ordered",
       deadline: 0,
       departure: null,
@@ -154,6 +161,15 @@ export class Departures {
    */
   recall(clientId: string): void {
     for (const move of this.moves.of(clientId)) if (move.relaysUntil > 0) this.moves.fire(move, "failed")
+  }
+
+  /** The other node has answered whether it still wants the session. */
+  answered(peer: string, clientId: string, token: number, isStillWanted: boolean): void {
+    for (const move of this.moves.of(clientId)) {
+      if (move.phase !== "asking" || move.peer !== peer || move.token !== token) continue
+      move.isStillWanted = isStillWanted
+      this.moves.fire(move, "answered")
+    }
   }
 
   /** The other node does not take the session or its late messages. */
@@ -235,13 +251,22 @@ export class Departures {
 
   private consider(move: Leaving): void {
     const { moves, options: { bus, directory } } = this
-    const { clientId, peer, token, wanted } = move
+    const { clientId, isStillWanted, peer, token, wanted } = move
+    move.isStillWanted = undefined
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
-    if (wanted === Wanted.Idle && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
+    const sparesClient = wanted === Wanted.Idle || isStillWanted === false
+    if (sparesClient && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
     // A client may still wait for its session, even if it has connected here after its claim.
     if (!isClaimed(move) && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
+    if (isStillWanted === undefined && this.isDoubtful(move)) return moves.fire(move, "doubtful")
     if (wanted === Wanted.Merge) this.options.onNewer(clientId)
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
+  }
+
+  /** True if the order would close a connection, although the other node may not want the session any more. */
+  private isDoubtful({ clientId, peer, wanted }: Leaving): boolean {
+    const { bus, connectionAtRisk } = this.options
+    return wanted !== Wanted.End && reconciles(bus.peers.get(peer)) && connectionAtRisk(clientId) > 0
   }
 
   private checkFences(move: Leaving): void {
@@ -283,6 +308,14 @@ export class Departures {
     const { absent, bus, detach, directory, gaps, holdAgain, now, onEnded, post } = this.options
     return {
       consider: (move) => this.consider(move),
+      askWanted: (move) => {
+        const question = {
+          ...move,
+          connection: this.options.connectionAtRisk(move.clientId),
+          isClaimed: isClaimed(move)
+        }
+        bus.send(move.peer, FrameKind.AskWanted, writeWantedQuestion(question))
+      },
       tellNewer: this.options.tellNewer,
       sendNone: (move) => {
         bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body)

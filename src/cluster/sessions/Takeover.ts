@@ -13,6 +13,7 @@ import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles 
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
+import { Confirmations, readWantedQuestion } from "./Confirmations.ts"
 import { Departures } from "./Departures.ts"
 import type { Directory } from "./Directory.ts"
 import { readNames, writeNames, type Yield } from "./directoryFrames.ts"
@@ -76,7 +77,10 @@ export class Takeover implements BusPart, RemoteSessions {
     FrameKind.OfferRefused,
     FrameKind.Closing,
     FrameKind.LateRefused,
-    FrameKind.AskFence
+    FrameKind.AskFence,
+    FrameKind.AskWanted,
+    FrameKind.SessionWanted,
+    FrameKind.SessionUnwanted
   ]
   readonly departures: Departures
   readonly directory: Directory
@@ -86,6 +90,7 @@ export class Takeover implements BusPart, RemoteSessions {
   onTransition: ((clientId: string, from: Phase, event: MoveEvent) => void) | undefined
   private readonly options: TakeoverOptions
   private readonly arrivals: Arrivals
+  private readonly confirmations: Confirmations
   private readonly unlisted: UnlistedSessions
   private leaving: HandOver | null = null
   /** True while this node leaves the cluster. Its copies of sessions cannot wait for absent members. */
@@ -121,10 +126,17 @@ export class Takeover implements BusPart, RemoteSessions {
       hasEnded: (clientId, token) => token < (reconciler?.facts.get(clientId).endedBefore ?? 0),
       adopted: holdAgain
     })
+    this.confirmations = new Confirmations({ bus, sessions, directory, arrivals: this.arrivals })
     this.departures = new Departures({
       ...shared,
       absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
       isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId),
+      connectionAtRisk: (clientId) => {
+        const session = sessions.get(clientId)
+        return reconciler?.absences.isUnsettled === true && session?.connected === true && session.isOfClient
+          ? session.token
+          : 0
+      },
       tellNewer: ({ clientId, peer }) => {
         const session = sessions.get(clientId)
         if (session?.connected !== true || !session.isOfClient) return
@@ -251,7 +263,7 @@ export class Takeover implements BusPart, RemoteSessions {
           if (state !== null) this.arrivals.adopt(state, claimed.token)
           return
         }
-        done(claimed)
+        done({ ...claimed, from })
         if (state === null) this.post(() => this.departures.recall(clientId))
       })
     }
@@ -352,6 +364,8 @@ export class Takeover implements BusPart, RemoteSessions {
         return readNames(bytes).forEach((clientId) => this.leaving?.look(clientId))
       case FrameKind.Closing:
         return void this.closing.add(peer.name)
+      case FrameKind.AskWanted:
+        return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
     }
     const reader = new BodyReader(bytes)
     const token = reader.uint64()
@@ -364,6 +378,9 @@ export class Takeover implements BusPart, RemoteSessions {
         return this.departures.onRoom(clientId, token)
       case FrameKind.LateRefused:
         return this.departures.refused(clientId, token)
+      case FrameKind.SessionWanted:
+      case FrameKind.SessionUnwanted:
+        return this.departures.answered(peer.name, clientId, token, kind === FrameKind.SessionWanted)
       case FrameKind.AskFence: {
         const routes = { epoch: reader.uint64(), version: reader.uint64() }
         if (!this.options.knowsRoutes(from, routes)) return
@@ -410,6 +427,7 @@ export class Takeover implements BusPart, RemoteSessions {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
+    this.confirmations.tick()
     this.leaving?.tick(now)
     this.unlisted.tick(now)
   }

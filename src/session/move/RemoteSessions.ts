@@ -84,8 +84,11 @@ export type Claimed =
   | { readonly _tag: "Superseded" }
   /** The session belongs to another user and stays where it is. */
   | { readonly _tag: "Refused" }
-  /** `state` is null if no other node has a session. The token is for `installed`. */
-  | { readonly _tag: "Granted"; readonly token: number; readonly state: SessionState | null }
+  /**
+   * `state` is null if no other node has a session. The token is for `installed`. `from` is the node that was asked for
+   * the session, if any.
+   */
+  | { readonly _tag: "Granted"; readonly token: number; readonly state: SessionState | null; readonly from?: string }
 
 export interface RemoteSessions {
   /** Returns true if this node holds the client id, so nobody has to be asked. */

@@ -33,8 +33,30 @@ const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
   assert.ok(client.isConnected)
 }
 
+/** The client leaves a CONNECT on a behind, and then ends its session on c. */
+const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> => {
+  const { a, b, c, world } = stage
+  const client = stage.client()
+  await stage.visit(client, b)
+  // The session never arrives on a, so that CONNECT is served only after a time-out.
+  const { takeover } = a.broker.clusteredNode.later
+  takeover.onPart = () => {}
+  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
+  await stage.visit(client, a, 300)
+  client.leave(how)
+  client.terms = { cleanStart: true, isDurable: false }
+  await stage.visit(client, c, 7_000)
+  assert.ok(client.isConnected)
+  client.leave("disconnect")
+  await world.advance(100)
+  // The move has to fail before a closes the silent connection.
+  if (how === "vanish") await stage.restart(b)
+  await world.advance(30_000)
+  assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
+}
+
 const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
-  "one session is left when connections with one client id race on starved nodes": async (stage) => {
+  "one connection is left when connections with one client id race on starved nodes": async (stage) => {
     const { machines, world } = stage
     if (world.chance(0.5)) await stage.restart(stage.c)
     for (const machine of machines) {
@@ -48,8 +70,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
       await world.advance(world.spread(0.1, 100))
     }
     await world.advance(10_000)
-    // All of them may lose their connections (docs/cluster.md).
-    assert.ok(clients.filter(({ isConnected }) => isConnected).length <= 1)
+    assert.equal(clients.filter(({ isConnected }) => isConnected).length, 1)
     assert.equal(machines.reduce((sum, { broker }) => sum + broker.sessions.size, 0), 1)
     const last = stage.client()
     await stage.visit(last, world.pick(machines), 10_000)
@@ -185,23 +206,11 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.equal(c.broker.clusteredNode.later.takeover.directory.table.holder(id), b.name)
   },
 
-  "a CONNECT that its client has given up leaves no session after the end of a later one": async (stage) => {
-    const { a, b, c, world } = stage
-    const client = stage.client()
-    await stage.visit(client, b)
-    // The session never arrives on a, so that CONNECT is served only after a time-out.
-    const { takeover } = a.broker.clusteredNode.later
-    takeover.onPart = () => {}
-    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.trouble()
-    await stage.visit(client, a, 300)
-    client.leave("close")
-    client.terms = { cleanStart: true, isDurable: false }
-    await stage.visit(client, c, 7_000)
-    assert.ok(client.isConnected)
-    client.leave("disconnect")
-    await world.advance(30_000)
-    assert.deepEqual(stage.machines.map(({ broker }) => broker.sessions.size), [0, 0, 0])
-  },
+  "a CONNECT that its client has given up leaves no session after the end of a later one": (stage) =>
+    endLater(stage, "close"),
+
+  "a CONNECT whose client has vanished leaves no session after the end of a later one": (stage) =>
+    endLater(stage, "vanish"),
 
   "a CONNECT that its client has given up does not disconnect a later clean start": (stage) => serveLate(stage, true),
 

@@ -2,12 +2,12 @@
 import { execFile } from "node:child_process"
 import { describe, expect, it } from "vitest"
 
-const simulate = (variables: Record<string, string>, file = "main.ts") =>
+const simulate = (variables: Record<string, string>, file = "main.ts", ...words: ReadonlyArray<string>) =>
   new Promise<{ code: unknown; text: string }>((resolve) => {
     const options = { env: { PATH: process.env["PATH"], ...variables }, maxBuffer: 2 ** 26 }
     execFile(
       "node_modules/.bin/bun",
-      [`test/cluster/simulator/${file}`],
+      [`test/cluster/simulator/${file}`, ...words],
       options,
       (error, out, errors) => resolve({ code: error === null ? 0 : error.code, text: out + errors })
     )
@@ -26,6 +26,12 @@ describe.runIf(process.versions["bun"] !== undefined)("a simulated cluster", { t
     const { code, text } = await simulate({}, "scenarios.ts")
     expect(code, text).toBe(0)
     expect(text).toContain("passed: ")
+  })
+
+  it("leaves one connection in 200 races of one client id", async () => {
+    const { code, text } = await simulate({ SEEDS: "200" }, "scenarios.ts", "one connection is left")
+    expect(code, text).toBe(0)
+    expect(text).toContain("passed: one connection is left")
   })
 
   it.each([

@@ -1,0 +1,70 @@
+// In an unsettled cluster, one claim can cause several orders, and some of them come after its CONNECT is answered. So
+// a node asks before it closes a connection for an order. This file answers: does this node still want the session?
+// Plain code in the cluster's turns. Invariant: the answer is yes only if a claim waits for this very move, or if this
+// node has a newer session. So an order that nobody needs any more closes no connection.
+import type { Sessions } from "../../session/Sessions.ts"
+import { BodyReader } from "../BodyReader.ts"
+import { BodyWriter } from "../BodyWriter.ts"
+import { type Bus, FrameKind } from "../Bus.ts"
+import type { Arrivals } from "./Arrivals.ts"
+import type { Directory } from "./Directory.ts"
+
+export interface WantedQuestion {
+  readonly clientId: string
+  /** The token of the order. */
+  readonly token: number
+  /** The token of the connection that the order would close. */
+  readonly connection: number
+  /** False for a merge. */
+  readonly isClaimed: boolean
+}
+
+export interface ConfirmationsOptions {
+  readonly bus: Bus
+  readonly sessions: Pick<Sessions, "get">
+  readonly directory: Pick<Directory, "isClaiming">
+  readonly arrivals: Pick<Arrivals, "isAwaited">
+}
+
+const body = new BodyWriter(1024)
+
+export const writeWantedQuestion = ({ clientId, connection, isClaimed, token }: WantedQuestion) =>
+  body.reset().uint64(token).uint64(connection).uint8(isClaimed ? 1 : 0).text(clientId).written()
+
+export const readWantedQuestion = (bytes: Buffer): WantedQuestion => {
+  const reader = new BodyReader(bytes)
+  return {
+    token: reader.uint64(),
+    connection: reader.uint64(),
+    isClaimed: reader.uint8() === 1,
+    clientId: reader.text()
+  }
+}
+
+export class Confirmations {
+  private readonly options: ConfirmationsOptions
+  /** Questions that wait for the answer to a claim of this node. Its time limit also ends their wait. */
+  private waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
+
+  constructor(options: ConfirmationsOptions) {
+    this.options = options
+  }
+
+  onQuestion(peer: string, question: WantedQuestion): void {
+    const { arrivals, bus, directory, sessions } = this.options
+    const { clientId, connection, isClaimed, token } = question
+    const session = sessions.get(clientId)
+    const isWanted = arrivals.isAwaited({ clientId, token, peer }) ||
+      (session !== undefined && !session.isOutdated && session.token > connection)
+    // The question can overtake the answer to the claim, because that answer comes from a third node.
+    if (!isWanted && isClaimed && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
+    const kind = isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted
+    bus.send(peer, kind, body.reset().uint64(token).text(clientId).text("").written())
+  }
+
+  tick(): void {
+    const { waiting } = this
+    this.waiting = []
+    for (const [peer, question] of waiting) this.onQuestion(peer, question)
+  }
+}
