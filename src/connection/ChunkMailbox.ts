@@ -4,6 +4,8 @@
 import type { TcpSocket } from "../platform/Tcp.ts"
 
 export class ChunkMailbox {
+  /** The bytes that `take` has returned and that belong to an incomplete packet. The connection sets this. */
+  begunBytes = 0
   private readonly socket: TcpSocket
   private readonly capacity: number
   /** The oldest chunk. It is usually the only one, and then no array is needed. */

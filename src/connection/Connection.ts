@@ -50,6 +50,15 @@ const noEvents: Array<ConnectionEvent> = []
 
 const pingrespBuffer = Buffer.from(pingresp)
 
+const notAccepted = {
+  connectedAt: 0,
+  keepAliveSeconds: 0,
+  cleanStart: false,
+  /** CONNECT asked for a session that ends with this connection (section 3.14.2.2.2). */
+  endsWithSession: false
+}
+
+/** It has 40 fields with those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
 export class Connection extends Actor implements ConnectingClient, FollowedClient, Publisher, Timed {
   readonly services: ConnectionServices
   readonly socket: TcpSocket
@@ -63,9 +72,9 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   translation: Translation | undefined = undefined
   unfollowed = 0
   subject: Subject = noSubject
-  connectedAt = 0
-  keepAliveSeconds = 0
-  cleanStart = false
+  private accepted = notAccepted
+  /** Belongs to the listener's roster. */
+  position = 0
   /** Set if the listener refuses this client. The client gets the reason in its CONNACK. */
   readonly refusal: Refusal | undefined
   private readonly listener: ListenerHandle<Connection>
@@ -90,10 +99,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private pings = 0
   private drained = false
   private socketGone = false
-  /** Number of bytes received of an incomplete packet. */
-  private begunBytes = 0
-  /** CONNECT asked for a session that ends with this connection (section 3.14.2.2.2). */
-  private endsWithSession = false
   private ending: Ending = withoutDisconnect
 
   constructor(
@@ -118,6 +123,18 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
 
   get connected(): boolean {
     return this.session !== null
+  }
+
+  get connectedAt(): number {
+    return this.accepted.connectedAt
+  }
+
+  get keepAliveSeconds(): number {
+    return this.accepted.keepAliveSeconds
+  }
+
+  get cleanStart(): boolean {
+    return this.accepted.cleanStart
   }
 
   /** While the client connects, this is the client id that the checks have found so far. */
@@ -288,10 +305,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
 
   /** Throws ProtocolError if the incomplete packets of all clients together take too much memory. */
   private keepBegun(bytes: number): void {
-    if (bytes === this.begunBytes) return
+    const { chunks } = this
+    if (bytes === chunks.begunBytes) return
     const { memory } = this.services
-    memory.begunChanged(bytes - this.begunBytes)
-    this.begunBytes = bytes
+    memory.begunChanged(bytes - chunks.begunBytes)
+    chunks.begunBytes = bytes
     if (bytes === 0 || memory.mayBegin(bytes)) return
     throw new ProtocolError(
       ReasonCode.QuotaExceeded,
@@ -346,7 +364,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
         this.pings++
         return this.wake()
       case "Disconnect":
-        this.ending = endingOf(this.services.settings, packet, this.endsWithSession)
+        this.ending = endingOf(this.services.settings, packet, this.accepted.endsWithSession)
         return this.finish()
       case "Auth":
         return this.onAuth(packet)
@@ -394,11 +412,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.listener.admitted(this)
     if (session.isForBridge) this.recogniseBridge()
     this.accepting = true
-    this.connectedAt = this.scheduler.now
-    this.keepAliveSeconds = attempt.keepAliveSeconds
-    this.cleanStart = attempt.connect.cleanStart
+    this.accepted = {
+      connectedAt: this.scheduler.now,
+      keepAliveSeconds: attempt.keepAliveSeconds,
+      cleanStart: attempt.connect.cleanStart,
+      endsWithSession: attempt.expiryMillis === 0
+    }
     session.wake()
-    this.endsWithSession = attempt.expiryMillis === 0
     this.attempt = null
     connectionLog.connected(this, sessionPresent, attempt)
     // [MQTT-3.1.2-24] [MQTT5-3.1.2-22] One and a half times the Keep Alive. With 0 the client may be silent for ever.

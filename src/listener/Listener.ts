@@ -9,6 +9,7 @@ import { Connection } from "../connection/Connection.ts"
 import type { ListenerHandle } from "../connection/ListenerHandle.ts"
 import type { Refusal } from "../connection/Refusal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { Roster } from "../otp/Roster.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { collectYoung } from "../platform/collectYoung.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
@@ -41,7 +42,7 @@ const closingMillis = 500
 
 export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle<Connection> {
   settings: ListenerSettings
-  readonly connections = new Set<Connection>()
+  readonly connections = new Roster<Connection>()
   /** Connections that have ended but whose sockets may still be open. Their slots are free. */
   private readonly leaving = new Set<Connection>()
   /** Number of slots in use, at most `maxConnections`. */

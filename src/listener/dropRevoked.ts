@@ -13,7 +13,7 @@ export const dropRevoked = Effect.fnUntraced(function* (
   const { authentication } = listener.currentSettings
   if (revoked.size === 0 || authentication.whenRevoked === "keep") return
   let looked = 0
-  for (const connection of [...listener.connections]) {
+  for (const connection of listener.connections) {
     if (++looked % atATime === 0) yield* Effect.sleep(0)
     const id = connection.socket.peerCertificate?.id
     if (id === undefined || !revoked.has(id)) continue

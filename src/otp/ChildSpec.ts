@@ -11,11 +11,12 @@ import type { Actor } from "./Actor.ts"
  */
 export type Restart = "permanent" | "transient" | "temporary"
 
-export type ChildId = string | number
-
 export interface ChildSpec {
-  /** Unique under its supervisor. */
-  readonly id: ChildId
+  /**
+   * Unique under its supervisor. A number is for children of which there can be very many. They need less memory, but
+   * have no order among each other, and cannot be found by their id.
+   */
+  readonly id: string | number
   readonly kind: "worker" | "supervisor"
   readonly restart: Restart
   /**

@@ -8,8 +8,9 @@
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
 import type { Scope } from "effect"
 import { Actor, type Watcher } from "./Actor.ts"
-import type { ChildId, ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
+import type { ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
 import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
+import { Roster, type RosterMember } from "./Roster.ts"
 
 /**
  * The children that are restarted after a crash. one-for-one: only the crashed child. rest-for-one: also all children
@@ -59,13 +60,14 @@ interface Recovery {
 type OnWatchedEnd = (child: Child, exit: Effect.Effect<void>) => void
 
 /** There can be many of these: keep the class small. */
-class Child implements Watcher {
+class Child implements Watcher, RosterMember {
   readonly spec: ChildSpec
   status: TreeNode["status"] = "ended"
   fiber: Fiber.Fiber<unknown, unknown> | undefined = undefined
   /** Set while the child is an actor that lives without a fiber. */
   onWatchedEnd: OnWatchedEnd | undefined = undefined
   recovery: Recovery | undefined = undefined
+  position = 0
 
   constructor(spec: ChildSpec) {
     this.spec = spec
@@ -88,7 +90,9 @@ export class Supervisor {
   private readonly clock: Clock.Clock
   private readonly fork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
   /** In the order of their first start. */
-  private readonly byId = new Map<ChildId, Child>()
+  private readonly named = new Map<string, Child>()
+  /** The children with a number as their id. They follow the named ones. */
+  private readonly numbered = new Roster<Child>()
   /** A restart of their group, or of this supervisor, must not start these children again. */
   private readonly terminated = new WeakSet<Child>()
   private phase: "up" | "stopping" | "down" | "closed" = "up"
@@ -121,25 +125,24 @@ export class Supervisor {
   }
 
   get children(): number {
-    return this.byId.size
+    return this.named.size + this.numbered.size
   }
 
-  has(id: ChildId): boolean {
-    return this.byId.has(id)
+  has(id: string): boolean {
+    return this.named.has(id)
   }
 
   /**
    * Starts the first life of a child synchronously, from plain code or effects. Returns false if the supervisor is not
-   * running. Throws if a child with this id is running, because that is a mistake of the caller.
+   * running. Throws if a child with this name is running, because that is a mistake of the caller.
    */
   startChild(spec: ChildSpec): boolean {
     if (this.phase !== "up") return false
-    const present = this.byId.get(spec.id)
-    if (present !== undefined && present.status !== "ended") {
-      throw new Error(`${this.name} has a child ${spec.id} already`)
-    }
+    const { id } = spec
     const child = new Child(spec)
-    this.byId.set(spec.id, child)
+    if (typeof id === "number") this.numbered.add(child)
+    else if ((this.named.get(id)?.status ?? "ended") === "ended") this.named.set(id, child)
+    else throw new Error(`${this.name} has a child ${id} already`)
     this.begin(child)
     return true
   }
@@ -148,14 +151,12 @@ export class Supervisor {
    * Stops a child permanently. Finishes when its life has ended or was abandoned. Does nothing if there is no such
    * child.
    */
-  terminateChild(id: ChildId): Effect.Effect<void> {
+  terminateChild(id: string): Effect.Effect<void> {
     return Effect.suspend(() => {
-      const child = this.byId.get(id)
+      const child = this.named.get(id)
       if (child === undefined) return Effect.void
       this.terminated.add(child)
-      const forget = Effect.sync(() => {
-        if (this.byId.get(id) === child) this.byId.delete(id)
-      })
+      const forget = Effect.sync(() => this.forget(child))
       return this.askToEnd(child) ? forget : Effect.andThen(this.awaitEnd(child), forget)
     })
   }
@@ -169,7 +170,7 @@ export class Supervisor {
   /** The current state: at most `own` children of this supervisor, and at most `limit` of each supervisor below it. */
   tree(limit = Infinity, own = Infinity): TreeNode {
     const children: Array<TreeNode> = []
-    for (const { recovery, spec, status } of this.byId.values()) {
+    for (const { recovery, spec, status } of this.all()) {
       if (children.length >= own) break
       const below = spec.inspect?.(limit)
       children.push({
@@ -189,7 +190,7 @@ export class Supervisor {
       status: this.phase === "up" ? "running" : this.phase === "stopping" ? "stopping" : "ended",
       restarts: 0,
       children,
-      ...(this.byId.size > children.length ? { omitted: this.byId.size - children.length } : {})
+      ...(this.children > children.length ? { omitted: this.children - children.length } : {})
     }
   }
 
@@ -212,6 +213,16 @@ export class Supervisor {
     })
   }
 
+  private *all(): Iterable<Child> {
+    yield* this.named.values()
+    yield* this.numbered
+  }
+
+  private knows(child: Child): boolean {
+    const { id } = child.spec
+    return typeof id === "number" ? this.numbered.has(child) : this.named.get(id) === child
+  }
+
   /** In ms of the monotonic clock. */
   private now(): number {
     return Number(this.clock.monotonicTimeNanosUnsafe() / 1_000_000n)
@@ -221,7 +232,7 @@ export class Supervisor {
     this.phase = "up"
     this.stopping = undefined
     this.limit.reset()
-    for (const child of [...this.byId.values()]) {
+    for (const child of [...this.all()]) {
       if (child.recovery !== undefined) child.recovery.failures = 0
       if (this.phase === "up" && !child.isAlive) this.begin(child)
     }
@@ -269,7 +280,9 @@ export class Supervisor {
   }
 
   private forget(child: Child): void {
-    if (this.byId.get(child.spec.id) === child) this.byId.delete(child.spec.id)
+    const { id } = child.spec
+    if (typeof id === "number") this.numbered.delete(child)
+    else if (this.named.get(id) === child) this.named.delete(id)
   }
 
   private recover(child: Child, cause: Cause.Cause<unknown> | undefined): void {
@@ -305,7 +318,7 @@ export class Supervisor {
       return
     }
     this.regrouping = true
-    const all = [...this.byId.values()]
+    const all = [...this.all()]
     const affected = this.options.strategy === "one-for-all" ? all : all.slice(all.indexOf(crashed))
     // All children are marked at once: a child that fails because another one is gone must not count as crashed.
     for (const child of affected) {
@@ -323,7 +336,7 @@ export class Supervisor {
         // A child may have been terminated in the meantime. If another child crashed, its own group restart starts the
         // rest.
         if (this.crashedMeanwhile.size > 0 || this.phase !== "up") break
-        if (this.byId.get(child.spec.id) === child && !child.isAlive) this.begin(child)
+        if (this.knows(child) && !child.isAlive) this.begin(child)
       }
     })
     const fiber = this.fork(program)
@@ -336,7 +349,7 @@ export class Supervisor {
       if (delays.length === 0 || this.phase !== "up") return
       // The group of the first waiting child includes all other waiting children. That child need not be one that has
       // crashed.
-      const first = [...this.byId.values()].find(({ status }) => status === "restarting")
+      const first = [...this.all()].find(({ status }) => status === "restarting")
       if (first !== undefined) this.regroup(first, Math.max(...delays))
     })
   }
@@ -368,7 +381,7 @@ export class Supervisor {
         this.phase = "stopping"
         this.crashedMeanwhile.clear()
         this.regroupFiber?.interruptUnsafe()
-        const lastFirst = [...this.byId.values()].reverse()
+        const lastFirst = [...this.all()].reverse()
         for (const child of lastFirst) {
           child.recovery?.delay?.interruptUnsafe()
           child.status = child.isAlive ? "stopping" : "ended"
@@ -391,7 +404,8 @@ export class Supervisor {
       this.shutdown,
       Effect.sync(() => {
         this.phase = "closed"
-        this.byId.clear()
+        this.named.clear()
+        this.numbered.clear()
       })
     )
   }

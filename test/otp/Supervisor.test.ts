@@ -717,9 +717,9 @@ describe("actors as children", () => {
       const supervisor = yield* journal.supervisor()
       const [one, two] = [new Greeter("one", scheduler, 10), new Greeter("two", scheduler, 10)]
       supervisor.startChild({ id: 1, kind: "worker", restart: "transient", start: one })
-      supervisor.startChild({ id: 2, kind: "worker", restart: "permanent", start: two })
+      supervisor.startChild({ id: "two", kind: "worker", restart: "permanent", start: two })
       one.stop()
-      yield* supervisor.terminateChild(2)
+      yield* supervisor.terminateChild("two")
       assert.strictEqual(supervisor.children, 0)
       assert.isTrue(one.ended)
       assert.isTrue(two.ended)

@@ -95,7 +95,7 @@ const checkMemory = (memory, sessions, connections): void => {
   const outgoings = sessions.flatMap(({ lazyOutgoing }) => lazyOutgoing ?? [])
   checkQueuedMemory(memory, outgoings.flatMap(checkOutgoing))
   rule([...memory.holders].every((one) => outgoings.includes(one)), "the queued memory forgets an ended session")
-  same(memory.begun, sum(connections, ({ begunBytes }) => begunBytes), "the size of unfinished packets")
+  same(memory.begun, sum(connections, ({ chunks }) => chunks.begunBytes), "the size of unfinished packets")
   same(memory.unsent, sum(connections, ({ outlet }) => outlet.unsent), "the size of unsent packets")
 }
 
