@@ -68,7 +68,7 @@ export const FrameKind = {
   Search: 0x58,
   /** The answer to a search while the session is between two nodes. */
   SearchAgain: 0x59,
-  /** Asked before an order closes a connection. The next two are the answers. */
+  /** A node asks this before an order closes a connection. The next two kinds are the answers. */
   AskWanted: 0x5a,
   SessionWanted: 0x5b,
   SessionUnwanted: 0x5c,

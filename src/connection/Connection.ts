@@ -58,7 +58,7 @@ const notAccepted = {
   endsWithSession: false
 }
 
-/** It has 40 fields with those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
+/** A connection has 40 fields, including those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
 export class Connection extends Actor implements ConnectingClient, FollowedClient, Publisher, Timed {
   readonly services: ConnectionServices
   readonly socket: TcpSocket
@@ -73,7 +73,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   unfollowed = 0
   subject: Subject = noSubject
   private accepted = notAccepted
-  /** Belongs to the listener's roster. */
+  /** The listener's roster sets this. */
   position = 0
   /** Set if the listener refuses this client. The client gets the reason in its CONNACK. */
   readonly refusal: Refusal | undefined

@@ -13,8 +13,8 @@ export type Restart = "permanent" | "transient" | "temporary"
 
 export interface ChildSpec {
   /**
-   * Unique under its supervisor. A number is for children of which there can be very many. They need less memory, but
-   * have no order among each other, and cannot be found by their id.
+   * Unique under its supervisor. Use a number if there can be very many children. They need less memory, but they have
+   * no order among each other. The supervisor cannot find them by their id, and does not notice a repeated number.
    */
   readonly id: string | number
   readonly kind: "worker" | "supervisor"

@@ -1,6 +1,7 @@
 /**
  * A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
- * order. If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
+ * order (ChildSpec.ts has the exception).
+ * If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
  * The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
  * by the time the crashed fiber has ended.
  * Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.

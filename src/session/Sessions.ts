@@ -148,6 +148,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.byClientId.get(clientId)
   }
 
+  /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
+  isClaiming(clientId: string): boolean {
+    return this.claiming.has(clientId)
+  }
+
   /** All sessions with their subscriptions, from which a router that has crashed rebuilds its table. */
   *subscriptions(): Iterable<[Subscriber, Iterable<Subscription>]> {
     for (const session of this.byClientId.values()) {
@@ -244,7 +249,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
         this.opening = null
         return
       case "Claimed":
-        return this.claimed(message.clientId, message.claimed)
+        this.claimed(message.clientId, message.claimed)
+        if (this.remote?.tokenOf(message.clientId) !== 0) this.releaseIfUnused(message.clientId)
+        return
       case "Yield":
         return this.yieldUp(message.clientId, message.end, message.reply)
       case "Judge":
@@ -263,7 +270,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
         if (this.departing.delete(message.session)) return
         if (this.byClientId.get(message.session.clientId) === message.session) {
           this.byClientId.delete(message.session.clientId)
-          this.remote?.ended(message.session.clientId)
+          this.releaseIfUnused(message.session.clientId)
         }
         return
       case "End":
@@ -450,17 +457,18 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const { reconciler } = this.services.cluster
     const isLate = state === null && reconciler !== null && reconciler.hasWaitedLong(askedAt)
     const token = isLate ? askedAt : claimed.token
-    // If this claim itself may have ended the other session, one of the two connections has to stay.
-    const fact = reconciler?.factOf(clientId)
-    const mayHaveEnded = fact !== undefined && fact.token < fact.endedBefore &&
-      (message.connect.cleanStart || fact.node === claimed.from)
     // A connection that is gone must not begin a session that outranks the one of a later connection.
     const isAbandoned = message.connection.hasClosed === true && reconciler?.isSuperseded(clientId, askedAt) === true
-    if (isAbandoned || (state === null && !mayHaveEnded && reconciler?.isSuperseded(clientId, token) === true)) {
-      message.connection.post(superseded)
-    } else this.open(message, token)
+    const isOvertaken = state === null && reconciler?.isSuperseded(clientId, token) === true &&
+      !this.hasEndedOther(clientId, claimed.from)
+    if (isAbandoned || isOvertaken) message.connection.post(superseded)
+    else this.open(message, token)
     this.opening = null
-    if (!this.byClientId.has(clientId)) this.remote?.ended(clientId)
+  }
+
+  /** An open claim may have got the client id already, so the end of an older session must not release it. */
+  private releaseIfUnused(clientId: string): void {
+    if (!this.byClientId.has(clientId) && !this.claiming.has(clientId)) this.remote?.ended(clientId)
   }
 
   /** True if another CONNECT has come after the claim, and the answer does not hold for it. */
@@ -468,8 +476,17 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (first === last) return false
     if (claimed._tag !== "Granted") return true
     // The client may have taken its session to another node between the two CONNECTs.
-    return claimed.state === null &&
+    return claimed.state === null && !this.hasEndedOther(last.clientId, claimed.from) &&
       this.services.cluster.reconciler?.isSuperseded(last.clientId, firstAskedAt) === true
+  }
+
+  /**
+   * True if the client's latest session has ended on the node that a claim has asked. The claim itself may have caused
+   * that, so the CONNECT here has to be served. Otherwise the client would lose both connections.
+   */
+  private hasEndedOther(clientId: string, asked: string | undefined): boolean {
+    const fact = this.services.cluster.reconciler?.factOf(clientId)
+    return fact !== undefined && fact.token < fact.endedBefore && fact.node === asked
   }
 
   /**

@@ -1,6 +1,7 @@
 // The steps before a leaving session ends on its node, also when the whole node leaves. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
+import { readWantedQuestion } from "../../src/cluster/sessions/Confirmations.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
@@ -50,7 +51,7 @@ const departing = (...others: ReadonlyArray<string>) => {
       done()
     }
   }
-  const departures = new Departures({
+  const options = {
     bus: a,
     members: { present: ["a", "b", ...others] },
     ask: (peer, _, { version }) => said.push(`asks ${peer} for ${version}`),
@@ -65,13 +66,14 @@ const departing = (...others: ReadonlyArray<string>) => {
     onStep: () => {},
     holdAgain: (clientId) => said.push(`${clientId} stays`),
     onEnded: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
-  })
+  }
+  const departures = new Departures(options)
   a.add({ kinds: [], linkUp: () => {}, linkDown: ({ name }) => departures.linkDown(name), receive: () => {} })
   network.connectAll()
   departures.order(order)
   network.advance(10)
   const take = () => said.splice(0)
-  return { network, departure, departures, take }
+  return { network, departure, departures, options, take }
 }
 
 describe("Departures", () => {
@@ -85,6 +87,24 @@ describe("Departures", () => {
     assert.strictEqual(departures.size, 1)
     departures.taken("c", 9, late)
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
+  })
+
+  it("an answer about one connection does not close a later one", () => {
+    const { departures, options } = departing()
+    const other = { ...order, clientId: "d" }
+    const asked = []
+    let connection = 5
+    Object.assign(options.bus.peers.get("b"), { version: 2 })
+    options.connectionAtRisk = () => connection
+    options.bus.send = (_, kind, body) => {
+      if (kind === FrameKind.AskWanted) asked.push(readWantedQuestion(Buffer.from(body)).connection)
+    }
+    departures.order(other)
+    connection = 6
+    departures.answered("b", "d", 9, true)
+    assert.deepStrictEqual([asked, departures.has("d")], [[5, 6], false])
+    departures.answered("b", "d", 9, true)
+    assert.isTrue(departures.has("d"))
   })
 
   it("a missing fence does not delay the move, and the copy relays messages until it arrives", () => {

@@ -96,6 +96,10 @@ export class Claims {
     return this.counts.has(clientId)
   }
 
+  hasMark(clientId: string): boolean {
+    return this.has(clientId) && [...this.claims.values()].some((one) => one.clientId === clientId && one.mark !== null)
+  }
+
   get(request: number): OpenClaim | undefined {
     return this.claims.get(request)
   }

@@ -1,6 +1,6 @@
 // In an unsettled cluster, one claim can cause several orders, and some of them come after its CONNECT is answered. So
 // a node asks before it closes a connection for an order. This file answers: does this node still want the session?
-// Plain code in the cluster's turns. Invariant: the answer is yes only if a claim waits for this very move, or if this
+// Plain code in the cluster's turns. Invariant: the answer is yes only if a claim waits for this move, or if this
 // node has a newer session. So an order that nobody needs any more closes no connection.
 import type { Sessions } from "../../session/Sessions.ts"
 import { BodyReader } from "../BodyReader.ts"
@@ -22,7 +22,7 @@ export interface WantedQuestion {
 export interface ConfirmationsOptions {
   readonly bus: Bus
   readonly sessions: Pick<Sessions, "get">
-  readonly directory: Pick<Directory, "isClaiming">
+  readonly directory: Pick<Directory, "isClaiming" | "isClaimingForUser">
   readonly arrivals: Pick<Arrivals, "isAwaited">
 }
 
@@ -43,7 +43,7 @@ export const readWantedQuestion = (bytes: Buffer): WantedQuestion => {
 
 export class Confirmations {
   private readonly options: ConfirmationsOptions
-  /** Questions that wait for the answer to a claim of this node. Its time limit also ends their wait. */
+  /** Questions that wait for the answer to a claim of this node. The claim's time limit ends this wait too. */
   private waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
 
   constructor(options: ConfirmationsOptions) {
@@ -51,18 +51,26 @@ export class Confirmations {
   }
 
   onQuestion(peer: string, question: WantedQuestion): void {
-    const { arrivals, bus, directory, sessions } = this.options
-    const { clientId, connection, isClaimed, token } = question
-    const session = sessions.get(clientId)
-    const isWanted = arrivals.isAwaited({ clientId, token, peer }) ||
-      (session !== undefined && !session.isOutdated && session.token > connection)
+    const { arrivals, bus, directory } = this.options
+    const { clientId, isClaimed, token } = question
+    const isWanted = arrivals.isAwaited({ clientId, token, peer }) || this.hasNewerSession(peer, question) ||
+      (isClaimed && directory.isClaimingForUser(clientId))
     // The question can overtake the answer to the claim, because that answer comes from a third node.
     if (!isWanted && isClaimed && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
     const kind = isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted
     bus.send(peer, kind, body.reset().uint64(token).text(clientId).text("").written())
   }
 
-  tick(): void {
+  /** Two nodes can make the same token. Then the greater name wins, as in the directory. */
+  private hasNewerSession(peer: string, { clientId, connection }: WantedQuestion): boolean {
+    const { bus, sessions } = this.options
+    const session = sessions.get(clientId)
+    if (session === undefined || session.isOutdated) return false
+    return session.token === connection ? bus.self.name > peer : session.token > connection
+  }
+
+  /** Call this when a claim was answered. */
+  look(): void {
     const { waiting } = this
     this.waiting = []
     for (const [peer, question] of waiting) this.onQuestion(peer, question)

@@ -19,6 +19,8 @@ interface Leaving extends Move {
   wanted: Wanted
   /** The member that has given the order. Undefined: this node. */
   readonly by: string | undefined
+  /** The token of the connection that the other node was asked about. */
+  askedAbout: number
   /** The answer of the other node, until the order is considered again. */
   isStillWanted: boolean | undefined
   /** Both are null until the session is detached from the registry. */
@@ -47,7 +49,7 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
   /** Asks the member to confirm as soon as it knows these routes of the other node. */
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
-  /** Returns the token of the client's connection here if an order may be out of date, and otherwise 0. */
+  /** Returns the token of the connection that an order would close. 0: there is none, or the cluster is settled. */
   readonly connectionAtRisk: (clientId: string) => number
   /** Tells the other node that the client has connected here after its claim. */
   readonly tellNewer: (move: Move) => void
@@ -134,6 +136,7 @@ export class Departures {
       peer: to,
       wanted,
       by,
+      askedAbout: 0,
       isStillWanted: undefined,
       phase: "ordered",
       deadline: 0,
@@ -167,7 +170,8 @@ export class Departures {
   answered(peer: string, clientId: string, token: number, isStillWanted: boolean): void {
     for (const move of this.moves.of(clientId)) {
       if (move.phase !== "asking" || move.peer !== peer || move.token !== token) continue
-      move.isStillWanted = isStillWanted
+      // The answer does not hold for a later connection.
+      if (this.options.connectionAtRisk(clientId) === move.askedAbout) move.isStillWanted = isStillWanted
       this.moves.fire(move, "answered")
     }
   }
@@ -264,9 +268,9 @@ export class Departures {
   }
 
   /** True if the order would close a connection, although the other node may not want the session any more. */
-  private isDoubtful({ clientId, peer, wanted }: Leaving): boolean {
+  private isDoubtful({ clientId, peer }: Leaving): boolean {
     const { bus, connectionAtRisk } = this.options
-    return wanted !== Wanted.End && reconciles(bus.peers.get(peer)) && connectionAtRisk(clientId) > 0
+    return reconciles(bus.peers.get(peer)) && connectionAtRisk(clientId) > 0
   }
 
   private checkFences(move: Leaving): void {
@@ -309,12 +313,10 @@ export class Departures {
     return {
       consider: (move) => this.consider(move),
       askWanted: (move) => {
-        const question = {
-          ...move,
-          connection: this.options.connectionAtRisk(move.clientId),
-          isClaimed: isClaimed(move)
-        }
-        bus.send(move.peer, FrameKind.AskWanted, writeWantedQuestion(question))
+        const { clientId, peer, token, wanted } = move
+        const connection = move.askedAbout = this.options.connectionAtRisk(clientId)
+        const question = { clientId, token, connection, isClaimed: wanted !== Wanted.Merge }
+        bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
       },
       tellNewer: this.options.tellNewer,
       sendNone: (move) => {

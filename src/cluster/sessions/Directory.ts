@@ -173,6 +173,11 @@ export class Directory implements BusPart, DirectoryOrders {
     return this.claims.has(clientId)
   }
 
+  /** A claim for one user never searches. So it causes only one order, and only that order can bring the session. */
+  isClaimingForUser(clientId: string): boolean {
+    return this.claims.hasMark(clientId)
+  }
+
   tokenOf(clientId: string): number {
     return this.held.get(clientId) ?? 0
   }

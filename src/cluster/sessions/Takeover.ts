@@ -132,10 +132,11 @@ export class Takeover implements BusPart, RemoteSessions {
       absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
       isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId),
       connectionAtRisk: (clientId) => {
+        if (reconciler?.absences.isUnsettled !== true) return 0
         const session = sessions.get(clientId)
-        return reconciler?.absences.isUnsettled === true && session?.connected === true && session.isOfClient
-          ? session.token
-          : 0
+        if (session?.connected === true && session.isOfClient) return session.token
+        // The registry may serve a waiting CONNECT just before it gets the order.
+        return sessions.isClaiming(clientId) ? directory.tokenOf(clientId) : 0
       },
       tellNewer: ({ clientId, peer }) => {
         const session = sessions.get(clientId)
@@ -266,6 +267,7 @@ export class Takeover implements BusPart, RemoteSessions {
         done({ ...claimed, from })
         if (state === null) this.post(() => this.departures.recall(clientId))
       })
+      this.confirmations.look()
     }
     const ask = () => {
       if (reconciler?.isSuperseded(clientId, askedAt) === true) done({ _tag: "Superseded" })
@@ -427,7 +429,7 @@ export class Takeover implements BusPart, RemoteSessions {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
-    this.confirmations.tick()
+    this.confirmations.look()
     this.leaving?.tick(now)
     this.unlisted.tick(now)
   }

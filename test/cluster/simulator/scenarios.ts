@@ -65,7 +65,9 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
       stage.starve(machine, world.pick([20, 200, 600]))
     }
     const clients = Array.from({ length: world.pick([4, 10, 30, 60]) }, () => stage.client())
+    const cleanShare = world.pick([0, 0, 0.3, 1])
     for (const client of clients) {
+      client.terms = { cleanStart: world.chance(cleanShare), isDurable: true }
       client.connect()
       await world.advance(world.spread(0.1, 100))
     }
