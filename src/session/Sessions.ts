@@ -140,6 +140,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return count
   }
 
+  get hasClaims(): boolean {
+    return this.claiming.size > 0
+  }
+
   get isBridgeDeparting(): boolean {
     return [...this.departing].some(({ move, services }) => !move.isLingering && isBridgeZone(services.zone))
   }

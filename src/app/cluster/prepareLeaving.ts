@@ -73,7 +73,8 @@ export const prepareLeaving = (
     Effect.gen(function* () {
       const owed = () => [...links.peers.keys()].reduce((sum, name) => sum + routes.forwarder.owedTo(name).messages, 0)
       const progress = () => counters.forward_received_total + counters.sessions_moved_out_total - owed()
-      const isDone = () => takeover.moving === 0 && takeover.departures.relaying === 0 && owed() === 0
+      const isDone = () =>
+        !sessions.hasClaims && takeover.moving === 0 && takeover.departures.relaying === 0 && owed() === 0
       takeover.hasHandedOver = true
       for (let round = 0, before = NaN; round < mostDrainRounds && !isDone() && progress() !== before; round++) {
         before = progress()
@@ -81,10 +82,21 @@ export const prepareLeaving = (
       }
       takeover.hasHandedOver = false
     })
-  handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients), handOverSessions, drained)
+  // The claim of a client that has just been sent away can still bring its session here.
+  const handOverAll = (notTo: ReadonlyArray<string>) =>
+    Effect.gen(function* () {
+      for (let round = 0; round < mostHandOvers; round++) {
+        const arrived = counters.sessions_moved_in_total
+        yield* handOverSessions(notTo)
+        yield* drained()
+        if (counters.sessions_moved_in_total === arrived || sessions.size === 0) return
+      }
+    })
+  handOver.push(consulted, handBridgesOver, () => Effect.asVoid(disconnectClients), handOverAll)
 }
 
 const lookMillis = 20
+const mostHandOvers = 3
 /**
  * If messages still flow, a leaving node waits for the last ones. The limit is this number times `takeover_timeout`.
  */

@@ -297,6 +297,21 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
+  "a session that reaches a leaving node after its hand-over is handed over too": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    // The claim of c is answered only after c has handed its sessions over.
+    const { claims } = c.broker.clusteredNode.later.takeover.directory
+    const open = claims.open.bind(claims)
+    claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)
+    await stage.visit(client, c, 100)
+    c.run(c.broker.clusteredNode.leave([]), () => {})
+    await world.advance(5_000)
+    await stage.visit(client, b)
+    assert.deepEqual([client.visit.sessionPresent, c.broker.sessions.size], [true, 0])
+  },
+
   "a node does not hang if a retained message changes while a link closes": async (stage) => {
     const { a, b, world } = stage
     const { broker: { clusteredNode: { links, later: { retained } }, services: { retainer } } } = a
