@@ -1,17 +1,17 @@
 // The answers to a node that asks before it closes a connection. The simulator's scenarios have the complete races.
 import { assert, describe, it } from "@effect/vitest"
-import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Confirmations } from "../../src/cluster/sessions/Confirmations.ts"
 
-const question = { clientId: "c", token: 9, connection: 5, isClaimed: true }
+const question = { clientId: "c", token: 9, connection: 5, isForClaim: true }
 
 /** The node b. The test sets what it has. */
 const setUp = (state = {}) => {
   const answers: Array<boolean> = []
   const confirmations = new Confirmations({
-    bus: { self: { name: "b" }, send: (_, kind) => answers.push(kind === FrameKind.SessionWanted) },
+    self: "b",
+    answer: (_, __, isWanted) => answers.push(isWanted),
     sessions: { get: () => state.session },
-    directory: { isClaiming: () => state.isClaiming, isClaimingForUser: () => state.hasMark },
+    directory: { isClaiming: () => state.isClaiming === true, isClaimingForUser: () => state.hasMark === true },
     arrivals: { isAwaited: ({ token }) => token === state.awaited }
   })
   return { answers, confirmations }
@@ -38,7 +38,7 @@ describe("Confirmations", () => {
     const state = { isClaiming: true }
     const { answers, confirmations } = setUp(state)
     confirmations.onQuestion("a", question)
-    confirmations.onQuestion("a", { ...question, token: 7, isClaimed: false })
+    confirmations.onQuestion("a", { ...question, token: 7, isForClaim: false })
     confirmations.look()
     assert.deepStrictEqual(answers, [false])
     Object.assign(state, { isClaiming: false, awaited: 9 })

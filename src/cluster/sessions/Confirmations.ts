@@ -5,7 +5,6 @@
 import type { Sessions } from "../../session/Sessions.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, FrameKind } from "../Bus.ts"
 import type { Arrivals } from "./Arrivals.ts"
 import type { Directory } from "./Directory.ts"
 
@@ -15,12 +14,14 @@ export interface WantedQuestion {
   readonly token: number
   /** The token of the connection that the order would close. */
   readonly connection: number
-  /** False for a merge. */
-  readonly isClaimed: boolean
+  /** True if a claim has caused the order, and false for a merge. */
+  readonly isForClaim: boolean
 }
 
 export interface ConfirmationsOptions {
-  readonly bus: Bus
+  /** The name of this node. */
+  readonly self: string
+  readonly answer: (peer: string, question: WantedQuestion, isWanted: boolean) => void
   readonly sessions: Pick<Sessions, "get">
   readonly directory: Pick<Directory, "isClaiming" | "isClaimingForUser">
   readonly arrivals: Pick<Arrivals, "isAwaited">
@@ -28,15 +29,15 @@ export interface ConfirmationsOptions {
 
 const body = new BodyWriter(1024)
 
-export const writeWantedQuestion = ({ clientId, connection, isClaimed, token }: WantedQuestion) =>
-  body.reset().uint64(token).uint64(connection).uint8(isClaimed ? 1 : 0).text(clientId).written()
+export const writeWantedQuestion = ({ clientId, connection, isForClaim, token }: WantedQuestion) =>
+  body.reset().uint64(token).uint64(connection).uint8(isForClaim ? 1 : 0).text(clientId).written()
 
 export const readWantedQuestion = (bytes: Buffer): WantedQuestion => {
   const reader = new BodyReader(bytes)
   return {
     token: reader.uint64(),
     connection: reader.uint64(),
-    isClaimed: reader.uint8() === 1,
+    isForClaim: reader.uint8() === 1,
     clientId: reader.text()
   }
 }
@@ -51,27 +52,27 @@ export class Confirmations {
   }
 
   onQuestion(peer: string, question: WantedQuestion): void {
-    const { arrivals, bus, directory } = this.options
-    const { clientId, isClaimed, token } = question
+    const { answer, arrivals, directory } = this.options
+    const { clientId, isForClaim, token } = question
     const isWanted = arrivals.isAwaited({ clientId, token, peer }) || this.hasNewerSession(peer, question) ||
-      (isClaimed && directory.isClaimingForUser(clientId))
+      (isForClaim && directory.isClaimingForUser(clientId))
     // The question can overtake the answer to the claim, because that answer comes from a third node.
-    if (!isWanted && isClaimed && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
-    const kind = isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted
-    bus.send(peer, kind, body.reset().uint64(token).text(clientId).text("").written())
+    if (!isWanted && isForClaim && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
+    answer(peer, question, isWanted)
   }
 
   /** Two nodes can make the same token. Then the greater name wins, as in the directory. */
   private hasNewerSession(peer: string, { clientId, connection }: WantedQuestion): boolean {
-    const { bus, sessions } = this.options
+    const { self, sessions } = this.options
     const session = sessions.get(clientId)
     if (session === undefined || session.isOutdated) return false
-    return session.token === connection ? bus.self.name > peer : session.token > connection
+    return session.token === connection ? self > peer : session.token > connection
   }
 
-  /** Call this when a claim was answered. */
+  /** Checks the waiting questions again. Call this after the answer to a claim, and at each tick. */
   look(): void {
     const { waiting } = this
+    if (waiting.length === 0) return
     this.waiting = []
     for (const [peer, question] of waiting) this.onQuestion(peer, question)
   }

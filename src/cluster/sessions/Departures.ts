@@ -49,7 +49,10 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
   /** Asks the member to confirm as soon as it knows these routes of the other node. */
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
-  /** Returns the token of the connection that an order would close. 0: there is none, or the cluster is settled. */
+  /**
+   * Returns the token of the connection that an order would close. A CONNECT that waits for its claim counts too. 0:
+   * there is none, or the cluster is settled.
+   */
   readonly connectionAtRisk: (clientId: string) => number
   /** Tells the other node that the client has connected here after its claim. */
   readonly tellNewer: (move: Move) => void
@@ -315,7 +318,7 @@ export class Departures {
       askWanted: (move) => {
         const { clientId, peer, token, wanted } = move
         const connection = move.askedAbout = this.options.connectionAtRisk(clientId)
-        const question = { clientId, token, connection, isClaimed: wanted !== Wanted.Merge }
+        const question = { clientId, token, connection, isForClaim: wanted !== Wanted.Merge }
         bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
       },
       tellNewer: this.options.tellNewer,

@@ -126,7 +126,14 @@ export class Takeover implements BusPart, RemoteSessions {
       hasEnded: (clientId, token) => token < (reconciler?.facts.get(clientId).endedBefore ?? 0),
       adopted: holdAgain
     })
-    this.confirmations = new Confirmations({ bus, sessions, directory, arrivals: this.arrivals })
+    this.confirmations = new Confirmations({
+      self: bus.self.name,
+      sessions,
+      directory,
+      arrivals: this.arrivals,
+      answer: (peer, { clientId, token }, isWanted) =>
+        this.say(peer, isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, clientId, token, "")
+    })
     this.departures = new Departures({
       ...shared,
       absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
