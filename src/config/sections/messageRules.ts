@@ -15,6 +15,11 @@ export interface MessageRuleSettings {
    * InfluxDB, the body of an HTTP request, or the payload of the new message. "" = the result as JSON.
    */
   readonly template: string
+  /**
+   * How bytes that are not UTF-8 leave the rule. "auto" = a new message keeps them, and a sink gets base64, which the
+   * rule logs once.
+   */
+  readonly bytes: "auto" | "raw" | "base64"
   readonly publishTopic: string
   readonly publishQoS: 0 | 1 | 2
   readonly publishRetain: boolean
@@ -42,6 +47,7 @@ export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
   enabled: true,
   sink: "",
   template: "",
+  bytes: "auto",
   publishTopic: "",
   publishQoS: 1,
   publishRetain: false,
@@ -65,6 +71,7 @@ export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
   sql: ["sql", anyText],
   sink: ["sink", anyText],
   template: ["template", anyText],
+  bytes: ["bytes", choice(["auto", "raw", "base64"])],
   publishTopic: ["publish_topic", mqttText],
   publishQoS: ["publish_qos", choice([0, 1, 2])],
   publishRetain: ["publish_retain", truth],

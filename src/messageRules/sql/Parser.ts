@@ -2,7 +2,8 @@
 // Invariant: for any text it returns a statement or throws a RuleSyntaxError with a location. It never hangs.
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { nearest } from "../../config/suggest.ts"
-import { functions, patternOf } from "./functions.ts"
+import { functions } from "./functions.ts"
+import type { RuleFunction } from "./RuleFunction.ts"
 import type { Scope } from "./Scope.ts"
 import { RuleSyntaxError, type Token, tokensOf } from "./tokens.ts"
 import { areEqual, compare, numberOf, partOf, type Step, textOf, type Value } from "./Value.ts"
@@ -46,6 +47,8 @@ const mostOperators = 1_000
 const keywords: ReadonlySet<string> = new Set(
   "select from where as and or not case when then else end div mod foreach do incase in is null true false".split(" ")
 )
+
+const known: ReadonlyMap<string, RuleFunction> = functions
 
 const isTrue = (value: Value): boolean => value === true
 
@@ -307,7 +310,7 @@ export class Parser {
   }
 
   private call(at: number, name: string): Expression {
-    const found = functions.get(name)
+    const found: RuleFunction | undefined = known.get(name)
     const given = this.listOf("(", ")")
     if (found === undefined) {
       const near = nearest(name, [...functions.keys()])
@@ -316,16 +319,16 @@ export class Parser {
         `there is no function ${name}${near === undefined ? "" : `, did you mean ${near}?`}`
       )
     }
-    const { call, fewest, most } = found
+    const { fewest, most } = found
     if (given.length < fewest || given.length > most) {
       const wanted = fewest === most ? String(fewest) : `${fewest} to ${most}`
       throw new RuleSyntaxError(at, `${name} takes ${wanted} values, not ${given.length}`)
     }
-    const pattern = name === "regex_match" ? given[1]?.constant : undefined
-    const fault = typeof pattern === "string" ? patternOf(pattern) : undefined
-    if (typeof fault === "string") throw new RuleSyntaxError(at, `regex_match: ${fault}`)
+    const fault = found.fault?.(given.map(({ constant }) => constant))
+    if (fault !== undefined) throw new RuleSyntaxError(at, `${name}: ${fault}`)
     const values = given.map(({ evaluate }) => evaluate)
-    return { evaluate: (scope) => call(values.map((one) => one(scope)), scope) }
+    const call = "call" in found ? found.call : found.callExactly
+    return { evaluate: (scope) => call(values.map((one) => one(scope)), scope) ?? null }
   }
 
   /** `CASE WHEN a THEN b ELSE c END`, and `CASE x WHEN 1 THEN b END`. */

@@ -1,5 +1,6 @@
 // The values that the expressions of a rule can read. These are the fields of the message or event, the names that
 // SELECT has defined so far, and the current element of FOREACH.
+import { Budget } from "./Budget.ts"
 import { newMap, parseJson, setPart, type Value, type ValueMap } from "./Value.ts"
 
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
@@ -32,6 +33,7 @@ export interface Element {
 export class Scope {
   readonly columns: Columns
   readonly json: JsonMemo
+  readonly budget = new Budget(64 * 1024 * 1024)
   private readonly selected = newMap()
   private readonly element: Element | undefined
 
@@ -39,6 +41,11 @@ export class Scope {
     this.columns = columns
     this.json = json
     this.element = element
+  }
+
+  /** For a place that needs a list or a map: reads a text as JSON. Null if it is not JSON. Other values stay. */
+  structured(value: Value): Value {
+    return typeof value === "string" ? this.json.read(value) : value
   }
 
   /** For AS. A name such as `payload.a` changes one part of a field, and the others stay. */

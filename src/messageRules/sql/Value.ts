@@ -1,70 +1,63 @@
-// The values that the SQL of message rules works with: those of JSON, and bytes. Pure. Invariant: no function throws,
-// and no name that a user chooses can change a prototype.
-import { parseBoundedJson } from "../../access/parseBoundedJson.ts"
+// The values that the SQL of message rules works with: those of JSON with exact numbers, and bytes. Pure. Invariant: no
+// name that a user chooses can change a prototype.
+import { isUtf8 } from "node:buffer"
+import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { bytesAsText, writeJson } from "../../platform/json/writeJson.ts"
+import { type Budget, partSteps, RuleLimit } from "./Budget.ts"
+import { compareNumbers, Decimal, isNumeric, type Numeric, numericOf } from "./numbers.ts"
 
-export type Value = null | boolean | number | string | Uint8Array | ReadonlyArray<Value> | ValueMap
+/** Bytes that are UTF-8 are a text, because `Buffer.from` gives the same bytes back. See `textOrBytes`. */
+export type Value = null | boolean | Numeric | string | Uint8Array | ReadonlyArray<Value> | ValueMap
 
 export interface ValueMap {
   readonly [name: string]: Value
 }
 
-export const isList = (value: Value): value is ReadonlyArray<Value> => Array.isArray(value)
+export const isList = (value: Value | undefined): value is ReadonlyArray<Value> => Array.isArray(value)
 
-export const isMap = (value: Value): value is ValueMap =>
-  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
+export const isMap = (value: Value | undefined): value is ValueMap =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array) &&
+  !(value instanceof Decimal)
 
 /** A map without a prototype, so "__proto__" is a name like any other. */
 export const newMap = (from: ValueMap = {}): { [name: string]: Value } =>
   Object.assign(Object.create(null) as { [name: string]: Value }, from)
 
-/** Undefined: the text is not JSON, or it is nested so deeply that writing it again would hold up the broker. */
-export const parseJson = (text: string): Value | undefined => parseBoundedJson(text) as Value | undefined
-
-/**
- * For JSON that the broker has written itself. Such JSON may be nested more deeply than the payload that it contains.
- */
-export const parseOwnJson = (text: string): Value | undefined => {
-  try {
-    return JSON.parse(text) as Value
-  } catch {
-    return undefined
-  }
+/** Undefined: the text is not JSON, or it is nested more than `deepest` levels. */
+export const parseJson = (text: string, deepest = deepestJson): Value | undefined => {
+  const value = readJson(text, deepest)
+  return value instanceof JsonFault ? undefined : value
 }
 
-const bytesAsText = new TextDecoder("utf-8", { fatal: true })
+/** For JSON that the broker has written itself. A rule can nest a payload more deeply than it came. */
+export const parseOwnJson = (text: string): Value | undefined => parseJson(text, 2_000)
 
-/** Undefined: the bytes are not UTF-8. */
-export const textOfBytes = (bytes: Uint8Array): string | undefined => {
-  try {
-    return bytesAsText.decode(bytes)
-  } catch {
-    return undefined
-  }
-}
+/** Keeps a byte order mark. Undefined: the bytes are not UTF-8. */
+export const textOfBytes = (bytes: Uint8Array): string | undefined =>
+  isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8") : undefined
 
-/** For `str`, `concat` and templates. Lists and maps become JSON, null becomes "". */
+/** Makes a value of bytes. */
+export const textOrBytes = (bytes: Uint8Array): string | Uint8Array => textOfBytes(bytes) ?? bytes
+
+/** For places that hold only text. Lists and maps become JSON, null becomes "", and bytes become base64. */
 export const textOf = (value: Value): string => {
   if (typeof value === "string") return value
   if (value === null) return ""
-  if (value instanceof Uint8Array) return textOfBytes(value) ?? Buffer.from(value).toString("base64")
+  if (value instanceof Uint8Array) return bytesAsText(value)
   return typeof value === "object" ? jsonOf(value) : String(value)
 }
 
-const hasBytes = (value: Value): boolean =>
-  typeof value === "object" && value !== null &&
-  (value instanceof Uint8Array || (isList(value) ? value : Object.values(value)).some(hasBytes))
+/** For places that hold bytes. Bytes stay as they are, and other values become their text in UTF-8. */
+export const bytesOf = (value: Value): Buffer =>
+  value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : Buffer.from(textOf(value))
 
-const withoutBytes = (_: string, inner: unknown): unknown => inner instanceof Uint8Array ? textOf(inner) : inner
+/** Numbers keep all digits, and bytes become base64. */
+export const jsonOf: (value: Value) => string = writeJson
 
-/** Bytes become text if they are UTF-8, and base64 otherwise. A replacer makes JSON.stringify much slower. */
-export const jsonOf = (value: Value): string =>
-  JSON.stringify(value, hasBytes(value) ? withoutBytes : undefined) ?? "null"
-
-/** Undefined: the value is not a number, and not the text of one. */
+/** The nearest double, so use it for counts and positions only. Undefined: not a number, and not the text of one. */
 export const numberOf = (value: Value): number | undefined => {
   if (typeof value === "number") return value
-  if (typeof value !== "string" || !/^\s*[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?\s*$/i.test(value)) return undefined
-  const number = Number(value)
+  const number = Number(numericOf(value)?.toString())
   return Number.isFinite(number) ? number : undefined
 }
 
@@ -78,8 +71,14 @@ export const partOf = (value: Value, step: Step): Value => {
   return value.at(step > 0 ? step - 1 : step) ?? null
 }
 
-/** Sets a part of a map that the caller owns. Maps along the path are copied. */
-export const setPart = (target: { [name: string]: Value }, path: ReadonlyArray<string>, value: Value): void => {
+/** Sets a part of a map that the caller owns. Maps along the path are copied. Throws RuleLimit. */
+export const setPart = (
+  target: { [name: string]: Value },
+  path: ReadonlyArray<string>,
+  value: Value,
+  budget?: Budget
+): void => {
+  if (path.length > deepestJson) throw new RuleLimit(`a path has more than ${deepestJson} names`)
   const [name, ...rest] = path
   if (name === undefined) return
   if (rest.length === 0) {
@@ -87,17 +86,20 @@ export const setPart = (target: { [name: string]: Value }, path: ReadonlyArray<s
     return
   }
   const present = Object.hasOwn(target, name) ? target[name] ?? null : null
+  if (typeof present === "string") budget?.spend(present.length)
   const known = typeof present === "string" ? parseJson(present) ?? null : present
   const inner = newMap(isMap(known) ? known : {})
-  setPart(inner, rest, value)
+  budget?.spend(Object.keys(inner).length * partSteps)
+  setPart(inner, rest, value, budget)
   target[name] = inner
 }
 
 /** True if both are the same. A number equals its text, and true equals "true". */
-export const areEqual = (a: Value, b: Value): boolean => {
+export const areEqual = (a: Value, b: Value, budget?: Budget): boolean => {
+  budget?.spend(partSteps)
   if (a === b) return true
   if (a === null || b === null) return false
-  if (typeof a === "number" || typeof b === "number") return numberOf(a) !== undefined && numberOf(a) === numberOf(b)
+  if (isNumeric(a) || isNumeric(b)) return compare(a, b) === 0
   if (typeof a === "boolean" || typeof b === "boolean") return String(textOf(a)) === String(textOf(b))
   if (typeof a === "object" && typeof b === "object") return jsonOf(a) === jsonOf(b)
   return textOf(a) === textOf(b)
@@ -106,6 +108,6 @@ export const areEqual = (a: Value, b: Value): boolean => {
 /** Below 0, 0 or above 0. Undefined: the two have no order. */
 export const compare = (a: Value, b: Value): number | undefined => {
   if (typeof a === "string" && typeof b === "string") return a < b ? -1 : a > b ? 1 : 0
-  const [left, right] = [numberOf(a), numberOf(b)]
-  return left === undefined || right === undefined ? undefined : left - right
+  const [left, right] = [numericOf(a), numericOf(b)]
+  return left === undefined || right === undefined ? undefined : compareNumbers(left, right)
 }

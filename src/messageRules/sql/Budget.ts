@@ -1,0 +1,27 @@
+// Limits the work of one rule for one message, because all other clients wait meanwhile. Pure. Invariant: the allowed
+// work is proportional to the size of the message.
+
+/** A rule has reached a limit. It then has no result for this message, which is counted and logged. */
+export class RuleLimit extends Error {}
+
+/** A step is one character or byte that is read or made. An element of a list or a key of a map costs this many. */
+export const partSteps = 16
+
+export class Budget {
+  private readonly allowed: number
+  spent = 0
+
+  constructor(allowed: number) {
+    this.allowed = allowed
+  }
+
+  get left(): number {
+    return this.allowed - this.spent
+  }
+
+  /** Call this before the work. Throws RuleLimit. */
+  spend(steps: number): void {
+    this.spent += steps
+    if (this.spent > this.allowed) throw new RuleLimit("the rule needs too much work for a message of this size")
+  }
+}
