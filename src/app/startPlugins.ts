@@ -15,7 +15,7 @@ export interface RunningPlugins {
 }
 
 export const preparePlugins = Effect.fn("preparePlugins")(function* (
-  { services, sessions }: Core,
+  { services }: Core,
   { engine }: DurableStore
 ): Effect.fn.Return<RunningPlugins, never, Scope.Scope> {
   let current: Plugins | undefined
@@ -24,7 +24,7 @@ export const preparePlugins = Effect.fn("preparePlugins")(function* (
     const [{ Plugins }, { stateKind, unloadedKind }] = yield* Effect.promise(() =>
       Promise.all([import("../plugin/Plugins.ts"), import("../plugin/PluginStates.ts")])
     )
-    const made = new Plugins({ services, subjectOf: (clientId) => sessions.get(clientId)?.client?.subject })
+    const made = new Plugins({ services })
     if (engine !== undefined) {
       yield* eachRecord(engine, stateKind, ({ key, value }) => made.states.restoreState(key, value))
       yield* eachRecord(engine, unloadedKind, ({ key }) => made.states.restoreUnloaded(key))

@@ -129,16 +129,12 @@ export class MessageRules {
 
   private columnsOf(message: Message): Columns {
     if (message === this.lastMessage && this.lastColumns !== undefined) return this.lastColumns
-    const { services: { scheduler, settings }, sessions } = this.parts
+    const { scheduler, settings } = this.parts.services
     this.lastMessage = message
     return this.lastColumns = messageColumns(message, {
       id: newMessageId(),
       node: settings.node.name,
-      timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt)),
-      publisher: () => {
-        const subject = sessions.get(message.publisher)?.client?.subject
-        return subject === undefined ? undefined : { userName: subject.userName, address: subject.address }
-      }
+      timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))
     })
   }
 

@@ -50,7 +50,8 @@ export class RuleEvents implements EventFollower {
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: clientId,
-      ...this.parts.factsOf(clientId),
+      // A message without a receiver is about its publisher, whose identity is in the columns.
+      ...(event === "message_dropped" ? {} : this.parts.factsOf(clientId)),
       from_clientid: message.publisher,
       from_username: columns.get("username") ?? null,
       timestamp: Date.now(),

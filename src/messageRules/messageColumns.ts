@@ -1,14 +1,9 @@
 // The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is computed when the first
 // rule reads it. The other rules reuse it.
+import { shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOfBytes, type Value } from "./sql/Value.ts"
-
-/** The facts about the publisher besides its client id. */
-export interface PublisherFacts {
-  readonly userName: string | undefined
-  readonly address: string | undefined
-}
 
 export interface MessageFacts {
   /** All rules see the same id for a message. No other message has this id. */
@@ -16,7 +11,6 @@ export interface MessageFacts {
   readonly node: string
   /** In ms since 1970. */
   readonly timestamp: number
-  readonly publisher: () => PublisherFacts | undefined
 }
 
 const names: ReadonlyArray<string> = [
@@ -59,9 +53,9 @@ const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | u
     case "id":
       return facts.id
     case "clientid":
-      return message.publisher
+      return shownId(message.publisher)
     case "username":
-      return facts.publisher()?.userName ?? null
+      return message.userName ?? null
     case "payload": {
       const bytes = message.payload
       return textOfBytes(bytes) ?? Uint8Array.from(bytes)
@@ -73,7 +67,7 @@ const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | u
     case "flags":
       return newMap({ retain: message.retain, dup: (message.buffer.readUInt8(message.start) & dupFlag) !== 0 })
     case "peerhost":
-      return facts.publisher()?.address ?? null
+      return message.address ?? null
     case "timestamp":
     case "publish_received_at":
       return facts.timestamp

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer"
 import type { Mark } from "./bridgeMark.ts"
+import type { Origin } from "./Origin.ts"
 import type { ProtocolVersion, PublishProperties, QoS } from "./Packet.ts"
 import { noMaximumPacketSize } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
@@ -61,8 +62,8 @@ class Extras {
  */
 export class Message implements Frame, PublishBytes {
   readonly topicName: TopicName
-  /** The client id of the publisher; "" for the broker itself. */
-  readonly publisher: string
+  /** A copy of the message gets this as its `publisher`, so that the identity stays with it. */
+  readonly origin: Origin
   /** buffer[start..end) is the PUBLISH as received. */
   buffer: Buffer
   start: number
@@ -81,7 +82,7 @@ export class Message implements Frame, PublishBytes {
   /** Only for PublishDecoder and `make`. The bytes must be a PUBLISH that passed all checks. */
   constructor(
     topicName: TopicName,
-    publisher: string,
+    origin: Origin,
     buffer: Buffer,
     start: number,
     end: number,
@@ -91,7 +92,7 @@ export class Message implements Frame, PublishBytes {
     expiresAt: number
   ) {
     this.topicName = topicName
-    this.publisher = publisher
+    this.origin = origin
     this.buffer = buffer
     this.start = start
     this.end = end
@@ -109,7 +110,7 @@ export class Message implements Frame, PublishBytes {
     readonly payload: Uint8Array
     readonly qos: QoS
     readonly retain: boolean
-    readonly publisher: string
+    readonly publisher: Origin
     readonly properties: PublishProperties | null
     readonly now: number
   }): Message {
@@ -138,6 +139,22 @@ export class Message implements Frame, PublishBytes {
 
   private get ownExtras(): Extras {
     return this.extras ??= new Extras()
+  }
+
+  /** The client id of the publisher; "" for the broker itself. */
+  get publisher(): string {
+    const { origin } = this
+    return typeof origin === "string" ? origin : origin.clientId
+  }
+
+  /** The checked user name of the publisher. */
+  get userName(): string | undefined {
+    return typeof this.origin === "string" ? undefined : this.origin.userName
+  }
+
+  /** The address of the publisher. */
+  get address(): string | undefined {
+    return typeof this.origin === "string" ? undefined : this.origin.address
   }
 
   /** In milliseconds; 0 = never. */
@@ -213,9 +230,9 @@ export class Message implements Frame, PublishBytes {
    * it must neither be published nor stored.
    */
   withTopic(topicName: TopicName): Message {
-    const { buffer, end, expiresAt, payloadLength, publisher, receivedAt, shape, start } = this
+    const { buffer, end, expiresAt, origin, payloadLength, receivedAt, shape, start } = this
     const otherShape = shape | Shape.OtherTopic
-    return new Message(topicName, publisher, buffer, start, end, payloadLength, otherShape, receivedAt, expiresAt)
+    return new Message(topicName, origin, buffer, start, end, payloadLength, otherShape, receivedAt, expiresAt)
   }
 
   /**
@@ -223,9 +240,9 @@ export class Message implements Frame, PublishBytes {
    * published nor stored. It shares the cached frames of this message, so do not call `frame` on it.
    */
   forBridge(topicName: TopicName): Message {
-    const { buffer, end, payloadLength, publisher, receivedAt, start } = this
+    const { buffer, end, origin, payloadLength, receivedAt, start } = this
     const shape = this.shape | Shape.Marked | (topicName === this.topicName ? 0 : Shape.OtherTopic)
-    const shown = new Message(topicName, publisher, buffer, start, end, payloadLength, shape, receivedAt, 0)
+    const shown = new Message(topicName, origin, buffer, start, end, payloadLength, shape, receivedAt, 0)
     shown.extras = this.extras
     return shown
   }

@@ -2,6 +2,7 @@ import type { Buffer } from "node:buffer"
 import { type Mark, readMark } from "./bridgeMark.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { Message } from "./Message.ts"
+import type { Origin } from "./Origin.ts"
 import type { ProtocolVersion } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { ProtocolError } from "./ProtocolError.ts"
@@ -62,7 +63,7 @@ export class PublishDecoder {
   }
 
   /** Throws ProtocolError with the reason code for an MQTT 5 client. */
-  decode(reader: FrameReader, version: ProtocolVersion, publisher: string, now: number): Message {
+  decode(reader: FrameReader, version: ProtocolVersion, publisher: Origin, now: number): Message {
     const header = reader.header
     const buffer = reader.buffer
     const end = reader.end
@@ -125,7 +126,7 @@ export class PublishDecoder {
     { buffer, end, start }: FrameReader,
     payload: number,
     topicName: TopicName,
-    publisher: string,
+    publisher: Origin,
     shape: number,
     now: number,
     expiresAt: number

@@ -1,6 +1,7 @@
 // Takes messages to the plugins that want their topics, one plugin after the other. The publish step calls it.
 // Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
 // when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
+import { shownId } from "../config/sessionIds.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -13,8 +14,6 @@ import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 export interface MessageJudgeParts {
   readonly topics: TopicTable
   readonly toSystemTime: (at: number) => number
-  /** The checked user name of a connected client. */
-  readonly userNameOf: (clientId: string) => string | undefined
   readonly refused: (plugin: string, message: Message, reason: string) => void
 }
 
@@ -174,7 +173,7 @@ export class MessageJudge implements MessageHooks {
       payload: payload ?? message.payload,
       qos: qos ?? message.qos,
       retain: retain ?? message.retain,
-      publisher: message.publisher,
+      publisher: message.origin,
       properties: properties === undefined ? message.properties : { ...message.properties, ...properties },
       now: message.receivedAt
     })
@@ -183,14 +182,14 @@ export class MessageJudge implements MessageHooks {
   }
 
   private inputOf(message: Message): MessageInput {
-    const { payload, properties, publisher, qos, receivedAt, retain, topic } = message
+    const { payload, properties, publisher, qos, receivedAt, retain, topic, userName } = message
     return {
       topic,
       payload,
       qos,
       retain,
-      clientId: publisher,
-      userName: publisher === "" ? undefined : this.parts.userNameOf(publisher),
+      clientId: shownId(publisher),
+      userName,
       receivedAt: Math.round(this.parts.toSystemTime(receivedAt)),
       properties
     }

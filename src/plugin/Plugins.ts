@@ -1,7 +1,6 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
 // single plugins. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for
 // the others.
-import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { Message } from "../mqtt/Message.ts"
@@ -20,8 +19,6 @@ import { ThreadHost } from "./ThreadHost.ts"
 
 export interface PluginsParts {
   readonly services: ConnectionServices
-  /** The client with this id, if it is connected. */
-  readonly subjectOf: (clientId: string) => Subject | undefined
 }
 
 interface Entry {
@@ -54,7 +51,6 @@ export class Plugins {
     this.judge = new MessageJudge({
       topics,
       toSystemTime: (at) => scheduler.clock.toSystemTime(at),
-      userNameOf: (clientId) => parts.subjectOf(clientId)?.userName,
       refused: (plugin, { publisher, topic }, reason) =>
         log.about(publisher, "warning", "message refused by a plugin", { client_id: publisher, topic, plugin, reason })
     })

@@ -6,15 +6,18 @@ import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import type { GivenMessage } from "../../admin/readMessages.ts"
+import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { Message } from "../../mqtt/Message.ts"
+import type { Identity } from "../../mqtt/Origin.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Task } from "../../otp/Scheduler.ts"
+import { originOf } from "../../publish/originOf.ts"
 import { type Acknowledgement, publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer } from "../../publish/Source.ts"
@@ -58,6 +61,7 @@ class Publishing implements Task {
   private readonly settings: Settings
   private readonly given: ReadonlyArray<GivenMessage>
   private readonly caller: CallerFacts
+  private readonly origin: Identity
   private readonly resolve: (answer: Answered) => void
   private readonly reject: (defect: unknown) => void
   private readonly decoder: PublishDecoder
@@ -80,6 +84,7 @@ class Publishing implements Task {
     this.settings = settings
     this.given = given
     this.caller = caller
+    this.origin = originOf(caller.subject, sessionIdOf(caller.subject.clientId))
     this.resolve = resolve
     this.reject = reject
     this.waiting = given.length
@@ -152,7 +157,7 @@ class Publishing implements Task {
   }
 
   private read({ payload, properties, qos, retain, topic }: GivenMessage): Message | MessageFault {
-    const { caller: { mountpoint, subject: { clientId } }, settings: { connection }, parts: { services } } = this
+    const { caller: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
       return { reasonCode: ReasonCode.QoSNotSupported, message: `connection.maximum_qos is ${connection.maximumQoS}` }
@@ -167,14 +172,14 @@ class Publishing implements Task {
         payload,
         qos,
         retain,
-        publisher: clientId,
+        publisher: origin,
         properties,
         now: this.now
       })
       const reader = new FrameReader(connection.maxPacketSize)
       reader.push(written.buffer)
       reader.next()
-      const message = this.decoder.decode(reader, 5, clientId, this.now)
+      const message = this.decoder.decode(reader, 5, origin, this.now)
       return mountpoint === "" ? message : renamedMessage(message, mountpoint + message.topic, topics)
     } catch (fault) {
       if (fault instanceof ProtocolError) return { reasonCode: fault.reasonCode, message: fault.message }

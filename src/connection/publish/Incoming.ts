@@ -10,11 +10,13 @@ import type { PublishTimes } from "../../metrics/PublishTimes.ts"
 import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import type { Identity } from "../../mqtt/Origin.ts"
 import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { HookPlace, Judgement } from "../../publish/MessageHooks.ts"
+import { originOf } from "../../publish/originOf.ts"
 import { later, type PublishResult, refusedWith } from "../../publish/publish.ts"
 import { Answer } from "../../publish/Source.ts"
 import type { SessionHandle } from "../../session/ClientConnection.ts"
@@ -66,7 +68,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private readonly session: SessionHandle
   private readonly outlet: Outlet
   private readonly version: ProtocolVersion
-  private readonly clientId: string
+  private readonly origin: Identity
   private readonly decoder: PublishDecoder
   /** The highest batch that a PUBREC has waited for. The acknowledgement of a duplicate waits for it too. */
   private duplicateBatch = 0
@@ -91,7 +93,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.outlet = connection.outlet
     this.version = connection.version
     this.answer = connection.version === 5 ? Answer.ReasonCode : Answer.Acknowledgement
-    this.clientId = connection.clientId
+    this.origin = originOf(connection.subject, connection.clientId)
     this.mountpoint = connection.mountpoint
     this.decoder = new PublishDecoder(services.topics, services.publishLimits)
     this.limits = limits
@@ -124,7 +126,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   onExceeded(limit: string): void {
     this.services.counters.publishers_rate_exceeded_total++
-    const fields = { client_id: this.clientId, limit, action: this.limits.whenExceeded }
+    const fields = { client_id: this.owner.clientId, limit, action: this.limits.whenExceeded }
     this.services.log.warning("client publishes faster than its limit", fields)
   }
 
@@ -136,7 +138,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Throws ProtocolError: the connection ends. */
   onPublish(reader: FrameReader): void {
     const { decoder, hooks: { messages: hooks } } = this
-    const decoded = decoder.decode(reader, this.version, this.clientId, this.services.scheduler.now)
+    const decoded = decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
     const message = this.translated(decoded)
     const { packetIdentifier } = decoder
     if (message === undefined) return this.passOver(decoded.qos, packetIdentifier)
@@ -150,7 +152,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /** Part of `PublishHandler`: the first half of `onPublish`. */
   read(reader: FrameReader): Received {
-    const decoded = this.decoder.decode(reader, this.version, this.clientId, this.services.scheduler.now)
+    const decoded = this.decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
     const message = this.translated(decoded)
     const tooFast = message !== undefined && this.admit(message, reader)
     const { arrivedAt, decoder: { packetIdentifier } } = this
@@ -325,12 +327,12 @@ export class Incoming implements PublishHandler, RateOwner {
     counters.messages_denied_total++
     const asked = unmountedTopic(this.mountpoint, topic)
     log.warning("message denied", {
-      client_id: this.clientId,
+      client_id: this.owner.clientId,
       user_name: this.owner.subject.userName,
       topic: asked,
       by
     })
-    log.history.record(this.clientId, { event: "publish_denied", topic: asked, by })
+    log.history.record(this.owner.clientId, { event: "publish_denied", topic: asked, by })
     if (this.owner.onDenied !== undefined) return this.owner.onDenied()
     if (settings.authorization.denyAction === "ignore") return
     throw new ProtocolError(ReasonCode.NotAuthorized, "authorization.deny_action", "not authorized to publish this")

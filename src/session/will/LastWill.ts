@@ -8,6 +8,7 @@ import { Message } from "../../mqtt/Message.ts"
 import type { Will } from "../../mqtt/Packet.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { originOf } from "../../publish/originOf.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer, type Source } from "../../publish/Source.ts"
 import type { SessionRow } from "../../store/Engine.ts"
@@ -160,7 +161,7 @@ export class LastWill {
       payload: will.payload,
       qos: will.qos,
       retain: will.retain, // [MQTT-3.1.2-16] [MQTT-3.1.2-17] [MQTT5-3.1.2-14] [MQTT5-3.1.2-15]
-      publisher: clientId,
+      publisher: originOf(subject, clientId),
       properties: will.properties,
       now: services.scheduler.now
     })

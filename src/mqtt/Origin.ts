@@ -1,0 +1,16 @@
+// The publisher of a message, as the entrance has checked it. All messages of a connection share one object.
+// Invariant: nobody finds a publisher by its client id, because another client may have this id by now.
+
+export interface Identity {
+  /** In the form of a session id (config/sessionIds.ts). */
+  readonly clientId: string
+  /** Undefined if nobody has checked a name. */
+  readonly userName: string | undefined
+  readonly address: string | undefined
+}
+
+/**
+ * A text is a publisher of which only the client id is known: the broker itself (""), a message rule, a plugin, and the
+ * publisher of a message from the store or from another node.
+ */
+export type Origin = Identity | string
