@@ -1,20 +1,26 @@
 // Brings the results of one rule to its sink, in batches. Results of one client stay in their order, because they go
 // through the same partition. While the target does not answer, one batch is tried now and then, and the others wait.
-// If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. Invariant:
+// If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. If a
+// refusal may also mean wrong settings, the result is held until the target has taken another one. Invariant:
 // each result is reported once, as written, refused or expired.
 import type { SinkSettings } from "../config/Settings.ts"
-import type { Effect, Fiber } from "effect"
+import { Effect, type Fiber } from "effect"
 import { fnv1a } from "../router/textHash.ts"
 import type { Taken } from "./ResultReader.ts"
-import { SinkFailed, type Writer } from "./Sink.ts"
+import { fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
+import { failureOfDefect } from "./sinks/failureOfDefect.ts"
 
 export interface WriterOwner {
   written(taken: ReadonlyArray<Taken>): void
-  refused(taken: Taken, reason: string): void
+  /** `reason` may quote values. `logged` does not. */
+  refused(taken: Taken, reason: string, logged: string): void
   /** These results are older than `max_age` of their rule. */
   expired(taken: ReadonlyArray<Taken>): void
-  /** Reports that the target accepts no results at the moment. `undefined` means that it works again. */
-  troubled(reason: string | undefined, retryMillis: number): void
+  /**
+   * Reports that the target accepts no results at the moment. `undefined` means that it works again. `answer` has the
+   * words of the target, which may quote values.
+   */
+  troubled(reason: string | undefined, retryMillis: number, answer?: string): void
 }
 
 export type RunWrite = (
@@ -27,10 +33,27 @@ type WriterSettings = Pick<
   "batchBytes" | "batchMillis" | "batchSize" | "poolSize" | "retryMaxMillis" | "retryMinMillis"
 >
 
+type Refusals = ReadonlyMap<number, Refusal>
+
+/** After this many refusals in a row, the rule shows `adviceIfAllRefused`. */
+const manyRefusals = 10
+
+interface Attempt {
+  readonly batch: ReadonlyArray<Taken>
+  /** `ResultWriter.writes` when the attempt began. */
+  readonly writes: number
+  /** True if the batch is the oldest held result. */
+  readonly isHeld: boolean
+}
+
 /** One batch at a time, in order. */
 class Partition {
   private readonly parent: ResultWriter
-  /** The parts of split batches. They are written before all others. */
+  /** Results whose refusal is doubtful. They are older than all others. */
+  private held: Array<Taken> = []
+  /** The oldest held result is tried before newer ones, so the order stays if the target has been repaired. */
+  private isHeldDue = false
+  /** The parts of split batches. They are written before the waiting results. */
   private cut: Array<ReadonlyArray<Taken>> = []
   private waiting: Array<Taken> = []
   private timer: ReturnType<typeof setTimeout> | undefined
@@ -41,11 +64,16 @@ class Partition {
   }
 
   get isIdle(): boolean {
-    return this.fiber === undefined && this.cut.length === 0 && this.waiting.length === 0
+    return this.fiber === undefined && this.cut.length === 0 && this.waiting.length === 0 && !this.hasDue
+  }
+
+  private get hasDue(): boolean {
+    return this.isHeldDue && this.held.length > 0
   }
 
   push(taken: Taken): void {
     this.waiting.push(taken)
+    this.isHeldDue = true
     const { batchMillis, batchSize } = this.parent.settings
     if (this.waiting.length >= batchSize || batchMillis === 0) this.go()
     else this.timer ??= setTimeout(() => this.go(), batchMillis)
@@ -55,18 +83,25 @@ class Partition {
   go(): void {
     clearTimeout(this.timer)
     this.timer = undefined
-    if (this.fiber !== undefined || !this.parent.mayWrite(this)) return
-    const next = this.cut.shift() ?? this.nextBatch()
-    const now = performance.now()
-    const batch = next.filter(({ expiresAt }) => expiresAt > now)
-    if (batch.length < next.length) this.parent.owner.expired(next.filter(({ expiresAt }) => expiresAt <= now))
-    if (batch.length === 0) return next.length === 0 ? this.parent.emptied(this) : this.go()
+    while (this.fiber === undefined && this.parent.mayWrite(this)) {
+      const isHeld = this.hasDue
+      const next = isHeld ? this.held.splice(0, 1) : this.cut.shift() ?? this.nextBatch()
+      if (next.length === 0) return this.parent.emptied(this)
+      const now = performance.now()
+      const batch = next.filter(({ expiresAt }) => expiresAt > now)
+      if (batch.length < next.length) this.parent.owner.expired(next.filter(({ expiresAt }) => expiresAt <= now))
+      if (batch.length > 0) return this.start({ batch, writes: this.parent.writes, isHeld })
+    }
+  }
+
+  private start(attempt: Attempt): void {
     const { run, writer } = this.parent
+    const write = Effect.suspend(() => writer.write(attempt.batch.map(({ result }) => result)))
     let isDone = false
-    const fiber = run(writer.write(batch.map(({ result }) => result)), (result) => {
+    const fiber = run(Effect.catchDefect(write, (defect) => Effect.fail(failureOfDefect(defect))), (result) => {
       isDone = true
       this.fiber = undefined
-      this.finished(batch, result)
+      this.finished(attempt, result)
     })
     if (!isDone) this.fiber = fiber
   }
@@ -83,23 +118,48 @@ class Partition {
     return count === 0 ? [] : this.waiting.splice(0, writer.fitting?.(count) ?? count)
   }
 
-  private finished(batch: ReadonlyArray<Taken>, result: void | SinkFailed): void {
-    if (!(result instanceof SinkFailed)) this.parent.succeeded(batch)
+  private finished(attempt: Attempt, result: void | SinkFailed): void {
+    const { batch, isHeld } = attempt
+    if (!(result instanceof SinkFailed)) this.settle(attempt)
     else if (result.trouble !== "data") {
       const { done = 0, refused } = result
-      this.cut.unshift(batch.slice(done))
-      if (done > 0) this.parent.report(batch.slice(0, done), refused)
+      if (isHeld) this.held.unshift(...batch)
+      else this.cut.unshift(batch.slice(done))
+      if (done > 0) this.settle({ ...attempt, batch: batch.slice(0, done) }, refused)
       return this.parent.failed(this, result, done > 0)
     } else if (result.refused === undefined && batch.length > 1) {
       const middle = Math.ceil(batch.length / 2)
       this.cut.unshift(batch.slice(0, middle), batch.slice(middle))
-      this.parent.succeeded([])
-    } else this.parent.succeeded(batch, result.refused ?? new Map([[0, result.message]]))
+    } else this.settle(attempt, result.refused ?? new Map([[0, result]]))
+    this.parent.answered()
+    this.go()
+  }
+
+  private settle(attempt: Attempt, refused: Refusals = new Map()): void {
+    const doubted = this.parent.report(attempt, refused)
+    if (doubted.length === 0) return
+    if (attempt.isHeld) this.held.unshift(...doubted)
+    else this.held.push(...doubted)
+    this.isHeldDue = false
+    if (this.parent.writes > attempt.writes) this.releaseHeld()
+  }
+
+  /** All held results are tried again, before the others. */
+  releaseHeld(): void {
+    if (this.held.length === 0) return
+    this.waiting = [...this.held, ...this.cut.flat(), ...this.waiting]
+    this.held = []
+    this.cut = []
+  }
+
+  tryOldestHeld(): void {
+    this.isHeldDue = true
     this.go()
   }
 
   stop(): void {
     clearTimeout(this.timer)
+    this.held = []
     this.cut = []
     this.waiting = []
     this.fiber?.interruptUnsafe()
@@ -111,11 +171,22 @@ export class ResultWriter {
   readonly writer: Writer
   readonly run: RunWrite
   readonly owner: WriterOwner
+  /** The number of attempts in which the target has taken a result. */
+  writes = 0
   private readonly partitions: ReadonlyArray<Partition>
   private pauseMillis = 0
   /** While the target fails, only this partition sends requests. */
   private probing: Partition | undefined
   private retry: ReturnType<typeof setTimeout> | undefined
+  /** For each held result: `writes` before the attempt in which it was refused first. */
+  private readonly heldSince = new WeakMap<Taken, number>()
+  private retryHeld: ReturnType<typeof setTimeout> | undefined
+  private refusedInARow = 0
+  /** The target answers, but its refusals point to wrong settings. The next written result ends this. */
+  private suspicion: SinkFailed | undefined
+  private isTroubled = false
+  /** A written result has ended the suspicion, so held results have to be tried again. */
+  private hasReleased = false
   private isStopped = false
 
   constructor(settings: WriterSettings, writer: Writer, run: RunWrite, owner: WriterOwner) {
@@ -143,53 +214,103 @@ export class ResultWriter {
     if (this.probing === partition) this.partitions.find(({ isIdle }) => !isIdle)?.go()
   }
 
-  /** Reports the outcome of these results. `refused` has the reasons by position. */
-  report(batch: ReadonlyArray<Taken>, refused: ReadonlyMap<number, string> = new Map()): void {
-    const written = batch.filter((_, index) => !refused.has(index))
-    if (written.length > 0) this.owner.written(written)
-    for (const [index, reason] of refused) {
+  /** Reports the outcome of these results. Returns those that have to be held. */
+  report({ batch, writes }: Attempt, refused: Refusals): ReadonlyArray<Taken> {
+    const written = refused.size === 0 ? batch : batch.filter((_, index) => !refused.has(index))
+    const doubted: Array<Taken> = []
+    for (const [index, refusal] of refused) {
       const taken = batch[index]
-      if (taken !== undefined) this.owner.refused(taken, reason)
+      if (taken === undefined) continue
+      const since = this.heldSince.get(taken) ?? writes
+      if (typeof refusal !== "string" && refusal.isDoubtful === true && since === writes) {
+        this.heldSince.set(taken, since)
+        doubted.push(taken)
+        if (written.length === 0 && this.writes === writes) this.suspect(refusal)
+      } else this.setAside(taken, refusal)
     }
+    if (written.length > 0) this.wrote(written)
+    return doubted
+  }
+
+  private wrote(written: ReadonlyArray<Taken>): void {
+    this.writes++
+    this.refusedInARow = 0
+    this.owner.written(written)
+    if (this.suspicion === undefined) return
+    this.suspicion = undefined
+    this.hasReleased = true
+    for (const partition of this.partitions) partition.releaseHeld()
+  }
+
+  private setAside(taken: Taken, refusal: Refusal): void {
+    const logged = typeof refusal === "string" ? refusal : refusal.message
+    this.owner.refused(taken, fullReason(refusal), logged)
+    const advice = this.writer.adviceIfAllRefused
+    if (++this.refusedInARow !== manyRefusals || advice === undefined) return
+    const message = `${manyRefusals} results in a row were set aside, so ${advice}. ${logged}`
+    this.suspect(new SinkFailed({ trouble: "data", message }))
+  }
+
+  private suspect(failure: SinkFailed): void {
+    this.suspicion = failure
+    this.retryHeld ??= setTimeout(() => {
+      this.retryHeld = undefined
+      for (const partition of this.partitions) partition.tryOldestHeld()
+    }, this.settings.retryMaxMillis)
+    this.troubled(failure, this.settings.retryMaxMillis)
+  }
+
+  private troubled({ answer, message }: SinkFailed, retryMillis: number): void {
+    this.isTroubled = true
+    this.owner.troubled(message, retryMillis, answer)
   }
 
   /** The target has answered, so it works again, even if it has refused all results. */
-  succeeded(batch: ReadonlyArray<Taken>, refused?: ReadonlyMap<number, string>): void {
-    if (this.probing !== undefined) {
-      clearTimeout(this.retry)
-      this.retry = undefined
-      this.probing = undefined
-      this.pauseMillis = 0
+  answered(): void {
+    const wakesAll = this.probing !== undefined || this.hasReleased
+    clearTimeout(this.retry)
+    this.retry = undefined
+    this.probing = undefined
+    this.pauseMillis = 0
+    this.hasReleased = false
+    if (this.isTroubled && this.suspicion === undefined) {
+      this.isTroubled = false
       this.owner.troubled(undefined, 0)
-      for (const partition of this.partitions) partition.go()
     }
-    this.report(batch, refused)
+    if (wakesAll) { for (const partition of this.partitions) partition.go() }
   }
 
   /** `hasProgress` is true if the target took some results before it failed. */
-  failed(partition: Partition, { message, retryAfterMillis, trouble }: SinkFailed, hasProgress: boolean): void {
+  failed(partition: Partition, failure: SinkFailed, hasProgress: boolean): void {
     // Batches that were under way when the trouble began fail too. Their partitions wait.
     if (this.probing !== undefined && this.probing !== partition) return
     const { retryMaxMillis, retryMinMillis } = this.settings
     const next = this.pauseMillis === 0 || hasProgress ? retryMinMillis : this.pauseMillis * (2 + Math.random())
-    this.pauseMillis = trouble === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
-    const pause = Math.max(this.pauseMillis, Math.min(retryAfterMillis ?? 0, 3_600_000))
+    this.pauseMillis = failure.trouble === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
+    const pause = Math.max(this.pauseMillis, Math.min(failure.retryAfterMillis ?? 0, 3_600_000))
     this.probing = partition
-    this.owner.troubled(message, pause)
-    this.retry = setTimeout(() => this.tryNow(), pause)
+    this.troubled(failure, pause)
+    this.retry = setTimeout(() => this.endPause(), pause)
   }
 
-  /** Ends the pause after a failure. */
-  tryNow(): void {
+  private endPause(): void {
     clearTimeout(this.retry)
     this.retry = undefined
     this.probing?.go()
+  }
+
+  /** Ends the pause after a failure, and tries all held results again. */
+  tryNow(): void {
+    for (const partition of this.partitions) partition.releaseHeld()
+    this.endPause()
+    if (this.suspicion !== undefined) { for (const partition of this.partitions) partition.go() }
   }
 
   /** Unwritten results stay in the session of the rule. */
   stop(): void {
     this.isStopped = true
     clearTimeout(this.retry)
+    clearTimeout(this.retryHeld)
     for (const partition of this.partitions) partition.stop()
   }
 }

@@ -13,26 +13,44 @@ export type SinkTrouble = "passing" | "data" | "setting"
 
 export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   readonly trouble: SinkTrouble
-  /** One line in words, without secrets. */
+  /** One line in the broker's own words, without secrets and without values. The log and all viewers may show it. */
   readonly message: string
+  /** The words of the target. They may quote values, so only those who may read payloads see them. */
+  readonly answer?: string
+  /**
+   * Only with "data": the same answer would also come if the settings were wrong, as a 404 does. The result waits, and
+   * is set aside only if the target refuses it again after it has taken another one.
+   */
+  readonly isDoubtful?: boolean
   /** The target has asked for this pause. */
   readonly retryAfterMillis?: number
   /**
    * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
    * nothing was written and the faulty result is unknown.
    */
-  readonly refused?: ReadonlyMap<number, string>
+  readonly refused?: ReadonlyMap<number, Refusal>
   /**
    * The results before this position are written or refused, so only the others are tried again. Not used with "data".
    */
   readonly done?: number
 }> {}
 
+/** A text is a `message` without an answer. */
+export type Refusal = string | SinkFailed
+
+/** The reason with the target's answer, for those who may read payloads. */
+export const fullReason = (refusal: Refusal): string => {
+  if (typeof refusal === "string") return refusal
+  return refusal.answer === undefined ? refusal.message : `${refusal.message}: ${refusal.answer}`
+}
+
 /** The template of one rule, ready for one type of sink. */
 export interface Writer {
   readonly write: (results: ReadonlyArray<Envelope>) => Effect.Effect<void, SinkFailed>
   /** Returns how many of the waiting results the next batch should have, at least one. Undefined: all. */
   readonly fitting?: (results: number) => number
+  /** If this is defined, a long run of refusals counts as trouble, and this text says where to look. */
+  readonly adviceIfAllRefused?: string
 }
 
 export interface Sink {

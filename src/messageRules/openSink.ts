@@ -2,6 +2,7 @@
 import { Effect, type Scope } from "effect"
 import type { SinkSettings, SinkType } from "../config/Settings.ts"
 import type { OpenSink, Sink, SinkFailed, SinkHost } from "./Sink.ts"
+import { failureOfDefect } from "./sinks/failureOfDefect.ts"
 
 const types: { readonly [Type in SinkType]: () => Promise<{ readonly openSink: OpenSink }> } = {
   postgres: () => import("./sinks/postgres.ts"),
@@ -13,4 +14,6 @@ const types: { readonly [Type in SinkType]: () => Promise<{ readonly openSink: O
 }
 
 export const openSink = (settings: SinkSettings, host: SinkHost): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
-  Effect.flatMap(Effect.promise(types[settings.type]), ({ openSink: open }) => open(settings, host))
+  Effect.flatMap(Effect.promise(types[settings.type]), ({ openSink: open }) => open(settings, host)).pipe(
+    Effect.catchDefect((defect) => Effect.fail(failureOfDefect(defect)))
+  )
