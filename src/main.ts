@@ -1,6 +1,8 @@
 // The program's entry point. `emqttd pub`, `sub` and `bench` do not load the rest of the program, so that they start
 // quickly. Everything else runs the command line of cli/Emqttd.ts and exits with its exit code.
 import { isClientCommand } from "./cli/client/options.ts"
+import { printError } from "./cli/client/printError.ts"
+import { exactArguments } from "./cli/exactArguments.ts"
 import { deferCompiler, resumeCompiler } from "./platform/deferCompiler.ts"
 
 const runEmqttd = async (command: string): Promise<void> => {
@@ -15,8 +17,13 @@ const runEmqttd = async (command: string): Promise<void> => {
   NodeRuntime.runMain(main, { teardown: chooseExitCode })
 }
 
-const [name = "", ...words] = process.argv.slice(2)
+const [name = "", ...words] = exactArguments(process.argv.slice(2))
 if (isClientCommand(name)) {
   const { runClient } = await import("./cli/client/runClient.ts")
   process.exit(await runClient(name, words))
-} else await runEmqttd(name)
+} else if (words.every((word) => word.isWellFormed())) await runEmqttd(name)
+else {
+  const position = words.findIndex((word) => !word.isWellFormed()) + 2
+  printError(`emqttd: argument ${position} is not UTF-8. Convert it, or give a payload on standard input or in a file`)
+  process.exit(2)
+}

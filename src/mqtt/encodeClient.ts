@@ -23,7 +23,7 @@ export interface ClientConnect {
   /** 0 = none. */
   readonly keepAliveSeconds: number
   readonly username: string | undefined
-  readonly password: string | undefined
+  readonly password: string | Uint8Array | undefined
   readonly will: ClientWill | undefined
   readonly properties: PropertyList
   /** Sets bit 7 of the protocol level. Brokers recognise a bridge by this bit. */

@@ -1,7 +1,8 @@
 // Describes the address of a broker and opens a socket to it: TCP, TLS or Unix. BrokerClient uses it.
 import { connect as connectTcp, isIP, type Socket } from "node:net"
-import { connect as connectTls } from "node:tls"
+import { connect as connectTls, type SecureVersion } from "node:tls"
 import { unixPath } from "../../platform/hostPort.ts"
+import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 
 /** PEM texts. */
 export interface BrokerTls {
@@ -9,6 +10,7 @@ export interface BrokerTls {
   readonly ca: string | undefined
   readonly certificate?: string | undefined
   readonly key?: string | undefined
+  readonly oldestVersion?: SecureVersion | undefined
   /** The certificate may be for another host name. */
   readonly isAnyHost?: boolean
 }
@@ -19,7 +21,7 @@ export interface BrokerAccess {
   readonly port: number
   readonly tls: BrokerTls | undefined
   readonly username: string | undefined
-  readonly password: string | undefined
+  readonly password: string | Uint8Array | undefined
 }
 
 /** The socket is not connected yet. Wait for `connect`, or for `secureConnect` with TLS. */
@@ -31,7 +33,8 @@ export const socketTo = ({ host, port, tls }: BrokerAccess): Socket => {
     host,
     port,
     ...(isIP(host) === 0 ? { servername: host } : {}),
-    ...(tls.ca === undefined ? {} : { ca: tls.ca }),
+    ca: tls.ca ?? systemAuthorities(),
+    ...(tls.oldestVersion === undefined ? {} : { minVersion: tls.oldestVersion }),
     ...(tls.certificate === undefined ? {} : { cert: tls.certificate, key: tls.key }),
     ...(tls.isAnyHost === true ? { checkServerIdentity: () => undefined } : {})
   })

@@ -2,25 +2,36 @@
 // with "-", `-D` has three or four values, and `-h` and `-p` have another meaning elsewhere in emqttd.
 // Invariant: wrong usage throws a UsageFault with a message that says what to do.
 import { nearest } from "../../config/suggest.ts"
+import { bytesOfArgument } from "../exactArguments.ts"
 import type { ClientOption } from "./options.ts"
 
 export class UsageFault extends Error {}
+
+/** For a value that MQTT sends as bytes. `option` names it in the error. */
+export const asBytes = (option: string, word: string): Buffer => {
+  const bytes = bytesOfArgument(word)
+  if (bytes !== undefined) return bytes
+  throw new UsageFault(`${option}: this system changes an argument that is not UTF-8. Send a file with -f`)
+}
+
+/** For a value that has to be text. */
+export const asText = (option: string, word: string): string => {
+  if (word.isWellFormed()) return word
+  throw new UsageFault(`${option}: the value is not UTF-8`)
+}
 
 /** Options of the mosquitto clients that emqttd does not have. */
 const notHere = new Set([
   "-A",
   "-S",
-  "--capath",
   "--ciphers",
   "--keyform",
-  "--pretty",
   "--proxy",
   "--psk",
   "--psk-identity",
   "--tls-alpn",
   "--tls-engine",
-  "--tls-engine-kpass-sha1",
-  "--tls-version"
+  "--tls-engine-kpass-sha1"
 ])
 
 const unknown = (word: string, names: Iterable<string>): UsageFault => {
@@ -70,11 +81,17 @@ export class Given<Name extends string> {
 
   /** If the option is repeated, the last one counts. */
   text(name: Name): string | undefined {
-    return this.found.get(name)?.at(-1)?.[0]
+    return this.all(name).at(-1)
+  }
+
+  /** The value as it was given, also if it is not UTF-8. */
+  bytes(name: Name): Buffer | undefined {
+    const word = this.found.get(name)?.at(-1)?.[0]
+    return word === undefined ? undefined : asBytes(this.nameOf(name), word)
   }
 
   all(name: Name): ReadonlyArray<string> {
-    return (this.found.get(name) ?? []).map(([value = ""]) => value)
+    return (this.found.get(name) ?? []).map(([value = ""]) => asText(this.nameOf(name), value))
   }
 
   /** For an option with several values, returns one group of values for each use. */

@@ -1,11 +1,15 @@
 // Turns options into the address of the broker, TLS settings, the session and the will. `emqttd pub`, `sub` and `bench`
 // use it. Options that do not fit together throw a UsageFault.
-import { readFileSync } from "node:fs"
+import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs"
+import { join } from "node:path"
+import type { SecureVersion } from "node:tls"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
+import { pemBlocks } from "../../platform/pem.ts"
+import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 import type { ClientSession } from "./BrokerClient.ts"
 import type { BrokerAccess, BrokerTls } from "./BrokerAccess.ts"
 import { type Given, UsageFault } from "./Given.ts"
@@ -57,15 +61,65 @@ export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
 const pemOf = (file: string): string =>
   Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()
 
+/** Reads all PEM files, so the directory needs no links from `openssl rehash`. */
+const authoritiesIn = (directory: string): ReadonlyArray<string> => {
+  if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true) {
+    throw new Error(`--capath ${directory}: there is no such directory`)
+  }
+  return readdirSync(directory).filter((name) => /\.(?:pem|crt|cer|\d+)$/i.test(name))
+    .map((name) => join(directory, name))
+    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === true && isReadable(file))
+    .flatMap((file) => [...pemBlocks(pemOf(file), "CERTIFICATE")])
+}
+
+/** A directory of certificates may also have keys that only another user can read. */
+const isReadable = (file: string): boolean => {
+  try {
+    accessSync(file, constants.R_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Undefined = those of the system. */
+const givenAuthorities = (given: Given<BrokerOption>): string | undefined => {
+  const [file, directory] = [given.text("caFile"), given.text("caPath")]
+  if (file === undefined && directory === undefined) return undefined
+  const all = new Set([
+    ...file === undefined ? [] : [pemOf(file)],
+    ...directory === undefined ? [] : authoritiesIn(directory),
+    ...given.has("systemCa") ? systemAuthorities() : []
+  ])
+  if (all.size === 0) throw new Error(`--capath ${directory}: it has no certificate in a file *.pem, *.crt or *.0`)
+  return [...all].join("\n")
+}
+
+const tlsVersions: ReadonlyMap<string, SecureVersion> = new Map<string, SecureVersion>([
+  ["tlsv1.1", "TLSv1.1"],
+  ["tlsv1.2", "TLSv1.2"],
+  ["tlsv1.3", "TLSv1.3"]
+])
+
+const givenTlsVersion = (given: Given<BrokerOption>): SecureVersion | undefined => {
+  const text = given.text("tlsVersion")
+  if (text === undefined) return undefined
+  const version = tlsVersions.get(text.toLowerCase())
+  if (version === undefined) throw new UsageFault(`--tls-version ${text}: expected tlsv1.3, tlsv1.2 or tlsv1.1`)
+  return version
+}
+
 const givenTls = (given: Given<BrokerOption>, isSecure: boolean): BrokerTls | undefined => {
-  const [caFile, certificate, key] = [given.text("caFile"), given.text("certificate"), given.text("key")]
+  const [certificate, key] = [given.text("certificate"), given.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
-  if (caFile === undefined && !given.has("systemCa") && !isSecure) {
+  const oldestVersion = givenTlsVersion(given)
+  const ca = givenAuthorities(given)
+  if (ca === undefined && !given.has("systemCa") && !isSecure) {
     if (certificate === undefined && !given.has("insecure")) return undefined
     throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
   }
   const read = (file: string | undefined) => file === undefined ? undefined : pemOf(file)
-  return { ca: read(caFile), certificate: read(certificate), key: read(key), isAnyHost: given.has("insecure") }
+  return { ca, certificate: read(certificate), key: read(key), oldestVersion, isAnyHost: given.has("insecure") }
 }
 
 export const givenBroker = (given: Given<BrokerOption>, url?: GivenUrl): BrokerAccess => {
@@ -77,7 +131,7 @@ export const givenBroker = (given: Given<BrokerOption>, url?: GivenUrl): BrokerA
     port: port ?? (tls === undefined ? 1883 : 8883),
     tls: path === undefined ? tls : undefined,
     username: given.text("username") ?? url?.username,
-    password: given.text("password") ?? url?.password
+    password: given.bytes("password") ?? url?.password
   }
 }
 
@@ -108,7 +162,7 @@ const givenWill = (given: Given<SessionName>, properties: PropertyList): ClientW
   if (!validateTopicName(topic)) throw new UsageFault(`--will-topic ${topic}: not a topic name`)
   return {
     topic,
-    payload: Buffer.from(given.text("willPayload") ?? ""),
+    payload: given.bytes("willPayload") ?? Buffer.alloc(0),
     qos: given.qos("willQoS"),
     retain: given.has("willRetain"),
     properties

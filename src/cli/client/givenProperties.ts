@@ -8,7 +8,7 @@ import {
   propertyNames
 } from "../../mqtt/propertyList.ts"
 import { nearest } from "../../config/suggest.ts"
-import { UsageFault } from "./Given.ts"
+import { asBytes, asText, UsageFault } from "./Given.ts"
 
 const message = [
   Property.PayloadFormatIndicator,
@@ -54,10 +54,11 @@ const isPacketName = (name: string): name is PacketName => Object.hasOwn(allowed
 
 const entryOf = (identifier: number, name: string, values: ReadonlyArray<string>): PropertyEntry => {
   const [first = "", second = ""] = values
+  const option = `-D ${name}`
   const form = formOf(identifier)
-  if (form === "pair") return [identifier, [first, second]]
+  if (form === "pair") return [identifier, [asText(option, first), asText(option, second)]]
   const most = largest[form]
-  if (most === undefined) return [identifier, form === "binary" ? Buffer.from(first) : first]
+  if (most === undefined) return [identifier, form === "binary" ? asBytes(option, first) : asText(option, first)]
   const value = Number(first)
   if (/^\d{1,10}$/.test(first) && value <= most) return [identifier, value]
   throw new UsageFault(`-D: ${name} ${first}: expected a whole number, 0 to ${most}`)

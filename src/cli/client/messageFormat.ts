@@ -3,6 +3,7 @@
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { UsageFault } from "./Given.ts"
+import { prettyJson } from "./prettyJson.ts"
 import { strftime } from "./strftime.ts"
 
 export interface PrintedMessage {
@@ -186,8 +187,11 @@ const partOf = (piece: string): Part => {
 const widest = 10_000
 
 /** Throws a UsageFault. */
-export const givenFormat = (format: string, end: string): MessageFormat => {
-  const all = (format.match(/%-?0?\d*(?:\.\d*)?(?:.|$)|[@\\](?:.|$)|[^%@\\]+/gs) ?? []).map(partOf)
+export const givenFormat = (format: string, end: string, isPretty = false): MessageFormat => {
+  const all = (format.match(/%-?0?\d*(?:\.\d*)?(?:.|$)|[@\\](?:.|$)|[^%@\\]+/gs) ?? []).map((piece): Part => {
+    const part = partOf(piece)
+    return isPretty && /^%.*j$/i.test(piece) ? (message, time, warn) => prettyJson(part(message, time, warn)) : part
+  })
   return (message, time, warn) => {
     let text = ""
     for (const part of all) text += part(message, time, warn)

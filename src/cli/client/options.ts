@@ -22,6 +22,16 @@ const brokerOptions = {
     value: "FILE",
     help: "Use TLS and trust the certificate authorities in this PEM file"
   },
+  caPath: {
+    names: ["--capath"],
+    value: "DIRECTORY",
+    help: "Use TLS and trust the certificate authorities in the PEM files of this directory"
+  },
+  tlsVersion: {
+    names: ["--tls-version"],
+    value: "VERSION",
+    help: "Oldest version of TLS to accept: tlsv1.3, tlsv1.2 or tlsv1.1 (tlsv1.2)"
+  },
   systemCa: { names: ["--tls-use-os-certs"], help: "Use TLS and trust the authorities that the system knows" },
   certificate: { names: ["--cert"], value: "FILE", help: "Certificate of this client, PEM" },
   key: { names: ["--key"], value: "FILE", help: "Private key of this client, PEM" },
@@ -66,13 +76,14 @@ const session = {
 
 export const pubOptions = {
   topic: { names: ["-t", "--topic"], value: "TOPIC", help: "Topic of the message" },
-  message: { names: ["-m", "--message"], value: "TEXT", help: "Send this text" },
+  message: { names: ["-m", "--message"], value: "TEXT", help: "Send this text, or these bytes" },
   file: { names: ["-f", "--file"], value: "FILE", help: "Send the content of a file" },
   lines: { names: ["-l", "--stdin-line"], help: "Send each line of standard input as a message" },
   input: { names: ["-s", "--stdin-file"], help: "Send all of standard input as one message" },
   empty: { names: ["-n", "--null-message"], help: "Send an empty message; with -r it deletes the retained message" },
   qos: { names: ["-q", "--qos"], value: "N", help: "QoS 0, 1 or 2 (0)" },
   retain: { names: ["-r", "--retain"], help: "The broker retains the message" },
+  pretty: { names: ["--pretty"], help: "Has no effect: only emqttd sub prints JSON" },
   repeat: { names: ["--repeat"], value: "COUNT", help: "Send the message several times (1)" },
   repeatDelay: { names: ["--repeat-delay"], value: "SECONDS", help: "Pause between two repetitions (0)" },
   inflight: {
@@ -94,6 +105,7 @@ export const subOptions = {
     value: "FORMAT",
     help: "Print messages in this format: %t topic, %p payload, %q QoS, %I time, %j JSON; docs/client.md lists all"
   },
+  pretty: { names: ["--pretty"], help: "Spread the JSON of -F %j and -F %J over several lines" },
   noNewline: { names: ["-N", "--no-newline"], help: "Print no line end after a message" },
   count: { names: ["-C", "--count"], value: "COUNT", help: "End after this many messages" },
   timeout: { names: ["-W", "--timeout"], value: "SECONDS", help: "End after this time, with exit code 27" },

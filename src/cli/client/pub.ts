@@ -37,7 +37,7 @@ const requestOf = (given: PubGiven) => {
     topic,
     topicAlias: typeof alias === "number" ? alias : 0,
     source,
-    message: given.text("message") ?? "",
+    message: given.bytes("message") ?? Buffer.alloc(0),
     file: given.text("file") ?? "",
     qos: given.qos("qos"),
     retain: given.has("retain"),
@@ -65,7 +65,7 @@ export const pub = async (given: PubGiven, warn: (line: string) => void): Promis
     ? contentOf(request.file)
     : source === "input"
     ? await everything(process.stdin)
-    : Buffer.from(source === "message" ? request.message : "")
+    : request.message
   const output = new StandardOutput({ onDrain: () => {}, onClosed: () => {} })
   const trace = request.debug ? (line: string) => output.write(`${Buffer.from(line).toString("latin1")}\n`) : undefined
   let aliasKnownBy: BrokerClient | undefined

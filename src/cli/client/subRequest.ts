@@ -24,7 +24,7 @@ const filters = (
 const formatOf = (given: SubGiven): MessageFormat => {
   const end = given.has("noNewline") ? "" : "\n"
   const format = given.text("format")
-  if (format !== undefined) return givenFormat(format, end)
+  if (format !== undefined) return givenFormat(format, end, given.has("pretty"))
   return given.has("verbose") ? verboseFormat(end) : payloadFormat(end)
 }
 

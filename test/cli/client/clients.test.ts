@@ -4,7 +4,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import * as net from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
+import { createServer } from "node:tls"
 import { defaultListener } from "../../../src/config/Settings.ts"
+import { runtimeName } from "../../../src/platform/runtimeName.ts"
+import { brokerProgram } from "../../support/brokerCommand.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { freePort } from "../../support/freePort.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
@@ -74,6 +77,8 @@ describe("a connection", () => {
     const own = ["--cert", certificates().file("client.crt"), "--key", certificates().file("client.key")]
     await roundTrip("mutual", "-h", "localhost", "-p", port(4), ...ca, ...own)
 
+    await roundTrip("capath", "-h", "localhost", "-p", port(2), "--capath", folder, "--tls-version", "tlsv1.3")
+
     const unknown = await pub("-h", "localhost", "-p", port(2), "--tls-use-os-certs", "-t", "a", "-m", "b")
     assert.strictEqual(unknown.code, 1)
     assert.include(unknown.stderr, "--cafile")
@@ -81,7 +86,55 @@ describe("a connection", () => {
     assert.strictEqual(other.code, 1)
     assert.include(other.stderr, "its certificate is for another host name")
   })
+
+  it.skipIf(opensslMissing !== undefined)("by no version of TLS below --tls-version", async () => {
+    const files = { cert: certificates().text("server.crt"), key: certificates().text("server.key") }
+    const versions: Array<string | null> = []
+    const old = createServer({ ...files, maxVersion: "TLSv1.2" }, (socket) => {
+      versions.push(socket.getProtocol())
+      socket.on("error", () => {}).once("data", () => socket.end(Buffer.from([0x20, 2, 0, 5])))
+    })
+    const oldPort = await freePort()
+    await new Promise<void>((resolve) => old.listen(oldPort, "127.0.0.1", resolve))
+    try {
+      const args = ["-h", "127.0.0.1", "-p", oldPort, "--cafile", certificates().file("ca.crt"), "-t", "a", "-n"]
+      assert.strictEqual((await pub(...args, "--tls-version", "tlsv1.3")).code, 1)
+      assert.strictEqual((await pub(...args, "--tls-version", "tlsv1.2")).code, 5)
+      assert.strictEqual((await pub(...args, "--tls-version", "1.2")).code, 2)
+      assert.deepStrictEqual(versions, ["TLSv1.2"])
+    } finally {
+      old.close()
+    }
+  })
 })
+
+// Deno itself refuses such arguments.
+describe.skipIf(process.platform !== "linux" || runtimeName.startsWith("deno"))(
+  "an argument that is not UTF-8",
+  () => {
+    /** Only a shell can give such an argument. `$a` and `$b` differ in a byte that is not UTF-8. */
+    const inShell = (words: string) => {
+      const script = String.raw`a=$(printf '21\260C \357\277\275'); b=$(printf '21\261C \357\277\275'); exec "$@" `
+      return run(
+        { command: "sh", args: ["-c", script + words, "sh", brokerProgram.command, ...brokerProgram.args] },
+        []
+      )
+    }
+
+    it("keeps its bytes in a payload and in correlation data", async () => {
+      const sent = await inShell(`pub -p ${port()} -t bytes -r -q 1 -D publish correlation-data "$b" --message="$a"`)
+      assert.strictEqual(sent.code, 0, sent.stderr)
+      const { stdout } = await sub("-p", port(), "-t", "bytes", "-C", 1, "-V", 5, "-F", "%p|%D")
+      assert.strictEqual(stdout, "21\xb0C \xef\xbf\xbd|21\xb1C \xef\xbf\xbd\n")
+    })
+
+    it.each([`pub -t "$a" -n`, `ctl publish t "$a"`])("is refused in %s", async (words) => {
+      const { code, stderr } = await inShell(words)
+      assert.strictEqual(code, 2)
+      assert.include(stderr, "is not UTF-8")
+    })
+  }
+)
 
 describe("a failure is one clear line and an exit code", () => {
   it.each([emqttd("pub"), emqttd("sub"), emqttd("bench")])("no broker", async (program) => {

@@ -77,6 +77,17 @@ describe.skipIf(isMissing)("emqttd sub prints what mosquitto_sub prints", () => 
     assert.include(ours, '"payload":{"a":[1,2],"b":"x y"}')
   })
 
+  it("as JSON over several lines with --pretty", async () => {
+    const topic = broker.topic()
+    const payload = String.raw`{"a":[1,{"x":[]},[2]],"b":{},"c":{"d":"\\\",{}:["}}`
+    await (await broker.connect(5)).publish(topic, payload, { qos: 1, retain: true })
+    const args = ["-p", broker.port, "-t", topic, "-C", 1, "--pretty", "-F", "%j\n%J"]
+    const [ours = "", theirs = ""] = (await Promise.all(subs.map((program) => run(program, args))))
+      .map(({ stdout }) => stdout.replaceAll(/"tst":\t".*"/g, ""))
+    assert.strictEqual(ours, theirs)
+    assert.include(ours, '\n\t"qos":\t0,\n')
+  })
+
   it("nothing for an empty payload, and (null) with -v", async () => {
     for (const args of [[], ["-v"], ["-N"], ["-v", "-N"]]) {
       const topic = broker.topic()
