@@ -17,6 +17,8 @@ export interface OpenTelemetrySettings {
   /** The variables with their defaults. */
   readonly variables: Readonly<Record<string, string>>
   readonly format: "protobuf" | "json"
+  /** The longest wait for the collector's answer to one request. */
+  readonly timeoutMillis: { readonly metrics: number; readonly traces: number }
   readonly traces: {
     readonly isOn: boolean
     readonly sampler: Sampler
@@ -40,6 +42,8 @@ const defaults: Readonly<Record<string, string>> = {
   OTEL_TRACES_SAMPLER_ARG: "1",
   OTEL_EXPORTER_OTLP_PROTOCOL: "http/protobuf"
 }
+
+const longestTimer = 2 ** 31 - 1
 
 const endpoints = ["", "_METRICS", "_TRACES"].map((signal) => `OTEL_EXPORTER_OTLP${signal}_ENDPOINT`)
 
@@ -76,7 +80,26 @@ export const openTelemetrySettings = (environment: Environment = process.env): O
   const count = (value: string): number | undefined => /^[1-9]\d{0,8}$/.test(value) ? Number(value) : undefined
   valid("OTEL_METRIC_EXPORT_INTERVAL", "milliseconds", count)
   const sampler = valid("OTEL_TRACES_SAMPLER", samplers.join(", "), (value) => samplers.find((one) => one === value))
+  /** The first variable that is set counts. 0 means no limit. */
+  const timeoutOf = (...names: ReadonlyArray<string>): number => {
+    for (const name of names) {
+      const value = variables[name]
+      if (value === undefined) continue
+      if (value === "0" || count(value) !== undefined) return count(value) ?? longestTimer
+      faults.push(`${name}: expected milliseconds`)
+      delete variables[name]
+    }
+    return 10_000
+  }
   const settings = {
+    timeoutMillis: {
+      metrics: timeoutOf(
+        "OTEL_EXPORTER_OTLP_METRICS_TIMEOUT",
+        "OTEL_EXPORTER_OTLP_TIMEOUT",
+        "OTEL_METRIC_EXPORT_TIMEOUT"
+      ),
+      traces: timeoutOf("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT", "OTEL_EXPORTER_OTLP_TIMEOUT", "OTEL_BSP_EXPORT_TIMEOUT")
+    },
     format: valid("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf or http/json", (value) => formats.get(value)),
     traces: {
       isOn: variables["OTEL_TRACES_EXPORTER"] === "otlp" &&

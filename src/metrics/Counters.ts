@@ -134,6 +134,8 @@ export class Counters {
   publishers_rate_exceeded_total = 0
   /** Messages without a trace, because of OTEL_BSP_MAX_QUEUE_SIZE. */
   traces_dropped_total = 0
+  /** Requests that the collector of OpenTelemetry has refused or not answered. */
+  telemetry_exports_failed_total = 0
   /** Repeated QoS 2 PUBLISH packets, which were not published again. */
   messages_duplicate_total = 0
   /** Messages that came back over a bridge, or came a second time. They are acknowledged but not delivered again. */

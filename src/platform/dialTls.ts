@@ -7,6 +7,7 @@ import { isIP } from "node:net"
 import * as tls from "node:tls"
 import { codeOf, type DialFailure } from "./dialFailure.ts"
 import { pemBlocks } from "./pem.ts"
+import { systemAuthorities } from "./systemAuthorities.ts"
 import { checkedPair } from "./TlsContext.ts"
 
 /** PEM texts. */
@@ -29,12 +30,6 @@ export interface SeenCertificate {
   readonly validTo: Date
   /** The authority that signed it, as in `O=Example, CN=Example CA`. */
   readonly issuer: string
-}
-
-/** A machine without authorities of its own, such as a small container, uses those that come with the runtime. */
-const systemAuthorities = (): Array<string> => {
-  const system = tls.getCACertificates("system")
-  return system.length > 0 ? system : tls.getCACertificates("bundled")
 }
 
 /** Reading a few hundred authorities takes several milliseconds, so each set of settings has one context. */

@@ -1,7 +1,8 @@
 // Options for `fetch` to trust an authority of the operator, to show a certificate of this broker, and to ignore the
 // proxy of the environment (HTTP_PROXY).
 // Bun accepts these options with each request. Deno needs a client object that is created once. On Bun the authority
-// replaces those of the system; on Deno it is added to them.
+// replaces those of the system; on Deno it is added to those of the runtime.
+import { systemAuthorities } from "./systemAuthorities.ts"
 
 interface DenoClient {
   readonly close: () => void
@@ -24,10 +25,8 @@ const denoOf = (world: object): DenoHttp | undefined =>
     : undefined
 
 export interface Trusting {
-  /** Options for every `fetch`. */
-  readonly init: RequestInit
-  /** Options for a `fetch` that must not use a proxy. */
-  readonly direct: RequestInit
+  /** Options for a `fetch` of this address. `isDirect` keeps it from using a proxy. */
+  readonly optionsFor: (url: string, isDirect?: boolean) => RequestInit
   /** Call this when no `fetch` uses the options any longer. */
   readonly close: () => void
 }
@@ -61,25 +60,23 @@ export const canSkipVerification = denoOf(globalThis) === undefined
 export const fetchTrusting = (pem: string | undefined, own?: OwnCertificate, verify = true): Trusting => {
   const deno = denoOf(globalThis)
   if (deno === undefined) {
-    const tls = {
-      ...(pem === undefined ? {} : { ca: pem }),
-      ...own,
-      ...(verify ? {} : { rejectUnauthorized: false })
-    }
-    const init: object = Object.keys(tls).length === 0 ? {} : { tls }
-    const direct: object = { ...init, proxy: false }
-    return { init, direct, close: () => {} }
+    let tls: object | undefined
+    const optionsFor = (url: string, isDirect = false): object => ({
+      // Bun copies the authorities for each request, so a request without TLS does not get them.
+      ...(/^https:/i.test(url)
+        ? { tls: tls ??= { ca: pem ?? systemAuthorities().join("\n"), ...own, rejectUnauthorized: verify } }
+        : {}),
+      ...(isDirect ? { proxy: false } : {})
+    })
+    return { optionsFor, close: () => {} }
   }
-  const options = { ...(pem === undefined ? {} : { caCerts: [pem] }), ...own }
-  const usual = pem === undefined && own === undefined ? undefined : deno.createHttpClient(options)
+  const options = { caCerts: pem === undefined ? systemAuthorities() : [pem], ...own }
+  const usual = deno.createHttpClient(options)
   const straight = withoutProxy(deno, () => deno.createHttpClient(options))
-  const init: object = usual === undefined ? {} : { client: usual }
-  const direct: object = { client: straight }
   return {
-    init,
-    direct,
+    optionsFor: (_, isDirect = false): object => ({ client: isDirect ? straight : usual }),
     close: () => {
-      usual?.close()
+      usual.close()
       straight.close()
     }
   }

@@ -3,6 +3,7 @@
 import * as PgConnection from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Redacted, type Scope } from "effect"
+import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
 import type { SqlError } from "effect/sql/SqlError"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { SqlConnection } from "./SqlBackend.ts"
@@ -19,6 +20,7 @@ export const openPostgres = (
   Effect.gen(function* () {
     const { password, timeoutMillis, url } = settings
     const host = hostOf(url)
+    trustSystemForSslMode(url)
     const ssl = settings.tls ? yield* tlsOptions(name, settings, host) : undefined
     const connection = yield* Effect.mapError(
       PgConnection.make({

@@ -7,6 +7,7 @@ import { checkServerIdentity } from "node:tls"
 import { decodePem } from "../../config/decodeText.ts"
 import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
+import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
 export type TlsSettings = Pick<BackendSettings, "tls" | "tlsVerify" | "ca" | "certificate" | "key">
@@ -29,7 +30,7 @@ export const readReachSettings = Effect.fnUntraced(function* (
 
 export interface TlsOptions {
   readonly rejectUnauthorized: boolean
-  readonly ca?: string
+  readonly ca: string | Array<string>
   readonly cert?: string
   readonly key?: string
   /** The name that the server's certificate has to contain. */
@@ -51,7 +52,7 @@ export const tlsOptions = (
     Effect.all([contents(name, settings.ca), contents(name, settings.certificate), contents(name, settings.key)]),
     ([ca, cert, key]) => ({
       rejectUnauthorized: settings.tlsVerify,
-      ...(ca === undefined ? {} : { ca }),
+      ca: ca ?? systemAuthorities(),
       ...(cert === undefined ? {} : { cert }),
       ...(key === undefined ? {} : { key }),
       ...(host === undefined

@@ -140,7 +140,7 @@ export class HttpBackend {
   ): Effect.Effect<HttpAnswer, string> {
     const { client, options: { maxAnswer, proxyNearby = false }, trusting } = this
     const isDirect = !proxyNearby && URL.canParse(request.url) && isNearby(new URL(request.url).hostname)
-    const init = isDirect ? trusting.direct : trusting.init
+    const init = trusting.optionsFor(request.url, isDirect)
     return client.execute(request).pipe(
       Effect.flatMap((response) => {
         const { status } = response

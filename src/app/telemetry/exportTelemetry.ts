@@ -5,10 +5,10 @@ import packageJson from "../../../package.json" with { type: "json" }
 import { ConfigProvider, Context, Effect, Layer, Metric, Scope, Tracer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
-import { isNearby } from "../../access/addresses.ts"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import { fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
+import { collectorFetch } from "./collectorFetch.ts"
 import { LiveRegistry } from "./LiveRegistry.ts"
 import { MessageTracer } from "./MessageTracer.ts"
 
@@ -17,7 +17,7 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   broker: MeasuredBroker,
   settings: OpenTelemetrySettings
 ): Effect.fn.Return<void, never, Scope.Scope> {
-  const { counters, settings: { node } } = broker.services
+  const { counters, log, settings: { node } } = broker.services
   const resource = { serviceVersion: packageJson.version, attributes: { "service.instance.id": node.name } }
   const metrics = processMetrics(broker)
   const registry = new LiveRegistry(() => {
@@ -27,12 +27,18 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   })
   const trusting = fetchTrusting(undefined)
   yield* Effect.addFinalizer(() => Effect.sync(trusting.close))
-  const exporters = Layer.mergeAll(OtlpMetrics.layerFromConfig({ resource }), OtlpTracer.layerFromConfig({ resource }))
+  const onFailure = () => void counters.telemetry_exports_failed_total++
+  const clientFor = (signal: "metrics" | "traces") => {
+    const fetch = collectorFetch({ signal, timeoutMillis: settings.timeoutMillis[signal], trusting, log, onFailure })
+    return Layer.provide(Layer.fresh(FetchHttpClient.layer), Layer.succeed(FetchHttpClient.Fetch)(fetch))
+  }
+  const exporters = Layer.mergeAll(
+    Layer.provide(OtlpMetrics.layerFromConfig({ resource }), clientFor("metrics")),
+    Layer.provide(OtlpTracer.layerFromConfig({ resource }), clientFor("traces"))
+  )
   const context = yield* Layer.build(exporters.pipe(
     Layer.provide([
       settings.format === "json" ? withUnits(OtlpSerialization.layerJson) : withUnits(OtlpSerialization.layerProtobuf),
-      FetchHttpClient.layer,
-      Layer.succeed(FetchHttpClient.Fetch)(fetchWith(trusting)),
       Layer.succeed(Metric.MetricRegistry)(registry),
       ConfigProvider.layer(ConfigProvider.fromEnv({ env: settings.variables }))
     ])
@@ -41,16 +47,6 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   counters.times.publish.tracer = new MessageTracer(Context.get(context, Tracer.Tracer), settings.traces, counters)
   yield* Effect.addFinalizer(() => Effect.sync(() => void (counters.times.publish.tracer = null)))
 })
-
-/** A collector on this machine or in the local network is reached without the proxy to the internet. */
-const fetchWith = ({ direct, init: usual }: ReturnType<typeof fetchTrusting>): typeof globalThis.fetch =>
-  Object.assign(
-    (input: string | URL | Request, init?: RequestInit) => {
-      const { hostname } = new URL(input instanceof Request ? input.url : input)
-      return fetch(input, { ...init, ...isNearby(hostname) ? direct : usual })
-    },
-    { preconnect: () => {} }
-  )
 
 /**
  * Derives each unit from the metric's name. Effect's exporter gives every metric the unit "1", which makes Prometheus

@@ -71,7 +71,7 @@ export const overHttp = ({ authority, key, url }: RemoteNode): Effect.Effect<Htt
   Effect.gen(function* () {
     const client = yield* HttpClient.HttpClient
     // The process ends after the command, which closes the connections.
-    const { init } = fetchTrusting(authority)
+    const init = fetchTrusting(authority).optionsFor(url)
     return HttpClient.make((request) => {
       const failed = (cause: RemoteFailed) =>
         new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })

@@ -76,7 +76,7 @@ export const openHttp = (
       Effect.tryPromise({
         try: async (signal) => {
           const answer = await fetch(url, {
-            ...trusting.init,
+            ...trusting.optionsFor(url),
             method: settings.method.toUpperCase(),
             headers: headers.map(([key, value]) => [key, value] as [string, string]),
             body,

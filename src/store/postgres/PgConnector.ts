@@ -5,6 +5,7 @@ import * as PgConnection from "@effect/sql-pg/PgConnection"
 import { Effect, Exit, Redacted, Scope, Semaphore } from "effect"
 import { readFile } from "node:fs/promises"
 import { decodePem } from "../../config/decodeText.ts"
+import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
 import type { SqlError } from "effect/sql/SqlError"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { PgAddress } from "./address.ts"
@@ -84,6 +85,7 @@ export class PgConnector {
   private connect(): Effect.Effect<PgConnection.PgConnection, SqlError | StoreFailure, Scope.Scope> {
     const { address } = this
     return Effect.gen({ self: this }, function* () {
+      trustSystemForSslMode(address.url)
       const ssl = address.ca === "" ? undefined : { ca: yield* authorityIn(address) }
       const connection = yield* PgConnection.make({
         url: Redacted.make(address.url),

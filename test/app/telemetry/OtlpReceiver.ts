@@ -1,5 +1,5 @@
 // A collector of OpenTelemetry for tests: keeps the bodies that a broker sends.
-import { createServer, type Server } from "node:http"
+import { createServer, type Server, type ServerResponse } from "node:http"
 
 export interface Received {
   readonly path: string
@@ -9,6 +9,8 @@ export interface Received {
 
 export class OtlpReceiver {
   readonly received: Array<Received> = []
+  answer = (response: ServerResponse): unknown =>
+    response.writeHead(200, { "content-type": "application/json" }).end("{}")
   readonly #server: Server
   readonly #watchers = new Set<() => void>()
 
@@ -19,7 +21,7 @@ export class OtlpReceiver {
       request.on("end", () => {
         const type = request.headers["content-type"] ?? ""
         this.received.push({ path: request.url ?? "", type, body: Buffer.concat(chunks) })
-        response.writeHead(200, { "content-type": "application/json" }).end("{}")
+        this.answer(response)
         for (const watch of this.#watchers) watch()
       })
     })
