@@ -8,7 +8,7 @@ const groups = {
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
     "cli/{passwd,releasedAnswers,reload,ruleTest,start,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings}",
-    "e2e/passwords",
+    "e2e/{passwords,secrets,systemAuthorities}",
     "cli/client/{clients,measuring,sameAsMosquitto}",
     "docs/examples",
     "plugin/pluginCommand"

@@ -5,6 +5,7 @@ import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { bridgeClientId } from "../config/bridgeNames.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
+import { shownAddress } from "../config/shownAddress.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { limitQueue } from "../consumer/limitQueue.ts"
 import type { ConsumerParts } from "../consumer/SessionClient.ts"
@@ -190,7 +191,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
       reason,
       failure,
       failedAt,
-      address: this.addressInUse,
+      address: shownAddress(this.addressInUse),
       since,
       retryAt: state === "waiting" ? retryAt : undefined,
       version: connection === null ? undefined : connection.version === 5 ? 5 : 4,
@@ -411,7 +412,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.enter("connected", "")
     this.services.log.info("bridge connected", {
       bridge: this.parts.settings.name,
-      address: this.addressInUse,
+      address: shownAddress(this.addressInUse),
       version: connection.version === 5 ? "5" : "3.1.1"
     })
     this.setTimer(this.scheduler.now + (this.isLazy ? lookMillis : goodAfterMillis))
@@ -452,7 +453,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.failure = reason
     this.failedAt = scheduler.refresh()
     tally.reconnects++
-    const address = this.addressInUse
+    const address = shownAddress(this.addressInUse)
     this.tried++
     this.address = (this.address + 1) % settings.addresses.length
     const isOver = this.tried >= settings.addresses.length

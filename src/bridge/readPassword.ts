@@ -5,8 +5,9 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect, Redacted } from "effect"
 import { type ChildProcess, spawn } from "node:child_process"
-import { readSecret } from "../config/Secret.ts"
+import { readSecret, shownCommand } from "../config/Secret.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
+import { hidden } from "../config/shownAddress.ts"
 
 /** One line with the setting and the reason. */
 export class PasswordFailed extends Data.TaggedError("PasswordFailed")<{ readonly message: string }> {}
@@ -30,7 +31,13 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
   Effect.callback<string, PasswordFailed>((resume) => {
     const [program = "", ...args] = passwordCommand
     const failed = (reason: string) =>
-      resume(Effect.fail(new PasswordFailed({ message: `bridges.${name}.password_command: ${program} ${reason}` })))
+      resume(
+        Effect.fail(
+          new PasswordFailed({
+            message: `bridges.${name}.password_command: ${shownCommand([program]).join("")} ${reason}`
+          })
+        )
+      )
     const output = new Output(longestPassword + "\r\n".length)
     const messages = new Output(longestPassword)
     // The program gets its own process group, so processes that it starts end with it.
@@ -58,7 +65,7 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
     child.once("close", (code, signal) => {
       isClosed = true
       clearTimeout(timer)
-      if (code !== 0) return failed(endFault(code, signal, messages.text, output.text))
+      if (code !== 0) return failed(endFault(code, signal, messages.text, secretsOf(args, output.text)))
       const password = output.text?.replace(/\r?\n$/, "")
       if (password === undefined) failed("printed text that is not UTF-8")
       else if (password === "") failed("printed nothing")
@@ -99,20 +106,30 @@ const startFaults: ReadonlyMap<string, string> = new Map([
   ["EACCES", "cannot be run: permission denied"]
 ])
 
-const startFault = (error: Error): string =>
-  startFaults.get("code" in error ? String(error.code) : "") ?? `cannot be run: ${error.message}`
+/** The message of the error would repeat the command. */
+const startFault = (error: Error): string => {
+  const code = "code" in error ? String(error.code) : error.name
+  return startFaults.get(code) ?? `cannot be run: ${code}`
+}
+
+/** The texts that an error must not quote: the output, the value of each argument, and tokens within a script. */
+const secretsOf = (args: ReadonlyArray<string>, output = ""): ReadonlyArray<string> => [
+  output.trim(),
+  ...args.map((one) => one.replace(/^-[\w-]*=?/, "")).filter((one) => one.length >= 4),
+  ...args.flatMap((one) => one.match(/[\w+%~]{6,}/g) ?? []).filter((word) => !/^[a-z]{6,12}$/.test(word))
+]
 
 /** The last line that the program wrote to stderr usually has the reason. */
 const endFault = (
   code: number | null,
   signal: string | null,
   messages: string | undefined,
-  output: string | undefined
+  secrets: ReadonlyArray<string>
 ): string => {
   const how = code === null ? `was ended by ${signal ?? "a signal"}` : `ended with exit code ${code}`
-  const printed = output?.trim() ?? ""
   const last = messages?.trim().split("\n").at(-1)?.trim() ?? ""
-  const shown = (printed === "" ? last : last.replaceAll(printed, "********")).slice(0, shownCharacters)
+  const shown = secrets.reduce((text, secret) => secret === "" ? text : text.replaceAll(secret, hidden), last)
+    .slice(0, shownCharacters)
   return shown === "" ? how : `${how}: ${shown}`
 }
 

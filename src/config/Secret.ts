@@ -3,6 +3,7 @@
 // Invariant: output never shows the secret, only ******** or the name of its file.
 import { Data, Effect, Redacted } from "effect"
 import { readTextFile } from "./readTextFile.ts"
+import { hidden } from "./shownAddress.ts"
 
 /** The value in the settings: the secret itself, or `file://PATH`. "" = none. */
 export type Secret = Redacted.Redacted<string>
@@ -22,8 +23,12 @@ export const withoutPassword = (text: string): string => text.replace(/(:\/\/[^\
 /** The text for `config dump`. */
 export const shownSecret = (secret: Secret): string => {
   const text = Redacted.value(secret)
-  return text === "" || text.startsWith(fileSign) ? text : "********"
+  return text === "" || text.startsWith(fileSign) ? text : hidden
 }
+
+/** Hides the arguments of a command. They may also follow the program in its own text, by mistake. */
+export const shownCommand = ([program, ...given]: ReadonlyArray<string>): ReadonlyArray<string> =>
+  program === undefined ? [] : [program.replace(/\s.*$/s, ` ${hidden}`), ...given.map(() => hidden)]
 
 /** One line with the setting and the file, but never the content. */
 export class SecretUnreadable extends Data.TaggedError("SecretUnreadable")<{ readonly message: string }> {}

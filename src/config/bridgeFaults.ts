@@ -10,6 +10,7 @@ import { type PeerLimits, peerLimits, topicFault } from "./peerLimits.ts"
 import { formatDuration } from "./Quantity.ts"
 import type { BridgeSettings, BridgeTopic, Settings } from "./Settings.ts"
 import { describeValue } from "./settingCodecs.ts"
+import { shownAddress } from "./shownAddress.ts"
 import type { Path } from "./SettingsSource.ts"
 
 /** Each entry is compared with the others, so their number has a limit. */
@@ -71,7 +72,7 @@ const checkConnection = (bridge: BridgeSettings, limits: PeerLimits, report: Rep
     if (typeof one !== "string") read.push(one)
     else {
       const advice = address.includes("@") ? "; user name and password have settings of their own" : ""
-      report("addresses", `${describeValue(address)}: ${one}${advice}`)
+      report("addresses", `${describeValue(shownAddress(address))}: ${one}${advice}`)
     }
   }
   if (retryMinMillis > retryMaxMillis) report("retry_min", "is longer than retry_max", "retry_max")

@@ -52,8 +52,10 @@ export const changedForRestart = (inForce: Settings, next: Settings): ReadonlyAr
   const leavesOf = (settings: Settings) =>
     changed.flatMap((name) => leaves({ [name]: Schema.encodeSync(tableSchemas[name])(settings[name]) }))
   const before = new Map(leavesOf(inForce))
+  // The encoded address has no password, so it does not show every change.
+  const hasNewStore = inForce.store.url !== next.store.url
   return leavesOf(next)
-    .filter(([key, value]) => before.get(key) !== value)
+    .filter(([key, value]) => before.get(key) !== value || (key === "store.url" && hasNewStore))
     .map(([key]) => key)
     .filter((key) => fixedKeys.has(key) || !isLive(key))
 }

@@ -1,6 +1,6 @@
 // Writes settings as a configuration file. Reading that file gives the same settings, except that secrets become
 // ********. Used by `emqttd config dump`. Pure.
-import { Schema } from "effect"
+import { Record, Schema } from "effect"
 import { withoutPassword } from "./Secret.ts"
 import type { Settings } from "./Settings.ts"
 import { SettingsSchema } from "./SettingsSchema.ts"
@@ -8,9 +8,21 @@ import { isTree, type Tree } from "./SettingsSource.ts"
 
 const encode = Schema.encodeUnknownSync(SettingsSchema)
 
-/** All tables and keys of the file, with durations and sizes as texts. */
+const withoutPasswords = (value: unknown): unknown =>
+  typeof value === "string"
+    ? withoutPassword(value)
+    : Array.isArray(value)
+    ? value.map(withoutPasswords)
+    : isTree(value)
+    ? Record.map(value, withoutPasswords)
+    : value
+
+/**
+ * All tables and keys of the file, with durations and sizes as texts. The type of each setting hides its secrets. An
+ * address within any other text, such as a template, loses its password here.
+ */
 export const settingsTree = (settings: Settings): Tree => {
-  const tree = encode(settings)
+  const tree = withoutPasswords(encode(settings))
   return isTree(tree) ? tree : {}
 }
 
@@ -43,11 +55,7 @@ const isLongList = (value: unknown): boolean =>
   Array.isArray(value) && value.every((one) => isTree(one) && Object.keys(one).length > 0) &&
   tomlValue(value).length > 80
 
-export const renderJson = (settings: Settings): string =>
-  JSON.stringify(settingsTree(settings), (_, value: unknown) => isText(value) ? withoutPassword(value) : value, 2) +
-  "\n"
-
-const isText = (value: unknown): value is string => typeof value === "string"
+export const renderJson = (settings: Settings): string => JSON.stringify(settingsTree(settings), null, 2) + "\n"
 
 const tomlKey = (key: string): string => /^[A-Za-z0-9_-]+$/.test(key) ? key : JSON.stringify(key)
 const tomlValue = (value: unknown): string =>
@@ -56,4 +64,4 @@ const tomlValue = (value: unknown): string =>
     : isTree(value)
     ? `{ ${Object.entries(value).map(([key, below]) => `${tomlKey(key)} = ${tomlValue(below)}`).join(", ")} }`
     // JSON and TOML have the same escapes, except that TOML must escape DEL and JSON does not.
-    : JSON.stringify(isText(value) ? withoutPassword(value) : value).replaceAll("\u007f", "\\u007f")
+    : JSON.stringify(value).replaceAll("\u007f", "\\u007f")

@@ -4,19 +4,23 @@
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { networkOf } from "./network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
-import { isSecret, type Secret, shownSecret, withoutPassword } from "./Secret.ts"
+import { isSecret, type Secret, shownCommand, shownSecret } from "./Secret.ts"
+import { hidden, shownAddress } from "./shownAddress.ts"
+import { isTree } from "./SettingsSource.ts"
 import { backslashAdvice } from "./syntaxAdvice.ts"
 
 export type SettingCodec<A> = Schema.Codec<A, unknown>
 
-/** Describes a wrong value in an error, never longer than a line. */
+const isAddress = (value: unknown): value is string => typeof value === "string" && value.includes("://")
+
+/** Describes a wrong value in an error, never longer than a line. It leaves out the values of tables. */
 export const describeValue = (value: unknown): string => {
   if (value === null || value === undefined) return "nothing"
   if (value instanceof Date) return "a date"
   if (Predicate.isObject(value) && !Array.isArray(value)) return "a table"
-  const text = withoutPassword(
-    typeof value === "string" || Array.isArray(value) ? JSON.stringify(value) : String(value)
-  )
+  const text = typeof value === "string" || Array.isArray(value)
+    ? JSON.stringify(value, (_, one: unknown) => isAddress(one) ? shownAddress(one) : isTree(one) ? {} : one)
+    : String(value)
   return text.length > 60 ? `${text.slice(0, 57)}...` : text
 }
 
@@ -179,8 +183,12 @@ export const size = (minimum: number, maximum: number): SettingCodec<number> =>
 const isTextList = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.every(Predicate.isString)
 
-/** A list of texts. In the environment and in flags they are separated by commas. */
-export const textList = (expected: string, accepts: (value: string) => boolean): SettingCodec<ReadonlyArray<string>> =>
+/** A list of texts. In the environment and in flags they are separated by commas. `shown` hides secrets in it. */
+export const textList = (
+  expected: string,
+  accepts: (value: string) => boolean,
+  shown?: (value: ReadonlyArray<string>) => ReadonlyArray<string>
+): SettingCodec<ReadonlyArray<string>> =>
   codec(
     `a list of ${expected}`,
     isTextList,
@@ -190,11 +198,12 @@ export const textList = (expected: string, accepts: (value: string) => boolean):
         : input
       return isTextList(list) && list.every(accepts) ? list : undefined
     },
-    (value) => value
+    shown ?? ((value) => value),
+    shown !== undefined
   )
 
 /** True if the text fits into an MQTT string. */
-const isMqttText = (value: string): boolean => Buffer.byteLength(value) <= 65_535 && !value.includes("\0")
+export const isMqttText = (value: string): boolean => Buffer.byteLength(value) <= 65_535 && !value.includes("\0")
 export const isTopicFilter = (value: string): boolean => value !== "" && isMqttText(value)
 export const mqttText = text("a text of at most 65,535 bytes", isMqttText)
 
@@ -203,15 +212,29 @@ export const cidrList = textList(
   (value) => networkOf(value) !== undefined
 )
 
-/** A secret that its reader needs as plain text. It is hidden in the same way as `secret`. */
-export const hiddenText = (expected: string, accepts: (value: string) => boolean): SettingCodec<string> =>
+/** A text that is a secret or can contain one. Errors do not quote it, and output has only what `shown` returns. */
+export const hiddenText = (
+  expected: string,
+  accepts: (value: string) => boolean,
+  shown: (value: string) => string = () => hidden
+): SettingCodec<string> =>
   codec(
     expected,
     Predicate.isString,
     (input) => typeof input === "string" && accepts(input) ? input : undefined,
-    (value) => value === "" ? "" : "********",
+    (value) => value === "" ? "" : shown(value),
     true
   )
+
+/** An address can contain a password or a token. Use `shownAddress` wherever its value is shown. */
+export const addressText = (expected: string, accepts: (value: string) => boolean): SettingCodec<string> =>
+  hiddenText(expected, accepts, shownAddress)
+
+export const addressList = (expected: string): SettingCodec<ReadonlyArray<string>> =>
+  textList(expected, (value) => value !== "", (list) => list.map(shownAddress))
+
+/** A program and its arguments. The arguments count as secrets. */
+export const command: SettingCodec<ReadonlyArray<string>> = textList("texts", (value) => value !== "", shownCommand)
 
 /**
  * A secret, or `file://PATH` for a file with it. Errors do not quote it; `config dump` and the log show ********. Call

@@ -2,10 +2,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Redacted, Result } from "effect"
 import { inspect } from "node:util"
+import { changedForRestart } from "../../src/config/changedSettings.ts"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { renderJson, renderToml, settingsTree } from "../../src/config/renderSettings.ts"
 import { shownSecret, withoutPassword } from "../../src/config/Secret.ts"
+import { shownAddress } from "../../src/config/shownAddress.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 
 const decoded = (text: string) =>
@@ -68,6 +70,42 @@ describe("a secret in the settings", () => {
     assert.strictEqual(shownSecret(Redacted.make("file:///etc/emqttd/key")), "file:///etc/emqttd/key")
     assert.strictEqual(shownSecret(Redacted.make("")), "")
     assert.strictEqual(shownSecret(Redacted.make("x")), "********")
+  })
+
+  it.each([
+    ["http://h:8086/write?db=x&u=me&p=pw&precision=ms", "http://h:8086/write?db=x&u=*&p=*&precision=ms"],
+    [
+      "https://h/api/v2/checkUser/${clientid}?id=${id}&n=%u&t=a${id}",
+      "https://h/api/v2/checkUser/${clientid}?id=${id}&n=%u&t=*"
+    ],
+    ["https://h/services/T02AB9X/x7Kq92LmP?bare#part", "https://h/services/*/*?*#*"],
+    ["https://h/bot123:AAbb/sendMessage", "https://h/*/sendMessage"],
+    ["https://token@[::1]:8/", "https://*@[::1]:8/"],
+    ["postgres://me@h/Db9x?schema=a&password=p@w", "postgres://me@h/Db9x?schema=a&password=*"],
+    ["postgres://me:p@w@h/db", "postgres://me:*@h/db"],
+    ["postgres://me:12/3?#@h/db", "postgres://me:*@*/db"],
+    ["postgres:///db?host=/run/postgresql", "postgres:///db?host=/run/postgresql"],
+    ["host=h password=pw", "*"],
+    ["broker.example:1883", "broker.example:1883"]
+  ])("the address %s is shown as %s", (address, shown) => {
+    assert.strictEqual(shownAddress(address).replaceAll("********", "*"), shown)
+  })
+
+  it.each([
+    `[sinks]\nweb = "http://h/?token=sesame"`,
+    `[sinks.web]\ntype = "http"\nurl = "http://u:sesame@h/?token=sesame"`,
+    `[[sinks]]\npassword = "sesame"`,
+    `[auth_http]\nauth_req = "h/?token=sesame"`,
+    `[bridges.a]\naddresses = ["mqtt://h/?token=sesame", "u:sesame@h"]`,
+    `[bridges.a]\npassword_command = ["get", "sesame", 1]`
+  ])("a fault in %j does not quote it", (text) => {
+    const faults = Result.getOrThrow(Result.flip(decoded(`${text}\n`)))
+    assert.notInclude(faults.map(formatFault).join("\n"), "sesame")
+  })
+
+  it("a reload notices a new password of the store", () => {
+    const withPassword = (password: string) => settingsOf(`[store]\nurl = "postgres://u:${password}@h/db"\n`)
+    assert.deepStrictEqual(changedForRestart(withPassword("a"), withPassword("b")), ["store.url"])
   })
 
   it("an address is shown without its password", () => {

@@ -87,7 +87,7 @@ export class RequestTemplate {
     const pairs: Array<readonly [string, Text]> = []
     for (const pair of params.split(",").map((one) => one.trim()).filter((one) => one !== "")) {
       const [, name, value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? []
-      if (name === undefined) return `expected parameters as in name=%u,other=%c, got ${JSON.stringify(pair)}`
+      if (name === undefined) return `parameter ${pairs.length + 1}: expected parameters as in name=%u,other=%c`
       const text = parseText(value, allowed, false)
       if (typeof text === "string") return text
       pairs.push([name.trim(), text])

@@ -7,6 +7,7 @@ import type { BridgeConnection, ListedBridge } from "../../admin/bridgesApi.ts"
 import type { BridgeLane, BridgeState, BridgeStatus } from "../../bridge/BridgeStatus.ts"
 import { bridgeFaults } from "../../config/bridgeFaults.ts"
 import { addressOfNode, type MadeBridge, madeBridgeName, withMadeBridges } from "../../config/madeBridges.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../config/sections/bridges.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
@@ -73,7 +74,11 @@ export const adminBridges = ({ bridges, clock, journal, log, nodes, register, se
       register.make(made)
       register.order(name, undefined)
       yield* bridges.renew
-      yield* logChange(log, "bridge made by the administrator", { bridge: name, address, topic_filter: made.topic })
+      yield* logChange(log, "bridge made by the administrator", {
+        bridge: name,
+        address: shownAddress(address),
+        topic_filter: made.topic
+      })
       yield* awaitDisk(journal, journal.barrier())
       return { name }
     }),

@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto"
 import { savedIdentity } from "../../app/bridgeIdentity.ts"
 import { peerAccess } from "../../bridge/peerAccess.ts"
 import { peerClientId } from "../../config/bridgeNames.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { BridgeSettings, Settings } from "../../config/Settings.ts"
 import { nearest } from "../../config/suggest.ts"
@@ -42,7 +43,7 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   const results: Array<{ readonly address: string; readonly ok: boolean; readonly steps: ReadonlyArray<object> }> = []
   for (const address of bridge.addresses) {
     const steps: Array<object> = []
-    if (!asked.json) yield* Console.log(address)
+    if (!asked.json) yield* Console.log(shownAddress(address))
     const trial: Trial = {
       settings: bridge,
       address,
@@ -60,7 +61,7 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
       if (asked.json) steps.push(failureJson(failure, advice))
       else for (const one of failureLines(failure, advice)) yield* Console.log(one)
     }
-    results.push({ address, ok: failure === undefined, steps })
+    results.push({ address: shownAddress(address), ok: failure === undefined, steps })
   }
   const isOk = results.every(({ ok }) => ok)
   if (asked.json) yield* Console.log(JSON.stringify({ bridge: bridge.name, ok: isOk, addresses: results }, null, 2))

@@ -9,6 +9,7 @@ import { loginOf, waysTo } from "../../bridge/peerLogin.ts"
 import { TopicMappings } from "../../bridge/topics/TopicMappings.ts"
 import { peerLimits } from "../../config/peerLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
+import { shownPath } from "../../config/shownAddress.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
@@ -97,7 +98,7 @@ interface Attempt extends PeerTrial {
 const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAddress) {
   const { isFirst, isLast, login, onStep, settings } = attempt
   const dialogue = yield* connect(attempt, address)
-  if (isFirst && address.path !== undefined) onStep({ step: "websocket", path: address.path })
+  if (isFirst && address.path !== undefined) onStep({ step: "websocket", path: shownPath(address.path) })
   const answered = yield* Effect.result(
     dialogue.ask(
       connectPacket(login),

@@ -3,7 +3,19 @@
 // "http".
 import { Predicate, Redacted } from "effect"
 import { isSecret, type Secret } from "../Secret.ts"
-import { choice, codec, duration, filePath, integer, type SettingCodec, size, text, truth } from "../settingCodecs.ts"
+import {
+  addressText,
+  choice,
+  codec,
+  duration,
+  filePath,
+  hiddenText,
+  integer,
+  type SettingCodec,
+  size,
+  truth
+} from "../settingCodecs.ts"
+import { shownParameter } from "../shownAddress.ts"
 import type { Fields } from "../table.ts"
 
 export type RequestMethod = "post" | "get" | "json"
@@ -64,9 +76,13 @@ export const authHttpDefaults: AuthHttpSettings = {
   aclOnFailure: "deny"
 }
 
-const url = text("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
+const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
 const method = choice(["post", "get", "json"])
-const params = text("parameters as in name=%u,other=%c", (value) => !value.includes("\0"))
+const params = hiddenText(
+  "parameters as in name=%u,other=%c",
+  (value) => !value.includes("\0"),
+  (value) => value.split(",").map(shownParameter).join(",")
+)
 
 const isHeaders = (value: unknown): value is ReadonlyArray<Secret> => Array.isArray(value) && value.every(isSecret)
 

@@ -1,6 +1,6 @@
 // `[auth_jwt]`: which tokens are accepted, who signs them, and what their claims mean.
 import { noSecret, type Secret } from "../Secret.ts"
-import { choice, duration, filePath, integer, secret, text, textList, truth } from "../settingCodecs.ts"
+import { addressText, choice, duration, filePath, integer, secret, text, textList, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export const secretAlgorithms = ["HS256", "HS384", "HS512"] as const
@@ -87,7 +87,7 @@ export const authJwtDefaults: AuthJwtSettings = {
 
 const file = filePath("a file")
 const claim = text("the name of a claim, or a path such as /a/b", (value) => !value.includes("\0"))
-const url = text("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/.test(value))
+const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/.test(value))
 const isAlgorithm = (value: string): boolean => jwtAlgorithms.includes(value)
 
 export const authJwt: Fields<AuthJwtSettings> = {

@@ -1,9 +1,17 @@
 // The settings that all databases have in common: address, TLS, number of connections, time limits and pauses. Used by
 // auth_postgres, auth_mysql, auth_redis and auth_ldap.
-// Invariant: the address has no password, so it may be shown.
-import { Effect, Predicate, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { noSecret, type Secret } from "../Secret.ts"
-import { choice, duration, filePath, integer, secret, type SettingCodec, text, truth } from "../settingCodecs.ts"
+import {
+  addressText,
+  choice,
+  duration,
+  filePath,
+  integer,
+  secret,
+  type SettingCodec,
+  text,
+  truth
+} from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export interface BackendSettings {
@@ -44,27 +52,11 @@ export const backendDefaults: BackendSettings = {
   breakerRestMillis: 10_000
 }
 
-/** The error does not quote the value, because it may contain a password. */
-const address = (schemes: ReadonlyArray<string>, example: string): SettingCodec<string> => {
-  const isAddress = (value: string): boolean => {
-    if (value === "") return true
-    if (!URL.canParse(value)) return false
-    const { password, protocol } = new URL(value)
-    return password === "" && schemes.includes(protocol.slice(0, -1))
-  }
-  return Schema.Unknown.pipe(Schema.decodeTo(
-    Schema.declare(Predicate.isString),
-    SchemaTransformation.transformEffect({
-      decode: (input: unknown) =>
-        typeof input === "string" && isAddress(input) ? Effect.succeed(input) : Effect.fail(
-          new SchemaIssue.InvalidValue({
-            message: `expected an address without a password, as in "${example}", got something else`
-          })
-        ),
-      encode: (value: string) => Effect.succeed(value)
-    })
-  ))
-}
+const address = (schemes: ReadonlyArray<string>, example: string): SettingCodec<string> =>
+  addressText(`an address without a password, as in "${example}"`, (value) => {
+    const url = URL.parse(value)
+    return value === "" || (url?.password === "" && schemes.includes(url.protocol.slice(0, -1)))
+  })
 
 const file = filePath("a file")
 

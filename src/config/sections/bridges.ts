@@ -1,7 +1,23 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import { mostBridgeConnections } from "../bridgeNames.ts"
 import { noSecret, type Secret } from "../Secret.ts"
-import { choice, duration, filePath, integer, mqttText, secret, size, text, textList, truth } from "../settingCodecs.ts"
+import {
+  addressList,
+  choice,
+  command,
+  duration,
+  filePath,
+  hiddenText,
+  integer,
+  isMqttText,
+  mqttText,
+  secret,
+  size,
+  text,
+  textList,
+  truth
+} from "../settingCodecs.ts"
+import { withShownQuery } from "../shownAddress.ts"
 import { type Fields, tableList } from "../table.ts"
 import type { WhenQueueFull } from "./queue.ts"
 
@@ -144,6 +160,8 @@ export const bridgeDefaults: Omit<BridgeSettings, "name" | "addresses"> = {
 
 const anyText = text("a text", (value) => !value.includes("\0"))
 const list = textList("texts", (value) => value !== "")
+/** AWS takes a token as a query in the user name. */
+const userName = hiddenText("a text of at most 65,535 bytes", isMqttText, withShownQuery)
 const pemFile = filePath(`a PEM file, or "" for none`)
 
 export const bridgeTopic: Fields<Omit<BridgeTopic, "remoteSuffix">> = {
@@ -165,14 +183,14 @@ const topics = tableList(
 export const bridge: Fields<Omit<BridgeSettings, "name">> = {
   start: ["start", choice(["automatic", "lazy", "manual"])],
   // bridgeFaults.ts checks each address and says what is wrong with it.
-  addresses: ["addresses", textList("addresses, as in mqtts://broker.example:8883", (value) => value !== "")],
+  addresses: ["addresses", addressList("addresses, as in mqtts://broker.example:8883")],
   roundRobin: ["round_robin", truth],
   peer: ["peer", choice(bridgePeers)],
   protocol: ["protocol", choice(["auto", "5", "3.1.1"])],
   clientId: ["client_id", mqttText],
-  username: ["username", mqttText],
+  username: ["username", userName],
   password: ["password", secret],
-  passwordCommand: ["password_command", list],
+  passwordCommand: ["password_command", command],
   ca: ["ca", pemFile],
   certificate: ["certificate", pemFile],
   key: ["key", pemFile],

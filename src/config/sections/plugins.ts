@@ -2,6 +2,7 @@
 // plugin runs, and the plugin's own values.
 import { choice, codec, duration, filePath, integer, type SettingCodec, size } from "../settingCodecs.ts"
 import { isTree, type Tree } from "../SettingsSource.ts"
+import { hidden, shownAddress } from "../shownAddress.ts"
 import type { Fields } from "../table.ts"
 
 const policies = ["pass", "drop", "refuse"] as const
@@ -62,6 +63,26 @@ const inProcessOf = (given: unknown): boolean | undefined =>
     ? true
     : undefined
 
+/** The values of a plugin have no types, so their names have to say which are secret. */
+const secretName = /auth|credential|header|key|pass|pwd|salt|secret|signature|token/i
+
+const shownValue = (value: unknown): unknown =>
+  Array.isArray(value)
+    ? value.map(shownValue)
+    : isTree(value)
+    ? shownValues(value)
+    : typeof value === "string" && value.includes("://")
+    ? shownAddress(value)
+    : value
+
+const shownValues = (values: Tree): Tree =>
+  Object.fromEntries(
+    Object.entries(values).map(([name, value]) => [
+      name,
+      secretName.test(name) && typeof value !== "boolean" ? hidden : shownValue(value)
+    ])
+  )
+
 export const pluginSettings: SettingCodec<Unnamed> = codec(
   "a table in which in_process is true or false",
   (value): value is Unnamed => isTree(value) && isTree(value["values"]),
@@ -71,5 +92,6 @@ export const pluginSettings: SettingCodec<Unnamed> = codec(
     const inProcess = inProcessOf(in_process)
     return inProcess === undefined ? undefined : { inProcess, values }
   },
-  ({ inProcess, values }) => ({ in_process: inProcess, ...values })
+  ({ inProcess, values }) => ({ in_process: inProcess, ...shownValues(values) }),
+  true
 )

@@ -1,6 +1,6 @@
 // `[sinks.<name>]`: where message rules write their results, such as a database or a web service. Several rules can use
 // one sink.
-import { choice, duration, filePath, integer, secret, size, text, truth } from "../settingCodecs.ts"
+import { addressText, choice, duration, filePath, integer, secret, size, truth } from "../settingCodecs.ts"
 import { noSecret, type Secret } from "../Secret.ts"
 import type { Fields } from "../table.ts"
 import { secretHeaders } from "./authHttp.ts"
@@ -79,7 +79,7 @@ const isAddress = (value: string): boolean => {
 
 export const sink: Fields<Omit<SinkSettings, "name">> = {
   type: ["type", choice(sinkTypes)],
-  url: ["url", text("an address without a password", isAddress)],
+  url: ["url", addressText("an address without a password", isAddress)],
   password: ["password", secret],
   headers: ["headers", secretHeaders],
   method: ["method", choice(["post", "put"])],

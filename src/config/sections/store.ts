@@ -1,5 +1,5 @@
 // `[store]`: which data survives a restart, and where it is stored.
-import { choice, duration, integer, size, text } from "../settingCodecs.ts"
+import { addressText, choice, duration, integer, size, text } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 
 export type StoreEngine = "sqlite" | "postgres" | "memory"
@@ -52,7 +52,7 @@ export const storeDefaults: StoreSettings = {
 export const store: Fields<StoreSettings> = {
   engine: ["engine", choice(["sqlite", "postgres", "memory"])],
   durability: ["durability", choice(["fsync", "process", "memory"])],
-  url: ["url", text("the address of a PostgreSQL database", (value) => !value.includes("\0"))],
+  url: ["url", addressText("the address of a PostgreSQL database", (value) => !value.includes("\0"))],
   ca: ["ca", text("the path of a file", (value) => !value.includes("\0"))],
   retryIntervalMillis: ["retry_interval", duration({ minimum: "100ms", maximum: "10m" })],
   maxBytes: ["max_size", size(0, 1024 * 1024 * MIB)],

@@ -160,7 +160,7 @@ describe("a request to an HTTP service", () => {
         [{ url: "http://h/%z" }, [], /^unknown placeholder %z; there are %c, %u, %P/],
         [{ params: "a=%x" }, [], /^unknown placeholder %x/],
         [{ params: "a=%" }, [], /^unknown placeholder %;/],
-        [{ params: "novalue" }, [], /^expected parameters as in name=%u,other=%c, got "novalue"$/],
+        [{ params: "novalue" }, [], /^parameter \d: expected parameters as in name=%u,other=%c$/],
         [{}, ["authorization secret"], /^header 1: expected "name: value"$/],
         [{}, ["a: b", "x: secret\r\ny: z"], /^header 2: expected "name: value"$/],
         [{}, ["a: %t"], /^header 1: %t is not known here$/]
