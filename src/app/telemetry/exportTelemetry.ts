@@ -2,7 +2,7 @@
 // this file only if the environment names a collector. Each worker sends its own metrics, with its own name as
 // `service.instance.id`.
 import packageJson from "../../../package.json" with { type: "json" }
-import { ConfigProvider, Context, Effect, Layer, Metric, Scope, Tracer } from "effect"
+import { ConfigProvider, Context, Effect, Layer, Logger, Metric, Scope, Tracer } from "effect"
 import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
@@ -39,6 +39,8 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
   const context = yield* Layer.build(exporters.pipe(
     Layer.provide([
       settings.format === "json" ? withUnits(OtlpSerialization.layerJson) : withUnits(OtlpSerialization.layerProtobuf),
+      // The exporters would log a failure a second time, and with the whole address.
+      Layer.succeed(Logger.CurrentLoggers)(new Set()),
       Layer.succeed(Metric.MetricRegistry)(registry),
       ConfigProvider.layer(ConfigProvider.fromEnv({ env: settings.variables }))
     ])
