@@ -5,8 +5,8 @@
 /** No answer, token or key set needs this many levels. */
 export const deepestJson = 32
 
-/** True if the text has at most `deepestJson` levels. It does not check that the text is JSON. */
-export const isShallowJson = (text: string): boolean => {
+/** True if the text has at most `deepest` levels. It does not check that the text is JSON. */
+export const isShallowJson = (text: string, deepest = deepestJson): boolean => {
   let depth = 0
   let inString = false
   for (let at = 0; at < text.length; at++) {
@@ -16,7 +16,7 @@ export const isShallowJson = (text: string): boolean => {
       else if (code === quote) inString = false
     } else if (code === quote) inString = true
     else if (code === openList || code === openObject) {
-      if (++depth > deepestJson) return false
+      if (++depth > deepest) return false
     } else if (code === closeList || code === closeObject) depth--
   }
   return true
@@ -30,8 +30,8 @@ const closeList = 0x5d
 const closeObject = 0x7d
 
 /** Returns undefined if the text is not JSON or nested too deep. */
-export const parseBoundedJson = (text: string): unknown => {
-  if (!isShallowJson(text)) return undefined
+export const parseBoundedJson = (text: string, deepest = deepestJson): unknown => {
+  if (!isShallowJson(text, deepest)) return undefined
   try {
     return JSON.parse(text)
   } catch {

@@ -30,11 +30,15 @@ export interface IdentifyParts {
   readonly settings: () => Settings
 }
 
-export type IdentifyCaller = (request: Request, peer: HttpPeer) => Promise<CallerFacts | Response>
+export type IdentifyCaller = (
+  request: Request,
+  peer: HttpPeer,
+  options?: Pick<Credentials, "isRecheck">
+) => Promise<CallerFacts | Response>
 
 export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
   const { authentication, bans, keys, settings } = parts
-  return async (request, peer) => {
+  return async (request, peer, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
     const haveUsers = usersMayCall(settings())
     const header = request.headers.get("authorization")
@@ -66,7 +70,8 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
       listener: usersOf,
       certificateName: undefined,
       certificateSubject: undefined,
-      protocolVersion: 5
+      protocolVersion: 5,
+      ...options
     }
     // Guesses over HTTP and MQTT count together, for each address.
     const chain = chainFor(authentication, usersOf)

@@ -4,7 +4,7 @@
 // metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { AdminNode } from "../admin/AdminNode.ts"
 import { allNodes } from "../admin/allNodes/allNodes.ts"
-import type { CallerRole } from "../admin/Caller.ts"
+import type { CallerFacts } from "../admin/Caller.ts"
 import { lazyApi } from "../admin/lazyApi.ts"
 import type { ApiHandler } from "../admin/webHandler.ts"
 import type { HttpHandler } from "../http/HttpServer.ts"
@@ -43,22 +43,25 @@ export const site = (parts: SiteParts): HttpHandler => {
     // This part comes last, because it answers all paths below /api/v5.
     emqxPart({ ...parts, api, identify, tokens })
   ]
+  /** A stream ends when one of these changes. */
+  const rightsOf = ({ mountpoint, name, role, subject }: CallerFacts): string =>
+    `${role} ${subject.superuser} ${parts.node.showsPayloads(role)} ${name} ${mountpoint}`
   return async (request, peer) => {
     const rules = parts.settings().http
     const refused = refusePage(request, rules)
     if (refused !== undefined) return refused
     const url = new URL(request.url)
-    let role: CallerRole | undefined
+    let rights: string | undefined
     const caller = async () => {
       const found = await identify(request, peer)
-      if (!(found instanceof Response)) role = found.role
+      if (!(found instanceof Response)) rights = rightsOf(found)
       // The dashboard has its own form. With this header the browser would ask for a password too.
       else if (request.headers.has(tokenHeader)) found.headers.delete("www-authenticate")
       return found
     }
     const isStillAllowed = async () => {
-      const found = await identify(request, peer)
-      return found instanceof Response ? found.status !== 401 && found.status !== 403 : found.role === role
+      const found = await identify(request, peer, { isRecheck: true })
+      return !(found instanceof Response) && rightsOf(found) === rights
     }
     const asked: SiteRequest = { request, url, peer, caller, isStillAllowed }
     for (const part of answering) {
@@ -67,7 +70,7 @@ export const site = (parts: SiteParts): HttpHandler => {
       const answered = await answer
       if (upgradeOf(answered) !== undefined) return answered
       const response = withOrigin(request, answered, rules)
-      return role === undefined ? response : whileAllowed(response, isStillAllowed)
+      return rights === undefined ? response : whileAllowed(response, isStillAllowed)
     }
     return withOrigin(request, notFound(url.pathname), rules)
   }

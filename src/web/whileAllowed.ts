@@ -1,7 +1,9 @@
 // Ends a streamed answer when its caller has lost the right to it: the key was deleted or has expired, the password has
 // changed, or the caller is banned.
-/** The interval between two checks of the credentials, in ms. */
-export const checkMillis = 5_000
+// Invariant: a stream goes on only if a check confirms its caller. While the answer of a check is missing, nothing is sent.
+
+/** The interval between two checks of the credentials, in ms. The manual promises an end within 5 s. */
+export const checkMillis = 4_000
 
 /** An answer that is not streamed is returned unchanged. */
 export const whileAllowed = (
@@ -12,11 +14,22 @@ export const whileAllowed = (
   const { body, headers, status } = response
   if (body === null || headers.get("transfer-encoding") !== "chunked") return response
   const ending = new AbortController()
+  let checking: Promise<void> | undefined
+  const checked = (isStill: boolean): void => {
+    checking = undefined
+    if (!isStill) ending.abort()
+  }
   const timer = setInterval(() => {
-    void isAllowed().then((isStill) => isStill ? undefined : ending.abort(), () => ending.abort())
+    checking ??= isAllowed().then(checked, () => checked(false))
   }, everyMillis)
-  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
   const over = () => clearInterval(timer)
+  ending.signal.addEventListener("abort", over)
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>({
+    transform: async (chunk, controller) => {
+      await checking
+      if (!ending.signal.aborted) controller.enqueue(chunk)
+    }
+  })
   void body.pipeTo(writable, { signal: ending.signal }).then(over, over)
   return new Response(readable, { status, headers })
 }

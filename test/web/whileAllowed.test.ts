@@ -35,6 +35,20 @@ describe("a streamed answer", () => {
     assert.strictEqual(checks, 3)
   })
 
+  it("sends nothing while the answer of a check is missing", async () => {
+    let send = (_: string): void => {}
+    const source = new ReadableStream<Uint8Array>({
+      start: (controller) => void (send = (text) => controller.enqueue(new TextEncoder().encode(text)))
+    })
+    const check = Promise.withResolvers<boolean>()
+    const response = whileAllowed(new Response(source, { headers: { "transfer-encoding": "chunked" } }), () => {
+      send("secret")
+      setTimeout(() => check.resolve(false), 20)
+      return check.promise
+    }, 1)
+    assert.strictEqual(await response.body?.getReader().read().catch(() => "broken off"), "broken off")
+  })
+
   it("is not checked any more when its client has gone", async () => {
     await new Promise<void>((resolve) => {
       const response = whileAllowed(streamed(resolve), () => Promise.resolve(true), 5)

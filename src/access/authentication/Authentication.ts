@@ -242,7 +242,7 @@ export class Authentication {
   /** Returns a refusal if the address or client id is paused because of wrong passwords, and counts it. */
   pauseOf(credentials: Credentials): Verdict & Deny | undefined {
     const { counters, guard, now } = this.options
-    const paused = guard.pauseOf(credentials, now())
+    const paused = credentials.isRecheck === true ? undefined : guard.pauseOf(credentials, now())
     if (paused === undefined) return undefined
     counters.authentications_paused_total++
     counters.authentications_denied_total++

@@ -1,5 +1,5 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
-// caller and the limits of the caller's zone.
+// caller and the limits of the caller's zone. Access rules and plugins judge its filters like those of a SUBSCRIBE.
 // Invariant: after each change of the rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
@@ -8,6 +8,7 @@ import type { Decision } from "../../access/rules/Rule.ts"
 import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
 import type { AdminMessages, MessageFault, OpenStream, StreamEntry } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../admin/Caller.ts"
+import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
@@ -75,6 +76,16 @@ class StreamReader implements OpenStream {
     const { broker, caller: { mountpoint, subject }, filters } = this
     const { counters, log, retainer, router, scheduler } = broker.services
     const settings = settingsFor(broker, this.caller)
+    const { maxSubscriptions } = settings.session
+    if (filters.length > maxSubscriptions) {
+      return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
+    }
+    if (router.subscriptionCount + filters.length > broker.services.mostSubscriptions) {
+      counters.quota_exceeded_total++
+      const limit = "router.max_subscriptions"
+      log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit })
+      return refused(ReasonCode.QuotaExceeded, `the broker has too many subscriptions (${limit})`)
+    }
     const decisions = await this.decisions()
     const subscriptions: Array<Subscription> = []
     for (const [index, filter] of filters.entries()) {
@@ -97,8 +108,13 @@ class StreamReader implements OpenStream {
       }
       return refused(judged, `${reasonName(judged)}: ${filter.slice(0, 200)}`)
     }
+    const [unwanted] = await this.refusedByPlugins(subscriptions)
+    if (unwanted !== undefined) {
+      const filter = filters[unwanted] ?? ""
+      return refused(ReasonCode.NotAuthorized, `${reasonName(ReasonCode.NotAuthorized)}: ${filter.slice(0, 200)}`)
+    }
     const stream = new MessageStream({
-      clientId: subject.clientId,
+      clientId: sessionIdOf(subject.clientId),
       subscriptions,
       maxBytes: () => broker.builtIn.settings().http.streamBuffer,
       now: () => scheduler.now,
@@ -176,6 +192,14 @@ class StreamReader implements OpenStream {
         resolve()
       })
     })
+  }
+
+  /** Returns the positions of the subscriptions that `onSubscribe` of a plugin refuses. */
+  private refusedByPlugins(subscriptions: ReadonlyArray<Subscription>): Promise<ReadonlySet<number>> {
+    const { subscribing } = this.broker.services.clientHooks
+    return new Promise((resolve) =>
+      subscribing === null ? resolve(new Set()) : subscribing(this.caller.subject, subscriptions, resolve)
+    )
   }
 
   /** Ends the stream if the caller may no longer read it. */
