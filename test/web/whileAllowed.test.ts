@@ -36,7 +36,7 @@ describe("a streamed answer", () => {
   })
 
   it("sends nothing while the answer of a check is missing", async () => {
-    let send = (_: string): void => {}
+    let send: (text: string) => void = () => {}
     const source = new ReadableStream<Uint8Array>({
       start: (controller) => void (send = (text) => controller.enqueue(new TextEncoder().encode(text)))
     })
