@@ -112,7 +112,7 @@ const makeRetainer = (
   })
 
 const makeMarks = (
-  { counters, settings }: Foundation,
+  { counters, log, settings }: Foundation,
   { journal }: DurableStore,
   names: BridgeMarksParts["names"]
 ): BridgeMarks =>
@@ -120,6 +120,7 @@ const makeMarks = (
     names,
     journal,
     counters,
+    history: log.history,
     capacity: settings.router.bridgedMessages
   })
 

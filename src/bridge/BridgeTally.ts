@@ -1,6 +1,7 @@
 // Counts what one bridge sends, gets and drops. The log gets one line for each reason and topic.
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Histogram } from "../metrics/Histogram.ts"
+import type { Message } from "../mqtt/Message.ts"
 import type { BridgeDrop } from "./BridgeStatus.ts"
 
 /** The limit of remembered pairs of reason and topic. A pair above the limit gets a log line for each message. */
@@ -36,6 +37,12 @@ export class BridgeTally {
 
   count(drop: BridgeDrop): void {
     this.dropped[drop] = (this.dropped[drop] ?? 0) + 1
+  }
+
+  /** The message was going round. The log has one line for the whole loop, and a trace has each message. */
+  dropCopy({ publisher, topic }: Message): void {
+    this.count("loop")
+    this.log.history.droppedFrom(publisher, topic, `it goes round in a loop over the bridge ${this.name}`)
   }
 
   /** `why` says what is wrong and names the setting or the limit of the peer. */

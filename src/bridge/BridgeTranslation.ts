@@ -73,7 +73,7 @@ export class BridgeTranslation implements Translation {
       return undefined
     }
     if (!loops.goes(message, mapped.entry, scheduler.now)) {
-      tally.count("loop")
+      tally.dropCopy(message)
       return undefined
     }
     const isMarked = message.mark !== undefined && version === 5
@@ -93,10 +93,7 @@ export class BridgeTranslation implements Translation {
       return undefined
     }
     if (this.isTooFar(message)) return undefined
-    if (message.mark === undefined && !loops.comes(message, mapped.topic, mapped.entry, scheduler.now)) {
-      tally.count("loop")
-      return undefined
-    }
+    if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
     tally.messagesIn++
     return mapped.topic === topic ? message : renamedMessage(message, mapped.topic, topics)
   }

@@ -6,6 +6,7 @@ import {
   bridgeClientId,
   bridgeZone,
   isOfAnyBridge,
+  isOfBridge,
   mostBridgeConnections,
   peerClientId
 } from "../config/bridgeNames.ts"
@@ -226,24 +227,39 @@ export class Bridges {
   }
 
   private watchLoops(bridge: string): LoopWatch {
-    const { services: { log }, sessions } = this.parts
+    const { services: { log, router }, sessions } = this.parts
     return new LoopWatch({
-      isBridge: (clientId) => {
-        if (isOfAnyBridge(clientId)) return true
-        const session = sessions.get(clientId)
+      isBridge: (publisher) => {
+        if (isOfAnyBridge(publisher)) return true
+        const session = sessions.get(publisher)
         return session?.client?.subject.isBridge === true || session?.isForBridge === true
       },
-      onLoop: ({ entry: { direction, filter }, stopped, topic }) =>
-        log.warning("bridge: messages go round, so the broker stops some of them", {
+      onLoop: ({ entry: { direction, filter }, publisher, topic }) => {
+        router.withholds = this.withholds
+        log.warning("bridge: messages go round, so the broker drops the copies of one publisher", {
           bridge,
           topic,
           filter,
           direction,
-          stopped: stopped === "copies" ? "messages that came over other bridges" : "all messages of this filter",
+          client_id: publisher,
           minutes: stoppedMillis / 60_000,
           advice: "connect these brokers by one bridge only, or give each direction a remote_prefix of its own"
         })
+      }
     })
+  }
+
+  /** For `Router.withholds`. */
+  private readonly withholds = (message: Message, subscriber: string): boolean => {
+    const { log, scheduler } = this.parts.services
+    if (!isOfAnyBridge(message.publisher)) return false
+    for (const [name, { loops, tally }] of this.byName) {
+      if (!isOfBridge(message.publisher, name) || !loops.withholds(message, subscriber, scheduler.now)) continue
+      tally.count("loop")
+      log.history.dropped(undefined, subscriber, message.topic, "the client would send it round in a loop of bridges")
+      return true
+    }
+    return false
   }
 
   private laneParts({ loops, settings: one, tally }: Bridge, index: number): LaneParts {

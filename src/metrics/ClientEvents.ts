@@ -3,6 +3,7 @@
 // sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
 // Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
 // are dropped first.
+import { isOfClient, shownId } from "../config/sessionIds.ts"
 
 export const eventNames = [
   "connected",
@@ -37,6 +38,8 @@ export interface EventFacts {
   readonly listener?: string | undefined
   readonly protocol?: number
   readonly sessionPresent?: boolean
+  /** True if the dropped messages came from the client. Otherwise they were for the client. */
+  readonly isPublisher?: boolean
 }
 
 export interface RecordedEvent {
@@ -227,6 +230,13 @@ export class ClientEvents {
     last.times++
     last.until = this.clock()
     return last
+  }
+
+  /** Records that the broker has acknowledged and dropped a message. A trace also gets those that a bridge brought. */
+  droppedFrom(publisher: string, topic: string, reason: string): void {
+    const facts = { event: "messages_dropped", reason, isPublisher: true } as const
+    this.follower?.onEvent(shownId(publisher), "", { ...facts, topic })
+    if (isOfClient(publisher)) this.clients.add(shownId(publisher), facts, this.clock(), 1)
   }
 
   /** Returns the events in the order in which they first happened. */

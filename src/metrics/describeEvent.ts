@@ -37,8 +37,8 @@ export const describeEvent = (facts: EventFacts, times = 1): string => {
     case "publish_denied":
       return `message to ${topic} denied${decidedBy(facts)}`
     case "messages_dropped":
-      return `${times} message${times === 1 ? "" : "s"} ${topic === "" ? "" : `on ${topic} `}for the client dropped` +
-        because(facts) + decidedBy(facts)
+      return `${times} message${times === 1 ? "" : "s"} ${topic === "" ? "" : `on ${topic} `}` +
+        `${facts.isPublisher === true ? "of" : "for"} the client dropped` + because(facts) + decidedBy(facts)
     case "session_ended":
       return `session ended${because(facts)}${decidedBy(facts)}`
     case "session_left":

@@ -1,5 +1,5 @@
 import type { Buffer } from "node:buffer"
-import { type Mark, readMark } from "./bridgeMark.ts"
+import { fittingMark, type Mark, readMark } from "./bridgeMark.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { Message } from "./Message.ts"
 import type { Origin } from "./Origin.ts"
@@ -121,7 +121,7 @@ export class PublishDecoder {
     return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
   }
 
-  /** Takes the mark of bridges out of the bytes. */
+  /** Takes the mark of bridges out of the bytes. A message with the mark of another payload is a new message. */
   private marked(
     { buffer, end, start }: FrameReader,
     payload: number,
@@ -134,7 +134,7 @@ export class PublishDecoder {
     const copy = withoutProperty(buffer, start, end, this.propertiesAt, payload, this.markFrom, this.markTo)
     const size = end - payload
     const message = new Message(topicName, publisher, copy.buffer, copy.start, copy.end, size, shape, now, expiresAt)
-    message.mark = this.mark
+    if (this.mark !== undefined) message.mark = fittingMark(this.mark, message)
     return message
   }
 

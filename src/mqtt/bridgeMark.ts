@@ -3,12 +3,16 @@
 // their properties. In memory it is kept apart from the bytes, in `Message.mark`. So other clients neither see it nor
 // pay for it.
 //
-// The text has three parts. First comes the series of a broker process (8 characters), then the number of the message
-// in this series (12 hexadecimal digits). Then each broker adds a space and its name: "k3J9x0Qa0000000000b8 7f3a9c01
-// e5f6a7b8". The fixed lengths let the functions here read and write four bytes at a time, because readInt32LE compiles
-// to a plain load.
+// The text has four parts. First comes the series of a broker process (8 characters), then the number of the message
+// in this series (12 hexadecimal digits). Then each broker adds a space and its name. Last comes the seal: a dot, a
+// random salt (8 digits) and the hash of the payload (16 digits), as in
+// "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8.5d41402a0123456789abcdef". The fixed lengths let the functions here read and
+// write four bytes at a time, because readInt32LE compiles to a plain load.
+//
+// Brokers of version 0.2.0 make no seals. They take a seal for a part of a name, keep it, and add their names after it.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "./copyBytes.ts"
+import { type Digest, hashPayload, type WithPayload } from "./hashPayload.ts"
 import { Property } from "./Properties.ts"
 
 export const markName = "emqttd-bridge"
@@ -19,7 +23,9 @@ const seriesAt = beginning.length + 2
 export const seriesLength = 8
 const numberAt = seriesAt + seriesLength
 const pathAt = numberAt + 12
-const longest = pathAt + 1_000
+const sealLength = 25
+const dot = 0x2e
+const longest = pathAt + 1_000 + sealLength
 
 /** The part of a mark that many messages share: the series, and the brokers that they have crossed. */
 export class MarkWay {
@@ -28,25 +34,43 @@ export class MarkWay {
   readonly path: string
   /** How many bridges the message has crossed when it arrives with this mark. */
   readonly hops: number
-  /** The bytes of the property, with 0 as the number. */
+  readonly isSealed: boolean
+  /** The bytes of the property, with 0 as the number and in the seal. */
   readonly property: Buffer
 
   /** `series` has `seriesLength` characters. All texts are ASCII. */
-  constructor(series: string, path: string) {
+  constructor(series: string, path: string, isSealed = true) {
     this.series = series
     this.path = path
     this.hops = path.split(" ").length - 1
-    const value = Buffer.from(`${series}${"0".repeat(pathAt - numberAt)}${path}`, "latin1")
+    this.isSealed = isSealed
+    const seal = isSealed ? ".".padEnd(sealLength, "0") : ""
+    const value = Buffer.from(`${series}${"0".repeat(pathAt - numberAt)}${path}${seal}`, "latin1")
     this.property = Buffer.concat([beginning, Buffer.of(value.length >>> 8, value.length & 0xff), value])
   }
 }
 
-/** Belongs to one message. */
-export interface Mark {
+/** Belongs to one message. The digest is the hash of its payload. */
+export interface Mark extends Digest {
   /** Changes once, when the message has entered this broker. */
   way: MarkWay
   /** Below 2 ** 48. */
   readonly number: number
+  /** Random, so that nobody can foresee the mark of a message. 0 if the first broker has made no seal. */
+  readonly salt: number
+}
+
+/** Binds the mark to the payload of this message. */
+export const seal = (mark: Mark, message: WithPayload): void => hashPayload(message, mark.salt, mark.number | 0, mark)
+
+/**
+ * Returns the mark, bound to the payload. Undefined: its seal is for another payload. So a client has copied the mark
+ * into a new message.
+ */
+export const fittingMark = (mark: Mark, message: WithPayload): Mark | undefined => {
+  const { high, low } = mark
+  seal(mark, message)
+  return !mark.way.isSealed || (mark.high === high && mark.low === low) ? mark : undefined
 }
 
 /** The last ways that were read. Messages of one broker follow each other, so a few are enough. */
@@ -60,18 +84,47 @@ export const readMark = (buffer: Buffer, at: number, next: number): Mark | undef
   const middle = digitsIn(buffer.readInt32LE(at + numberAt + 4))
   const low = digitsIn(buffer.readInt32LE(at + numberAt + 8))
   if ((high | middle | low) < 0) return undefined
-  const slot = (buffer.readInt32LE(at + seriesAt) ^ buffer.readInt32LE(next - 4) ^ size) & (ways.length - 1)
-  let way = ways[slot]
-  if (
-    way?.property.length !== size || !isEqual(buffer, at + seriesAt, way.property, seriesAt, numberAt) ||
-    !isEqual(buffer, at + pathAt, way.property, pathAt, size)
-  ) {
-    const series = buffer.toString("latin1", at + seriesAt, at + numberAt)
-    const path = buffer.toString("latin1", at + pathAt, next)
-    if (!/^[!-~]{8}( [!-~]+)+$/.test(series + path)) return undefined
-    way = ways[slot] = new MarkWay(series, path)
+  const number = high * 0x1_0000_0000 + middle * 0x1_0000 + low
+  const sealAt = findSeal(buffer, at + pathAt, next)
+  if (sealAt < 0) {
+    const way = wayOf(buffer, at, next, false)
+    return way === undefined ? undefined : { way, number, salt: 0, high: 0, low: 0 }
   }
-  return { way, number: high * 0x1_0000_0000 + middle * 0x1_0000 + low }
+  const way = sealAt + sealLength === next ? wayOf(buffer, at, sealAt, true) : wayOf(
+    Buffer.concat([buffer.subarray(at, sealAt), buffer.subarray(sealAt + sealLength, next)]),
+    0,
+    size - sealLength,
+    true
+  )
+  if (way === undefined) return undefined
+  const salt = wordAt(buffer, sealAt + 1)
+  return { way, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
+}
+
+/** Returns the position of the last seal that ends a name in buffer[from..to), or -1. */
+const findSeal = (buffer: Buffer, from: number, to: number): number => {
+  for (let at = to - sealLength; at >= from + 2; at--) {
+    if (buffer[at] !== dot || (at + sealLength < to && buffer[at + sealLength] !== 0x20)) continue
+    let digits = 0
+    for (let part = at + 1; part < at + sealLength; part += 4) digits |= digitsIn(buffer.readInt32LE(part))
+    if (digits >= 0) return at
+  }
+  return -1
+}
+
+/** buffer[at..end) is the property without its seal. */
+const wayOf = (buffer: Buffer, at: number, end: number, isSealed: boolean): MarkWay | undefined => {
+  const size = end - at
+  const slot = (buffer.readInt32LE(at + seriesAt) ^ buffer.readInt32LE(end - 4) ^ size) & (ways.length - 1)
+  const known = ways[slot]
+  if (
+    known?.isSealed === isSealed && pathAt + known.path.length === size &&
+    isEqual(buffer, at + seriesAt, known.property, seriesAt, numberAt) &&
+    isEqual(buffer, at + pathAt, known.property, pathAt, size)
+  ) return known
+  const series = buffer.toString("latin1", at + seriesAt, at + numberAt)
+  const path = buffer.toString("latin1", at + pathAt, end)
+  return /^[!-~]{8}( [!-~]+)+$/.test(series + path) ? ways[slot] = new MarkWay(series, path, isSealed) : undefined
 }
 
 /** Compares the bytes from `at` on with known[from..to). */
@@ -87,14 +140,28 @@ const isEqual = (buffer: Buffer, at: number, known: Buffer, from: number, to: nu
 export const markSize = ({ way }: Mark): number => way.property.length
 
 /** Writes the property and returns the position after it. */
-export const writeMark = ({ number, way: { property } }: Mark, target: Buffer, at: number): number => {
+export const writeMark = (mark: Mark, target: Buffer, at: number): number => {
+  const { number, way: { isSealed, property } } = mark
+  const end = at + property.length
   copyBytes(property, 0, property.length, target, at)
-  const high = Math.floor(number / 0x1_0000)
-  target.writeInt32LE(textOf(Math.floor(high / 0x1_0000)), at + numberAt)
-  target.writeInt32LE(textOf(high & 0xffff), at + numberAt + 4)
-  target.writeInt32LE(textOf(number & 0xffff), at + numberAt + 8)
-  return at + property.length
+  target.writeInt32LE(textOf(Math.floor(number / 0x1_0000_0000)), at + numberAt)
+  writeWord(number | 0, target, at + numberAt + 4)
+  if (isSealed) {
+    writeWord(mark.salt, target, end - 24)
+    writeWord(mark.high, target, end - 16)
+    writeWord(mark.low, target, end - 8)
+  }
+  return end
 }
+
+/** Writes 32 bits as eight hexadecimal digits. */
+const writeWord = (word: number, target: Buffer, at: number): void => {
+  target.writeInt32LE(textOf(word >>> 16), at)
+  target.writeInt32LE(textOf(word & 0xffff), at + 4)
+}
+
+const wordAt = (buffer: Buffer, at: number): number =>
+  digitsIn(buffer.readInt32LE(at)) << 16 | digitsIn(buffer.readInt32LE(at + 4))
 
 /** Four hexadecimal digits as the bytes of an integer. The digit with the highest value comes first. */
 const textOf = (value: number): number => {

@@ -1,11 +1,13 @@
 // Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers. It uses incoming marks to recognise messages
 // that were here before. So messages never loop or arrive twice, however the brokers are connected. Plain code that
 // runs only for messages of bridges.
-// Invariants: a message gets its number once, so all its copies have the same number. A message that was refused, or
-// that the store has lost, is not remembered.
-import { randomBytes, randomInt } from "node:crypto"
+// Invariants: a message gets its number once, so all its copies have the same number. A mark only suppresses a message
+// with the same payload, and nobody knows it before the message exists. Each copy that is dropped is counted and
+// traced. A message that was refused, or that the store has lost, is not remembered.
+import { randomBytes, randomFillSync, randomInt } from "node:crypto"
+import type { ClientEvents } from "../metrics/ClientEvents.ts"
 import type { Counters } from "../metrics/Counters.ts"
-import { type Mark, MarkWay, seriesLength } from "../mqtt/bridgeMark.ts"
+import { type Mark, MarkWay, seal, seriesLength } from "../mqtt/bridgeMark.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Marks } from "../router/Router.ts"
 import { fnv1a, mixed } from "../router/textHash.ts"
@@ -19,6 +21,7 @@ export interface BridgeMarksParts {
   readonly names: () => { readonly current: string; readonly former: ReadonlyArray<string> }
   readonly journal: Pick<Journal, "committed">
   readonly counters: Pick<Counters, "messages_bridged_repeated_total">
+  readonly history: Pick<ClientEvents, "droppedFrom">
   /** How many messages are remembered. */
   readonly capacity: number
 }
@@ -26,10 +29,13 @@ export interface BridgeMarksParts {
 /** A message that was accepted, but whose batch is not committed yet. */
 interface Uncommitted {
   readonly mark: Mark
-  readonly topic: number
+  readonly fingerprint: number
   readonly message: Message
   readonly batch: number
 }
+
+const cameBack = "it is a duplicate of a message that has crossed this broker before"
+const arrivedBefore = "it is a duplicate of a message that a bridge has brought before"
 
 export class BridgeMarks implements Marks {
   /** The configured bridges set this function. */
@@ -41,6 +47,8 @@ export class BridgeMarks implements Marks {
   /** Oldest first. */
   private uncommitted: Array<Uncommitted> = []
   private number = 0
+  /** Random numbers for the next messages. */
+  private readonly salts = new Int32Array(256)
   /** The way of messages that begin here. */
   private own: MarkWay | undefined = undefined
   /**
@@ -55,23 +63,29 @@ export class BridgeMarks implements Marks {
   }
 
   mark(message: Message): void {
+    if (message.mark !== undefined) return
+    const { salts } = this
     const way = this.own ??= new MarkWay(this.series, ` ${this.parts.names().current}`)
-    message.mark ??= { way, number: ++this.number }
+    if (this.number % salts.length === 0) randomFillSync(salts)
+    const salt = salts[this.number % salts.length] as number
+    seal(message.mark = { way, number: ++this.number, salt, high: 0, low: 0 }, message)
   }
 
-  enter(message: Message, batch: number): boolean {
+  enter(message: Message, batch: number, isChanged: boolean): boolean {
     const { mark } = message
     if (mark === undefined) return true
     const way = this.longerOf(mark.way)
-    if (way === null) return this.repeated()
+    if (way === null) return this.repeated(message, cameBack)
     if (this.uncommitted.length > 0) this.forgetLost()
-    const topic = this.hashOf(message)
-    if (!this.seen.add(mark.way.series, mark.number, topic, message.qos)) return this.repeated()
+    // The decoder has bound the mark to the payload that arrived. So a plugin may change each copy in another way.
+    const fingerprint = this.fingerprintOf(mark, message)
+    if (!this.seen.add(mark, fingerprint, message)) return this.repeated(message, arrivedBefore)
     // Messages with QoS 0 are not stored.
     if (message.qos > 0 && batch > this.parts.journal.committed) {
-      this.uncommitted.push({ mark, topic, message, batch })
+      this.uncommitted.push({ mark, fingerprint, message, batch })
     }
     mark.way = way
+    if (isChanged) seal(mark, message)
     return true
   }
 
@@ -79,7 +93,9 @@ export class BridgeMarks implements Marks {
     const { mark } = message
     // Messages that begin in this cluster have crossed no other broker.
     if (mark === undefined || mark.way.hops < 2) return true
-    return this.seen.add(mark.way.series, mark.number, this.hashOf(message), message.qos) || this.repeated()
+    // A node of an earlier version neither makes nor checks seals.
+    seal(mark, message)
+    return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
   }
 
   get batch(): number {
@@ -92,12 +108,15 @@ export class BridgeMarks implements Marks {
     this.longer = new WeakMap()
   }
 
-  private hashOf({ topic }: Message): number {
-    return mixed(fnv1a(topic, this.secret))
+  /** The secret keeps a client from finding another topic or payload with the same fingerprint. */
+  private fingerprintOf({ high, low, salt }: Mark, { topic }: Message): number {
+    return mixed(mixed(mixed(fnv1a(topic, this.secret) ^ salt) ^ high) ^ low)
   }
 
-  private repeated(): false {
-    this.parts.counters.messages_bridged_repeated_total++
+  private repeated({ publisher, topic }: Message, reason: string): false {
+    const { counters, history } = this.parts
+    counters.messages_bridged_repeated_total++
+    history.droppedFrom(publisher, topic, reason)
     return false
   }
 
@@ -117,9 +136,9 @@ export class BridgeMarks implements Marks {
     const { committed } = this.parts.journal
     const { uncommitted } = this
     let done = 0
-    for (const { batch, mark, message, topic } of uncommitted) {
+    for (const { batch, fingerprint, mark, message } of uncommitted) {
       if (batch > committed) break
-      if (message.recorded?.withdrawn === true) this.seen.forget(mark.way.series, mark.number, topic)
+      if (message.recorded?.withdrawn === true) this.seen.forget(mark, fingerprint, message)
       done++
     }
     if (done > 0) this.uncommitted = uncommitted.slice(done)

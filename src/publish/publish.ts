@@ -116,6 +116,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     }
 
     // 2. Hooks: plugins may change the message or drop it.
+    const arrived = message
     if (hooks.messages !== null || judgement !== undefined) {
       const judged = judgement ?? hooks.messages?.judge(message, source)
       if (judged === undefined) return later
@@ -135,7 +136,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     const { changes } = journal
 
     // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.
-    if (message.mark !== undefined && !router.marks.enter(message, journal.batch)) {
+    if (message.mark !== undefined && !router.marks.enter(message, journal.batch, message !== arrived)) {
       return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
     }
 

@@ -49,9 +49,9 @@ export interface Marks {
   mark(message: Message): void
   /**
    * Called for a message with a mark, after it has passed all other checks. Returns false if it was in this broker
-   * before. `batch` is the batch of the journal that will have the message.
+   * before. `batch` is the batch of the journal that will have the message. `isChanged`: a plugin has replaced it.
    */
-  enter(message: Message, batch: number): boolean
+  enter(message: Message, batch: number, isChanged: boolean): boolean
   /**
    * Another node of the cluster has forwarded the message. Returns false if this node has had it before: two nodes may
    * get the same message over two bridges.
@@ -107,6 +107,8 @@ const stepsPerFilter = 64
 
 export class Router extends MailboxActor<Request> {
   readonly marks: Marks
+  /** Whether a message would go round if this subscriber with No Local got it. Null: no bridge has found a loop. */
+  withholds: ((message: Message, subscriber: string) => boolean) | null = null
   private table: RouteTable
   private readonly options: RouterOptions
   /**
@@ -246,6 +248,7 @@ export class Router extends MailboxActor<Request> {
    */
   private withNoLocal(route: Route, message: Message): Route | undefined {
     if (route.subscriber.clientId === message.publisher) return route.forOwn
+    if (this.withholds !== null && this.withholds(message, route.subscriber.clientId)) return undefined
     if (message.mark === undefined && route.isForBridge) this.marks.mark(message)
     return route
   }

@@ -2,9 +2,10 @@
 // bridge notices it.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Mosquitto, mosquittoMissing } from "../support/Mosquitto.ts"
-import { BridgedBrokers, payloadsOf } from "../support/bridgedBrokers.ts"
+import { BridgedBrokers, payloadsOf, publishesOf } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
+import { TestClient } from "../support/TestClient.ts"
 
 const topics = [{ qos: 1, direction: "both" }] as const
 
@@ -44,11 +45,11 @@ describe.skipIf(mosquittoMissing !== undefined)("bridges in a circle with Mosqui
     }
   })
 
-  // What Mosquitto's own bridge carries, what ours carries, and what still arrives once the loop is stopped.
+  // The direction of Mosquitto's own bridge, and that of ours.
   for (
-    const [name, theirs, ours, stopped] of [
-      ["both have a bridge for both directions", "both", "both", "all messages"],
-      ["each has a bridge for its messages", "out", "out", "messages that came over other bridges"]
+    const [name, theirs, ours] of [
+      ["both have a bridge for both directions", "both", "both"],
+      ["each has a bridge for its messages", "out", "out"]
     ] as const
   ) {
     it(`with 3.1.1 are noticed and stopped: ${name}`, async () => {
@@ -83,16 +84,22 @@ describe.skipIf(mosquittoMissing !== undefined)("bridges in a circle with Mosqui
       })
       await net.settle()
       const line = lines.find((one) => one.includes("messages go round")) ?? ""
-      for (const part of ["link0", `"filter":"#"`, `"topic":"a/b"`, stopped, "remote_prefix"]) {
+      for (const part of ["link0", `"filter":"#"`, `"topic":"a/b"`, `"client_id":"back"`, "remote_prefix"]) {
         assert.include(line, part)
       }
-      // Other messages do not go round any more.
-      await payloadsOf(subscriber)
-      const before = dropped()
-      await publisher.publish("a/b", "later", { qos: 1 })
-      await eventually("it has come back or was stopped", () => dropped() > before)
-      await net.settle()
-      assert.deepStrictEqual(await payloadsOf(subscriber), ours === "both" ? ["later"] : ["later", "later"])
+      // Later messages still reach the peer, and come back from there without going round.
+      const there = await (await TestClient.open(Number(new URL(to).port), 4)).connect({ clientId: "there" })
+      await there.subscribe("later", 0)
+      await publisher.publish("later", "later", { qos: 1 })
+      await there.receive("publish", { topic: "later" })
+      let quiet = 0
+      await eventually("nothing arrives five times in a row", async () => {
+        await publishesOf(there)
+        await net.settle()
+        quiet = (await publishesOf(subscriber)).length === 0 ? quiet + 1 : 0
+        return quiet === 5
+      })
+      there.drop()
     })
   }
 })

@@ -1,45 +1,50 @@
-// Detects message loops over one bridge that the settings do not show. Older brokers on the way may remove the marks by
-// which copies are recognised (publish/BridgeMarks.ts). The entry of `topics` that carries such a loop is stopped for a
-// while.
-// Invariants: its memory is small and does not grow. An entry is stopped only if the same topic and payload keep
-// returning from the peer within a short time, each time after they were sent there.
+// Detects message loops over one bridge that the settings do not show. MQTT 3.1.1 has no marks by which copies are
+// recognised (publish/BridgeMarks.ts). So the watch looks for another bridge that brings back the same topic and payload
+// again and again. Any client can claim to be a bridge, so this claim only ever costs the client its own messages.
+// Invariants: its memory is limited. It drops only messages from or to the publisher that closes a loop, and only if
+// an equal message has just crossed the bridge.
+import { randomInt } from "node:crypto"
 import type { BridgeTopic } from "../../config/Settings.ts"
+import { hashPayload } from "../../mqtt/hashPayload.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { fnv1a } from "../../router/textHash.ts"
 
-/** Messages with the same topic and payload. */
+/** The messages with one topic and payload since a point in time. */
 interface Content {
-  readonly topic: string
-  readonly hash: number
   readonly since: number
-  /** True if a client of this broker published the first of these messages. */
-  readonly isOurs: boolean
-  /** How often clients of this broker have published this content. The count starts at 1. */
-  published: number
-  /** A copy has gone to the peer, and none has come from there since. */
-  isAway: boolean
-  returns: number
+  /** How many of them were for the peer, and how many came from there. */
+  out: number
+  in: number
+  /** The share of each publisher that is a bridge. */
+  copies: Map<string, Copies> | undefined
 }
 
-/**
- * With "everything", the entry carries no messages. With "copies", it carries those of clients, but none that came over
- * another bridge.
- */
-export type Stopped = "everything" | "copies"
+interface Copies {
+  count: number
+  /** How many of them did not go to the peer. */
+  dropped: number
+  /** How many equal messages of the peer did not go to this publisher. */
+  withheld: number
+}
 
 export interface Loop {
   readonly entry: BridgeTopic
   readonly topic: string
-  readonly stopped: Stopped
+  /** The client or bridge that brings the messages back. */
+  readonly publisher: string
 }
 
 export interface LoopWatchParts {
-  /** Whether this client is a bridge, of this broker or of another one. */
-  readonly isBridge: (clientId: string) => boolean
+  /** Whether this publisher is a bridge of this broker, or says that it is one of another broker. */
+  readonly isBridge: (publisher: string) => boolean
   readonly onLoop: (loop: Loop) => void
 }
 
-/** The number of contents that are followed at a time. Each keeps its place for `windowMillis`. */
-const places = 64
+/** Limits of the contents that are followed at a time, of the publishers of each, and of publishers with a loop. */
+const mostContents = 4_096
+const mostPublishers = 8
+const mostLoops = 1_000
+/** A content is followed for this time. */
 const windowMillis = 10_000
 /** With fewer returns in this time, a loop does little harm, and two devices may just publish equal messages. */
 const mostReturns = 50
@@ -52,94 +57,106 @@ export const stoppedMillis = 10 * 60_000
 
 export class LoopWatch {
   private readonly parts: LoopWatchParts
-  private readonly contents = new Array<Content | undefined>(places).fill(undefined)
-  private readonly stopped = new Map<BridgeTopic, { readonly until: number; readonly what: Stopped }>()
-  private lookedAt = 0
-  /** Until this time the watch checks every outgoing message, because some messages have returned. */
-  private looksUntil = 0
+  private readonly secret = randomInt(0, 0xffff_ffff)
+  private readonly digest = { high: 0, low: 0 }
+  /** By the hash of topic and payload, oldest first. */
+  private readonly contents = new Map<number, Content>()
+  private sweptAt = 0
+  /** The publishers that close a loop, with the time until which their copies are dropped. Oldest first. */
+  private readonly looping = new Map<string, number>()
+  // Checking one message of each direction in a turn finds a loop soon enough.
+  private wentAt = -1
+  private cameAt = -1
+  /** Until this time the watch checks every message, because some messages have returned. */
+  private looksUntil = -1
 
   constructor(parts: LoopWatchParts) {
     this.parts = parts
   }
 
-  /** A message without a mark comes from the peer. `topic` is its topic here. Returns false if it must be dropped. */
-  comes(message: Message, topic: string, entry: BridgeTopic, now: number): boolean {
-    const hash = hashOf(message)
-    const known = this.find(hash, topic, now)
-    if (known === undefined) this.follow({ topic, hash, since: now, isOurs: false })
-    else if (known.isAway) {
-      known.isAway = false
-      this.returned(known, entry, now)
-    }
-    return this.whatIsStopped(entry, now) !== "everything"
+  /** A message without a mark comes from the peer. `topic` is its topic here. */
+  comes(message: Message, topic: string, now: number): void {
+    if (now === this.cameAt && now > this.looksUntil) return
+    this.cameAt = now
+    const content = this.follow(message, topic, now)
+    if (content !== undefined) content.in++
   }
 
   /** A message goes to the peer. Returns false if it must be dropped. */
   goes(message: Message, entry: BridgeTopic, now: number): boolean {
-    const stopped = this.whatIsStopped(entry, now)
-    if (stopped !== undefined) return stopped === "copies" && !this.parts.isBridge(message.publisher)
-    // Checking one message in each turn finds a loop soon enough.
-    if (now === this.lookedAt && now > this.looksUntil) return true
-    this.lookedAt = now
-    const { topic } = message
-    const hash = hashOf(message)
-    const isCopy = this.parts.isBridge(message.publisher)
-    const known = this.find(hash, topic, now)
-    if (known === undefined) this.follow({ topic, hash, since: now, isOurs: !isCopy })
-    else if (!isCopy) known.published++
-    else if (known.isOurs) return !this.returned(known, entry, now)
-    else known.isAway = true
+    if (now === this.wentAt && now > this.looksUntil) return true
+    this.wentAt = now
+    const { mark, publisher, topic } = message
+    const content = this.follow(message, topic, now)
+    if (content === undefined) return true
+    content.out++
+    // A message that has come with a mark is not going round.
+    const copies = (mark?.way.hops ?? 0) < 2 ? this.copiesOf(content, publisher) : undefined
+    if (copies === undefined) return true
+    const count = ++copies.count
+    const ofOthers = content.out - count
+    if (ofOthers + content.in > 0) this.looksUntil = Math.max(this.looksUntil, now + windowMillis)
+    if (!this.isLooping(publisher, now)) {
+      const returnsOften = ofOthers > 0 && count >= ofOthers * returnsForEach
+      if (count < mostReturns || !(returnsOften || content.in >= mostReturns)) return true
+      this.found({ entry, topic, publisher }, now)
+    }
+    // Each message of another publisher returns once. A message whose start the watch has missed gets some rounds.
+    if (copies.dropped >= ofOthers + content.in && count % mostReturns !== 0) return true
+    copies.dropped++
+    return false
+  }
+
+  /** A message of the peer is about to reach this subscriber. Returns true if the subscriber would send it round. */
+  withholds(message: Message, subscriber: string, now: number): boolean {
+    if (!this.isLooping(subscriber, now)) return false
+    const copies = this.follow(message, message.topic, now)?.copies?.get(subscriber)
+    if (copies === undefined || copies.withheld >= copies.count) return false
+    copies.withheld++
     return true
   }
 
-  private whatIsStopped(entry: BridgeTopic, now: number): Stopped | undefined {
-    if (this.stopped.size === 0) return undefined
-    const found = this.stopped.get(entry)
-    if (found === undefined || now < found.until) return found?.what
-    this.stopped.delete(entry)
-    return undefined
+  private isLooping(publisher: string, now: number): boolean {
+    return now < (this.looping.get(publisher) ?? 0)
   }
 
-  private find(hash: number, topic: string, now: number): Content | undefined {
-    const known = this.contents[hash & (places - 1)]
-    return known?.hash === hash && known.topic === topic && now - known.since <= windowMillis ? known : undefined
+  private found(loop: Loop, now: number): void {
+    const { looping } = this
+    looping.delete(loop.publisher)
+    for (const [publisher, until] of looping) {
+      if (until > now && looping.size < mostLoops) break
+      looping.delete(publisher)
+    }
+    looping.set(loop.publisher, this.looksUntil = now + stoppedMillis)
+    this.parts.onLoop(loop)
   }
 
-  /** Starts to follow this content. It replaces an older one. */
-  private follow(content: Pick<Content, "hash" | "isOurs" | "since" | "topic">): void {
-    const place = content.hash & (places - 1)
-    const known = this.contents[place]
-    if (known !== undefined && content.since - known.since <= windowMillis) return
-    this.contents[place] = { ...content, published: 1, isAway: false, returns: 0 }
+  private copiesOf(content: Content, publisher: string): Copies | undefined {
+    const known = content.copies?.get(publisher)
+    if (known !== undefined || content.copies?.size === mostPublishers || !this.parts.isBridge(publisher)) return known
+    const copies = { count: 0, dropped: 0, withheld: 0 }
+    ;(content.copies ??= new Map()).set(publisher, copies)
+    return copies
   }
 
-  /** Returns true if the content has now returned too often. */
-  private returned(known: Content, entry: BridgeTopic, now: number): boolean {
-    known.returns++
-    this.looksUntil = now + windowMillis
-    if (known.returns < Math.max(mostReturns, known.isOurs ? known.published * returnsForEach : 0)) return false
-    this.contents.fill(undefined)
-    const stopped = entry.direction === "out" ? "copies" : "everything"
-    this.stopped.set(entry, { until: now + stoppedMillis, what: stopped })
-    this.parts.onLoop({ entry, topic: known.topic, stopped })
-    return true
+  /** Returns undefined if there is no room for another content. */
+  private follow(message: Message, topic: string, now: number): Content | undefined {
+    const { contents, digest, secret } = this
+    if (now - this.sweptAt >= windowMillis / 10) this.sweep(now)
+    hashPayload(message, fnv1a(topic, secret), secret, digest)
+    const key = digest.high * 2 ** 21 + (digest.low >>> 11)
+    let content = contents.get(key)
+    if (content === undefined && contents.size < mostContents) {
+      contents.set(key, content = { since: now, out: 0, in: 0, copies: undefined })
+    }
+    return content
   }
-}
 
-const samples = 8
-
-/** Hashes the length and a few bytes of the payload, so long payloads cost no more than short ones. */
-const hashOf = ({ buffer, end, payloadLength }: Message): number => {
-  const start = end - payloadLength
-  let h = payloadLength
-  if (payloadLength < 4 * samples) {
-    for (let at = start; at < end; at++) h = Math.imul(h ^ (buffer[at] ?? 0), 0x0100_0193)
-  } else {
-    const step = Math.floor((payloadLength - 4) / (samples - 1))
-    for (let sample = 0, at = start; sample < samples; sample++, at += step) {
-      h = Math.imul(h ^ buffer.readInt32LE(at), 0x9e37_79b1)
-      h ^= h >>> 15
+  private sweep(now: number): void {
+    this.sweptAt = now
+    for (const [key, { since }] of this.contents) {
+      if (now - since < windowMillis) return
+      this.contents.delete(key)
     }
   }
-  return h ^ h >>> 16
 }
