@@ -21,6 +21,7 @@ export const traceHandlers = (node: AdminNode) =>
           const payload = query.payload ?? "size"
           yield* mayRead(node, payload)
           const stream = yield* node.trace({
+            caller: yield* Caller,
             filter: yield* filterOf(query),
             payload,
             millis: 1_000 * (yield* secondsOf(query))

@@ -17,14 +17,20 @@ export interface ConnectionHost {
   readonly limits: HttpLimits
   /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
   readonly after: (millis: number, connection: HttpConnection) => () => void
-  readonly answer: (request: HttpRequest, body: Buffer, socket: TcpSocket, signal: AbortSignal) => Promise<Response>
+  readonly answer: (
+    request: HttpRequest,
+    body: Buffer,
+    connection: HttpConnection,
+    signal: AbortSignal
+  ) => Promise<Response>
   /** True if the connection stays open after the answer. */
-  readonly keeps: (request: HttpRequest) => boolean
-  /** The connection has answered and waits for the next request. */
-  readonly waits: (connection: HttpConnection) => void
-  /** Counts bytes of bodies in memory. Returns false if there are too many. */
-  readonly hold: (bytes: number) => boolean
-  readonly release: (bytes: number) => void
+  readonly keeps: (request: HttpRequest, connection: HttpConnection) => boolean
+  /** The head of a request is there. Returns a fault if there is no room for the request. */
+  readonly begin: (request: HttpRequest, connection: HttpConnection) => RequestFault | undefined
+  /** Counts bytes of its body. Returns a fault if there is no room for them. */
+  readonly hold: (connection: HttpConnection, bytes: number) => RequestFault | undefined
+  /** The request is answered or given up. */
+  readonly end: (connection: HttpConnection) => void
   readonly onRefused: (fault: RequestFault, socket: TcpSocket) => void
 }
 
@@ -36,6 +42,8 @@ const goOn = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
 
 /** The time limit applies to each part of an answer, not to the whole answer, so a slow client can finish. */
 const partBytes = 256 * 1024
+
+const copiedBytes = 2048
 
 const hasNoBody = ({ status }: Response): boolean => status === 204 || status === 304
 
@@ -51,8 +59,6 @@ export class HttpConnection {
   private hasBegun = false
   private request: HttpRequest | undefined
   private body: RequestBodyReader | undefined
-  /** Bytes of the body that the server has counted. */
-  private held = 0
   /** Ends the work on the present request if the client goes away. */
   private abort: AbortController | undefined
   private onDrained: (() => void) | undefined
@@ -69,6 +75,11 @@ export class HttpConnection {
   /** True while the broker works on a request or sends its answer. */
   get isAnswering(): boolean {
     return this.state === "answering"
+  }
+
+  /** False while the broker works for the client. */
+  get waitsForClient(): boolean {
+    return !this.isAnswering || this.onDrained !== undefined
   }
 
   /** True between two requests. */
@@ -99,7 +110,7 @@ export class HttpConnection {
   onSocketClosed(): void {
     this.state = "ending"
     this.stopTimer()
-    this.release()
+    this.server.end(this)
     this.abort?.abort()
     this.upgraded?.close()
     this.upgraded = undefined
@@ -124,6 +135,14 @@ export class HttpConnection {
     const answer = faultAnswer(fault)
     this.socket.write(answer, 0, answer.length)
     this.close()
+  }
+
+  /** Closes the connection, because another client needs the memory of its body. */
+  giveWay(fault: RequestFault): void {
+    if (this.state === "waiting") return this.refuse(fault)
+    this.server.onRefused(fault, this.socket)
+    this.server.end(this)
+    this.socket.destroy()
   }
 
   private read(): void {
@@ -161,6 +180,8 @@ export class HttpConnection {
     }
     const body = RequestBodyReader.of(request, maxBodyBytes)
     if (body !== undefined && !(body instanceof RequestBodyReader)) return this.refused(body)
+    const fault = this.server.begin(request, this)
+    if (fault !== undefined) return this.refused(fault)
     this.skip(bytes, end)
     this.request = request
     this.body = body
@@ -186,29 +207,22 @@ export class HttpConnection {
   /** Returns false if the body is incomplete, or was refused. */
   private readBody(body: RequestBodyReader): boolean {
     const bytes = this.input.bytes
+    const before = body.length
     const taken = body.take(bytes)
     if (typeof taken !== "number") return this.refused(taken)
-    this.held += taken
-    if (!this.server.hold(taken)) {
-      return this.refused({
-        status: 503,
-        reason: "the bodies of all requests need too much memory",
-        limit: "http.max_body_memory"
-      })
-    }
+    const fault = this.server.hold(this, body.length - before)
+    if (fault !== undefined) return this.refused(fault)
     this.skip(bytes, taken)
     return body.isComplete
-  }
-
-  private release(): void {
-    this.server.release(this.held)
-    this.held = 0
   }
 
   private skip(bytes: Buffer, count: number): void {
     this.input = new GrowingBytes()
     this.searched = 0
-    if (count < bytes.length) this.input.append(bytes.subarray(count))
+    if (count === bytes.length) return
+    const rest = bytes.subarray(count)
+    // A few bytes must not keep a large chunk in memory.
+    this.input.append(rest.length <= copiedBytes ? Buffer.from(rest) : rest)
   }
 
   private answer(): void {
@@ -220,7 +234,7 @@ export class HttpConnection {
     this.stopTimer()
     this.abort = new AbortController()
     const signal = this.abort.signal
-    const answered = this.server.answer(request, body?.body ?? nothing, this.socket, signal)
+    const answered = this.server.answer(request, body?.body ?? nothing, this, signal)
     void answered.then((response) => this.write(request, response, signal)).then(
       (isKept) => this.finish(isKept),
       // The client has gone, or the stream of the answer has failed. An incomplete answer must not look complete.
@@ -242,7 +256,7 @@ export class HttpConnection {
       if (this.isEnding) this.onSocketClosed()
       return false
     }
-    const isKept = this.server.keeps(request) && response.headers.get("connection") !== "close"
+    const isKept = this.server.keeps(request, this) && response.headers.get("connection") !== "close"
     if (response.headers.get("transfer-encoding") === "chunked" && response.body !== null) {
       const isChunked = request.version === "1.1"
       if (request.method === "HEAD") {
@@ -289,25 +303,24 @@ export class HttpConnection {
   }
 
   /** The state can change while a function waits, which the compiler does not know. */
-  private get isEnding(): boolean {
+  get isEnding(): boolean {
     return this.state === "ending"
   }
 
   private finish(isKept: boolean): void {
     this.abort = undefined
-    this.release()
     if (this.state === "ending" || this.upgraded !== undefined) return
+    this.server.end(this)
     if (!isKept) return this.close()
     this.state = "waiting"
     this.setTimer(this.server.limits.idleMillis)
-    this.server.waits(this)
     this.read()
     if (!this.isInputFull) this.socket.resume()
   }
 
   private close(): void {
     this.state = "ending"
-    this.release()
+    this.server.end(this)
     this.input = new GrowingBytes()
     this.request = this.body = undefined
     this.setTimer(this.server.limits.closeMillis)

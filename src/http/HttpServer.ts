@@ -1,13 +1,16 @@
 // Serves HTTP/1 on the sockets of platform/Tcp.ts, with web standard requests and responses. So TLS, the PROXY protocol
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
-// Invariant: there are limits for connections, for concurrent requests and for the size of a request.
+// Invariant: there are limits for connections, for concurrent requests and for the size of a request. Places.ts divides
+// them among the callers.
 import { isLoopback } from "../access/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"
 import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
+import { Places, tooManyConnections } from "./Places.ts"
 import type { RequestFault } from "./RequestFault.ts"
+import type { Holder } from "./Shares.ts"
 
 /** The client of a request. */
 export interface HttpPeer {
@@ -43,6 +46,8 @@ export interface HttpServerRules {
 export interface HttpServerOptions {
   readonly isEncrypted: boolean
   readonly handler: HttpHandler
+  /** Returns the caller of a request if its head shows it, or undefined for a stranger. */
+  readonly recognize: (head: HttpRequest, address: string) => Holder | undefined
   /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
   readonly after: (millis: number, timed: { onTimer(): void }) => () => void
   /** Called when a request got an error before it reached the handler. */
@@ -53,8 +58,12 @@ export interface HttpServerOptions {
   readonly onDefect: (defect: unknown, path: string) => void
 }
 
-/** This many connections above the limit can get a refusal at the same time. Others are closed without an answer. */
-const maximumRefusals = 100
+/**
+ * If all connections are busy, this many more are accepted, because one of them may be an administrator. Each has a short
+ * time for the head of its request, in ms.
+ */
+const maximumExtras = 100
+const extraMillis = 1_000
 
 /** Streams end after this time when the server has been replaced, in ms. */
 const retireMillis = 10_000
@@ -62,12 +71,10 @@ const retireMillis = 10_000
 export class HttpServer implements TcpHandlers<HttpConnection | null>, ConnectionHost {
   rules: HttpServerRules
   private readonly options: HttpServerOptions
-  /** The connection that has waited longest for its client comes first. */
   private readonly connections = new Set<HttpConnection>()
-  /** Connections that were refused because there were too many. */
-  private readonly refusals = new Set<HttpConnection>()
-  private requests = 0
-  private bodyBytes = 0
+  /** Connections above the limit, each with the function that cancels its time limit. */
+  private readonly extras = new Map<HttpConnection, () => void>()
+  private readonly places = new Places<HttpConnection>(() => this.limits)
   private isClosing = false
 
   constructor(options: HttpServerOptions, rules: HttpServerRules) {
@@ -86,12 +93,12 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
 
   /** The bytes of all bodies in memory. */
   get heldBytes(): number {
-    return this.bodyBytes
+    return this.places.bodyBytes
   }
 
   /** True while a handler works. */
   get isBusy(): boolean {
-    return this.requests > 0
+    return this.places.isBusy
   }
 
   open(socket: TcpSocket): HttpConnection | null {
@@ -99,22 +106,19 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       socket.destroy()
       return null
     }
-    if (this.connections.size < this.limits.maxConnections || this.makeRoom()) {
+    if (this.connections.size < this.limits.maxConnections || this.makeRoom(socket.remoteAddress)) {
       const connection = new HttpConnection(socket, this)
       this.connections.add(connection)
+      this.places.open(connection, socket.remoteAddress)
       return connection
     }
-    if (this.refusals.size >= maximumRefusals) {
+    if (this.extras.size >= maximumExtras && !this.makeExtraRoom()) {
       socket.destroy()
       return null
     }
     const connection = new HttpConnection(socket, this)
-    this.refusals.add(connection)
-    connection.refuse({
-      status: 503,
-      reason: "too many connections at the same time",
-      limit: "http.max_connections"
-    })
+    const onTimer = () => connection.isEnding ? undefined : connection.refuse(tooManyConnections)
+    this.extras.set(connection, this.options.after(extraMillis, { onTimer }))
     return connection
   }
 
@@ -129,7 +133,8 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   close(connection: HttpConnection | null): void {
     if (connection === null) return
     this.connections.delete(connection)
-    this.refusals.delete(connection)
+    this.forgetExtra(connection)
+    this.places.close(connection)
     connection.onSocketClosed()
   }
 
@@ -143,7 +148,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   /** Closes all connections. */
   closeAll(): void {
     this.isClosing = true
-    for (const { socket } of [...this.connections, ...this.refusals]) socket.destroy()
+    for (const { socket } of [...this.connections, ...this.extras.keys()]) socket.destroy()
   }
 
   after(millis: number, connection: HttpConnection): () => void {
@@ -154,31 +159,39 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     this.options.onRefused(fault, remoteAddress)
   }
 
-  hold(bytes: number): boolean {
-    this.bodyBytes += bytes
-    return this.bodyBytes <= this.limits.maxBodyMemoryBytes
+  begin(head: HttpRequest, connection: HttpConnection): RequestFault | undefined {
+    const { address } = this.peerOf(head, connection.socket)
+    const caller = this.options.recognize(head, address)
+    const stopTimer = this.extras.get(connection)
+    stopTimer?.()
+    if (stopTimer !== undefined && caller === undefined) return tooManyConnections
+    return this.places.begin(connection, caller, address)
   }
 
-  release(bytes: number): void {
-    this.bodyBytes -= bytes
+  hold(connection: HttpConnection, bytes: number): RequestFault | undefined {
+    return this.places.hold(connection, bytes)
   }
 
-  waits(connection: HttpConnection): void {
-    if (this.connections.delete(connection)) this.connections.add(connection)
+  end(connection: HttpConnection): void {
+    // A connection above the limit has no second request, so it cannot make room for others.
+    if (this.extras.has(connection)) this.places.close(connection)
+    else this.places.end(connection)
   }
 
-  keeps({ header, version }: HttpRequest): boolean {
+  keeps({ header, version }: HttpRequest, connection: HttpConnection): boolean {
+    if (this.isClosing || this.extras.has(connection)) return false
     const wish = (header("connection") ?? "").toLowerCase()
-    return !this.isClosing && (version === "1.1" ? !wish.includes("close") : wish.includes("keep-alive"))
+    return version === "1.1" ? !wish.includes("close") : wish.includes("keep-alive")
   }
 
-  async answer(head: HttpRequest, body: Buffer, socket: TcpSocket, signal: AbortSignal): Promise<Response> {
-    if (this.requests >= this.limits.maxRequests) {
-      const fault = { status: 503, reason: "too many requests at the same time", limit: "http.max_requests" }
-      this.onRefused(fault, socket)
-      return refusal(503, `${fault.reason} (${fault.limit})`, { "retry-after": "1" })
+  async answer(head: HttpRequest, body: Buffer, connection: HttpConnection, signal: AbortSignal): Promise<Response> {
+    const { socket } = connection
+    const hasCredentials = head.headers.has("authorization")
+    const done = this.places.work(connection, hasCredentials || body.length > 0)
+    if (typeof done !== "function") {
+      this.onRefused(done, socket)
+      return refusal(503, `${done.reason} (${done.limit})`, { "retry-after": "1" })
     }
-    this.requests++
     const { prefix } = this.rules
     const path = pathOf(head.target, prefix)
     try {
@@ -189,13 +202,20 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       }
       const request = requestOf(head, path, body, signal)
       if (request === undefined) return refusal(501, "this method or path is not supported")
-      return await this.options.handler(request, this.peerOf(head, socket))
+      const peer = this.peerOf(head, socket)
+      const response = await this.options.handler(request, peer)
+      if (hasCredentials && !signal.aborted && !this.places.isKnown(connection)) {
+        // The handler may have found the password right. Then strangers cannot end this answer, which may be a stream.
+        const caller = this.options.recognize(head, peer.address)
+        if (caller !== undefined) this.places.begin(connection, caller, peer.address)
+      }
+      return response
     } catch (defect) {
       // A request that ends because its client has gone is not a defect.
       if (!signal.aborted) this.options.onDefect(defect, path ?? "")
       return refusal(500, "the broker failed to answer; its log says why")
     } finally {
-      this.requests--
+      done()
     }
   }
 
@@ -212,18 +232,34 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   }
 
   /**
-   * Closes the connection that has waited longest for its client. So clients that only hold connections cannot keep
-   * others out. Returns false if all connections are busy.
+   * Closes a connection that waits for its client. So clients that only hold connections cannot keep others out. Returns
+   * false if all connections are busy.
    */
-  private makeRoom(): boolean {
-    for (const connection of this.connections) {
-      if (connection.isAnswering) continue
-      this.connections.delete(connection)
-      this.options.onCrowded(connection.socket.remoteAddress)
-      connection.socket.destroy()
-      return true
-    }
-    return false
+  private makeRoom(address: string): boolean {
+    const connection = this.places.firstToGo(address)
+    if (connection === undefined) return false
+    this.connections.delete(connection)
+    this.places.close(connection)
+    this.crowdOut(connection)
+    return true
+  }
+
+  private makeExtraRoom(): boolean {
+    const connection = [...this.extras.keys()].find((one) => !this.places.isKnown(one))
+    if (connection === undefined) return false
+    this.forgetExtra(connection)
+    this.crowdOut(connection)
+    return true
+  }
+
+  private forgetExtra(connection: HttpConnection): void {
+    this.extras.get(connection)?.()
+    this.extras.delete(connection)
+  }
+
+  private crowdOut({ socket }: HttpConnection): void {
+    this.options.onCrowded(socket.remoteAddress)
+    socket.destroy()
   }
 }
 

@@ -1,6 +1,7 @@
 // Takes the body of an HTTP/1 request out of the received bytes: with Content-Length, or in chunks (RFC 9112 sections 6
 // and 7). Plain state of one HttpConnection.
-// Invariant: it holds at most `maximum` bytes, and reads no byte of the next request.
+// Invariant: it holds at most `maximum` bytes, and reads no byte of the next request. Extensions of chunks and trailers
+// are not kept, and their size is limited too.
 import { GrowingBytes } from "../platform/GrowingBytes.ts"
 import type { HttpRequest } from "./parseRequest.ts"
 import type { RequestFault } from "./RequestFault.ts"
@@ -23,6 +24,7 @@ export class RequestBodyReader {
   /** The position in a chunked body: before a chunk, in one, at the line break after one, or after the last one. */
   private phase: "size" | "data" | "end" | "trailers"
   private trailerBytes = 0
+  private extensionBytes = 0
   private readonly received = new GrowingBytes()
   isComplete = false
 
@@ -73,6 +75,10 @@ export class RequestBodyReader {
     return at
   }
 
+  get length(): number {
+    return this.received.length
+  }
+
   /** The bytes so far. */
   get body(): Buffer {
     return this.received.bytes
@@ -81,7 +87,9 @@ export class RequestBodyReader {
   private takeData(input: Buffer, at: number): number {
     const taken = Math.min(this.missing, input.length - at)
     if (taken > 0) {
-      this.received.append(input.subarray(at, at + taken))
+      const data = input.subarray(at, at + taken)
+      // The first data stay where they are. A few bytes must not keep a large input in memory.
+      this.received.append(this.length === 0 && this.isChunked ? Buffer.from(data) : data)
       this.missing -= taken
     }
     if (!this.isChunked && this.missing === 0) this.isComplete = true
@@ -105,7 +113,8 @@ export class RequestBodyReader {
     const size = /^([\dA-Fa-f]{1,8})[ \t]*(?:;.*)?$/.exec(line)?.[1]
     if (size === undefined) return invalid("a chunk has no valid size")
     this.missing = Number.parseInt(size, 16)
-    if (this.received.length + this.missing > this.maximum) return tooLarge(this.maximum)
+    this.extensionBytes += line.length - size.length
+    if (this.length + this.extensionBytes + this.missing > this.maximum) return tooLarge(this.maximum)
     this.phase = this.missing === 0 ? "trailers" : "data"
     return undefined
   }

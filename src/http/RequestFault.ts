@@ -4,4 +4,6 @@ export interface RequestFault {
   readonly reason: string
   /** The setting whose limit was reached, such as "http.max_body". */
   readonly limit?: string
+  /** The caller that has used its share of the limit. Only the log names it. */
+  readonly caller?: string | undefined
 }

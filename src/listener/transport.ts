@@ -83,7 +83,8 @@ const looksPerDay = 17_280
 export const encryptedTransport = Effect.fnUntraced(function* (
   settings: ListenerSettings,
   services: TlsServices,
-  overload: Overload
+  overload: Overload,
+  oldestGivesWay = false
 ) {
   const { ciphers, clientCertificate, handshakeTimeoutMillis, maxHandshakes, name, tlsVersions } = settings
   const { counters, log } = services
@@ -98,6 +99,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
       versions: tlsVersions,
       handshakeTimeoutMillis,
       maxHandshakes,
+      oldestGivesWay,
       onFailed: (reason, peer) => {
         counters.tls_handshakes_failed_total++
         log.info("TLS handshake failed", { listener: name, peer, reason })

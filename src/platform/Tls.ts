@@ -33,6 +33,8 @@ import {
 export interface TlsOptions extends TlsPolicy {
   readonly handshakeTimeoutMillis: number
   readonly maxHandshakes: number
+  /** True closes the oldest unfinished handshake at the limit, and not the new connection. */
+  readonly oldestGivesWay?: boolean
   /** A handshake failed: the client made an error, or it rejected our certificate. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
   /** A connection was closed before a byte was read, because too many handshakes were under way. */
@@ -98,7 +100,10 @@ export class TlsNodeSocket extends NodeSocket {
 
 /** The sockets whose handshake is not finished. */
 class Handshakes {
-  private readonly under = new Map<object, ReturnType<typeof setTimeout>>()
+  private readonly under = new Map<
+    object,
+    { readonly timer: ReturnType<typeof setTimeout>; readonly fail: (reason: string) => void }
+  >()
   private readonly onEnd: (socket: object) => void
 
   constructor(onEnd: (socket: object) => void) {
@@ -111,16 +116,21 @@ class Handshakes {
 
   /** Both runtimes have their own time limit, but it does not cover every kind of silent client. */
   begin(socket: Socket, timeoutMillis: number, failed: (reason: string) => void): void {
-    const over = (reason: string) => () => {
+    const fail = (reason: string) => {
       if (this.end(socket)) failed(reason)
     }
-    this.under.set(socket, setTimeout(over("the handshake took too long"), timeoutMillis))
-    socket.once("close", over("the connection was closed during the handshake"))
+    this.under.set(socket, { timer: setTimeout(() => fail("the handshake took too long"), timeoutMillis), fail })
+    socket.once("close", () => fail("the connection was closed during the handshake"))
+  }
+
+  endOldest(): void {
+    const [oldest] = this.under.values()
+    oldest?.fail("too many handshakes are under way, and this one was the oldest")
   }
 
   /** Returns false if no handshake of this socket was under way. */
   end(socket: object): boolean {
-    const timer = this.under.get(socket)
+    const timer = this.under.get(socket)?.timer
     if (timer === undefined) return false
     clearTimeout(timer)
     this.under.delete(socket)
@@ -207,6 +217,7 @@ const tlsServer = <S>(
   const isUnix = unixPath(listenOptions.address) !== undefined
   server.on("connection", (socket: Socket) => {
     const address = named.get(socket)?.address ?? socket.remoteAddress ?? ""
+    if (options.oldestGivesWay === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
     const isFull = handshakes.size >= options.maxHandshakes
     if (isFull) options.onRefused(address)
     if (isFull || options.handshakeLimit?.begins(socket, address) === false) {

@@ -3,6 +3,7 @@
 // Invariants: a trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
+import { type Holder, Shares } from "../http/Shares.ts"
 import type { ClientEvents, EventFacts, EventFollower } from "../metrics/ClientEvents.ts"
 import { describeEvent } from "../metrics/describeEvent.ts"
 import { PacketType } from "../mqtt/Packet.ts"
@@ -15,6 +16,7 @@ import type { PayloadForm } from "./PayloadForm.ts"
 import type { TraceFilter } from "./TraceFilter.ts"
 import { aboutTrace, type TraceLine, TraceQueue } from "./TraceQueue.ts"
 
+/** The traces of one caller. All callers together have twice as many. */
 export const mostTraces = 4
 /** The reader gets its lines at this interval. */
 const takeMillis = 100
@@ -29,6 +31,7 @@ export interface TracerParts {
 }
 
 export interface TraceWishes {
+  readonly caller: Holder
   readonly filter: TraceFilter
   readonly payload: PayloadForm
   readonly millis: number
@@ -111,6 +114,7 @@ export class Tracer implements PacketFollower, EventFollower {
   private traces: ReadonlyArray<Trace> = []
   /** This number changes with the set of traces. A client stores it if no trace follows that client. */
   private serial = 0
+  private readonly shares = new Shares()
   private readonly parts: TracerParts
 
   constructor(parts: TracerParts) {
@@ -121,10 +125,13 @@ export class Tracer implements PacketFollower, EventFollower {
     return this.traces.length
   }
 
-  /** Returns an event stream, or undefined if there are `mostTraces` already. */
+  /** Returns an event stream, or undefined if the caller has used its share of the traces. */
   start(wishes: TraceWishes): ReadableStream<Uint8Array> | undefined {
-    if (this.traces.length >= mostTraces) return undefined
-    const trace = new Trace(this.parts, wishes, (ended) => this.use(this.traces.filter((one) => one !== ended)))
+    if (!this.shares.take(wishes.caller, 2 * mostTraces)) return undefined
+    const trace = new Trace(this.parts, wishes, (ended) => {
+      if (this.traces.includes(ended)) this.shares.giveBack(wishes.caller)
+      this.use(this.traces.filter((one) => one !== ended))
+    })
     this.use([...this.traces, trace])
     return trace.stream
   }

@@ -16,12 +16,15 @@ import type { HttpPeer } from "../http/HttpServer.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { errorAnswer } from "./answers.ts"
+import { basicCredentials, bearerToken } from "./authorizationHeader.ts"
+import type { KnownCallers } from "./KnownCallers.ts"
 import type { LoginLinks } from "./loginLinks.ts"
 import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
 export interface IdentifyParts {
   readonly keys: ApiKeys
+  readonly known: KnownCallers
   readonly tokens: LoginTokens
   readonly loginLinks: LoginLinks
   readonly authentication: AuthenticationInForce
@@ -37,7 +40,7 @@ export type IdentifyCaller = (
 ) => Promise<CallerFacts | Response>
 
 export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
-  const { authentication, bans, keys, settings } = parts
+  const { authentication, bans, keys, known, settings } = parts
   return async (request, peer, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
     const haveUsers = usersMayCall(settings())
@@ -46,7 +49,7 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
       return callerWithCookie(parts, request, peer) ??
         unauthorized("This request needs credentials.", haveUsers)
     }
-    const token = /^bearer +(\S+) *$/i.exec(header)?.[1]
+    const token = bearerToken(header)
     if (token !== undefined) return callerWithToken(parts, token, peer)
     const given = basicCredentials(header)
     if (given === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
@@ -57,9 +60,9 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     }
     const now = Date.now()
     const key = keys.check(name, secret, now)
-    // Nobody can guess a secret that the broker has made. So wrong guesses by others do not lock out the owner of the
-    // key.
-    if (key !== undefined && keys.isStored(name)) return callerWithKey(key, peer)
+    // Wrong guesses by others at this address do not lock out a known caller.
+    const isKnown = known.withSecret(given, address) !== undefined
+    if (key !== undefined && isKnown) return callerWithKey(key, peer)
     const credentials: Credentials = {
       // A client may have one connection, but a program may send several requests at the same time.
       clientId: randomUUID(),
@@ -71,7 +74,7 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
       certificateName: undefined,
       certificateSubject: undefined,
       protocolVersion: 5,
-      ...options
+      isRecheck: isKnown || options?.isRecheck === true
     }
     // Guesses over HTTP and MQTT count together, for each address.
     const chain = chainFor(authentication, usersOf)
@@ -85,6 +88,8 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
     }
+    if (user !== undefined) known.remember(given, address, user)
+    else if (isKnown) known.forget(given, address)
     // The authenticator may know the caller by other names than the one in the request, and bans apply to those too.
     if (user !== undefined) return bans.refusal({ ...user.subject, address }) === undefined ? user : banned()
     chain.countGuess(credentials, credentialsKey(credentials))
@@ -113,14 +118,6 @@ const unauthorized = (message: string, haveUsers: boolean): Response => {
 /** The client id of a caller in access rules and in the log. */
 const callerId = (name: string): string => `http:${name}`
 
-const basicCredentials = (header: string): { readonly name: string; readonly secret: string } | undefined => {
-  const encoded = /^basic +([\w+/-]+=*) *$/i.exec(header)?.[1]
-  if (encoded === undefined) return undefined
-  const text = Buffer.from(encoded, "base64").toString()
-  const colon = text.indexOf(":")
-  return colon < 1 ? undefined : { name: text.slice(0, colon), secret: text.slice(colon + 1) }
-}
-
 const callerWithToken = (
   { bans, settings, tokens }: IdentifyParts,
   token: string,
@@ -145,11 +142,8 @@ const callerWithCookie = (
     const subject = { ...nobodyKnown("http:login-link"), address: peer.address, superuser: true }
     return refuseCookie(secret, request) ?? { name: "login link", role: "administrator", subject, mountpoint: "" }
   }
-  const used = loginLinks.keyOf(secret)
-  const key = used && keys.find(used.name)
-  if (used === undefined || key === undefined || Buffer.compare(key.secretHash, used.secretHash) !== 0) return undefined
-  if (key.expiresAt !== null && Date.now() >= key.expiresAt) return undefined
-  return refuseCookie(secret, request) ?? unlessBanned(bans, key, peer)
+  const key = loginLinks.validKeyOf(secret, keys)
+  return key && (refuseCookie(secret, request) ?? unlessBanned(bans, key, peer))
 }
 
 const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, peer: HttpPeer): CallerFacts | Response => {

@@ -10,8 +10,11 @@ import type { SiteRequest } from "./SiteRequest.ts"
 export const tokenHeader = "emqttd-token"
 
 /** Returns the secret in the cookie of this broker. */
-export const cookieOf = (links: LoginLinks, request: Request): string | undefined => {
-  for (const pair of (request.headers.get("cookie") ?? "").split(";")) {
+export const cookieOf = (links: LoginLinks, request: Request): string | undefined =>
+  secretInCookies(links, request.headers.get("cookie") ?? "")
+
+export const secretInCookies = (links: LoginLinks, header: string): string | undefined => {
+  for (const pair of header.split(";")) {
     const [name = "", value = ""] = pair.trim().split("=")
     if (name === links.cookieName) return value
   }

@@ -17,22 +17,20 @@ import { docsPart } from "./docsPage.ts"
 import { emqxPart } from "./emqx/emqxPart.ts"
 import { identifyCaller, type IdentifyParts } from "./identifyCaller.ts"
 import { tokenHeader } from "./loginLinksCookie.ts"
-import { LoginTokens } from "./LoginTokens.ts"
 import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
 
-export interface SiteParts extends Omit<IdentifyParts, "tokens"> {
+export interface SiteParts extends IdentifyParts {
   readonly node: AdminNode
   readonly counters: Counters
   readonly log: EventLog
 }
 
 export const site = (parts: SiteParts): HttpHandler => {
-  const tokens = new LoginTokens(parts.keys)
-  const identify = identifyCaller({ ...parts, tokens })
+  const identify = identifyCaller(parts)
   const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
   const answering: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, () => parts.settings().http),
@@ -41,7 +39,7 @@ export const site = (parts: SiteParts): HttpHandler => {
     publishPart(parts.node, api, () => parts.settings().http),
     apiPart(api),
     // This part comes last, because it answers all paths below /api/v5.
-    emqxPart({ ...parts, api, identify, tokens })
+    emqxPart({ ...parts, api, identify })
   ]
   /** A stream ends when one of these changes. */
   const rightsOf = ({ mountpoint, name, role, subject }: CallerFacts): string =>

@@ -32,6 +32,11 @@ export class TestServer {
     this.server = new HttpServer({
       isEncrypted: false,
       handler,
+      // The tests name the caller of a request in a header, as NAME or NAME/ROLE.
+      recognize: ({ header }) => {
+        const [name, role = "viewer"] = header("x-caller")?.split("/") ?? []
+        return name === undefined ? undefined : { name, role }
+      },
       after: (millis, timed) => {
         const timer = setTimeout(() => timed.onTimer(), millis)
         const entry = { millis, timed }

@@ -14,7 +14,9 @@ const requestText = (random) => {
   const rest = random.chance(2)
     ? `Content-Length: ${body.length}\r\n\r\n${body}`
     : `Transfer-Encoding: chunked\r\n\r\n${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`
-  return `POST ${path} HTTP/1.1\r\nHost: a\r\nX-Size: ${body.length}\r\nX: ${padding}\r\n${rest}`
+  return `POST ${path} HTTP/1.1\r\nHost: a\r\nX-Size: ${body.length}\r\nX-Caller: ${
+    random.one(["", "", "a", "b"])
+  }\r\nX: ${padding}\r\n${rest}`
 }
 
 fiberHistory("an HTTP server keeps its limits, and reads one request of a client at a time", function* (random) {
@@ -26,6 +28,7 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       if (sockets.get(port).isBlocked || handlers.some((other) => other.port === port)) tooEarly++
       return new Promise((resolve) => handlers.push({ port, resolve, size: Number(headers.get("x-size")) }))
     },
+    recognize: ({ header }) => header("x-caller") === "" ? undefined : { name: header("x-caller"), role: "viewer" },
     after: (_, timed) => {
       const timer = { timed }
       timers.add(timer)
@@ -66,7 +69,9 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       if (random.chance(6)) takeOne(random, handlers)?.resolve(new Response("ok"))
       if (random.chance(30)) random.one([...timers])?.timed.onTimer()
       yield* othersRun
-      const served = [...sockets.values()].filter(({ isEnded }) => !isEnded)
+      const served = [...sockets.values()].filter(({ connection, isEnded }) =>
+        !isEnded && !server.extras.has(connection)
+      )
       rule(served.length <= limits.maxConnections, "http.max_connections holds")
       rule(handlers.length <= limits.maxRequests, "http.max_requests holds")
       const bodies = sum(handlers, ({ port, size }) => sockets.has(port) ? size : 0)
@@ -84,6 +89,8 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       for (const { resolve } of handlers) resolve(new Response("ok"))
       yield* othersRun
       same([sockets.size, timers.size, server.heldBytes, server.isBusy].join(), "0,0,0,false", "what is left")
+      const { connections, idle, unknown, unknownWithBody, visits } = server.places
+      same(connections.total + idle.size + unknown.size + unknownWithBody.size + visits.size, 0, "the places in use")
     }
   }
 }, { steps: 150 })

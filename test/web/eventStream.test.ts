@@ -55,7 +55,7 @@ describe("GET /api/v1/messages", () => {
   beforeAll(async () => {
     broker = await startHttpBroker((settings) => ({
       ...settings,
-      http: { ...settings.http, maxStreams: 2, streamBuffer: 16 * 1024 },
+      http: { ...settings.http, maxStreams: 4, streamBuffer: 16 * 1024 },
       authorization: { ...settings.authorization, sources: [{ type: "built_in", path: "" }] },
       listeners: settings.listeners.map((one) => ({ ...one, mountpoint: "%u/" }))
     }))
@@ -169,7 +169,7 @@ describe("GET /api/v1/messages", () => {
     assert.strictEqual((await status(""))[0], 400)
     assert.strictEqual((await status("topic=a", broker.as.publisher))[0], 403)
     const streams = [await open("topic=a"), await open("topic=a")]
-    assert.strictEqual((await status("topic=a"))[0], 503)
+    assert.strictEqual((await status("topic=a", broker.as.administrator))[0], 503)
     for (const stream of streams) stream.close()
     await allClosed()
     await adminCall(broker, "DELETE", `/api/v1/rules/${body.number}`)

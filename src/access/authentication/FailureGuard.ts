@@ -19,6 +19,8 @@ interface Failures {
   pausedUntil: number
 }
 
+type Guesser = Pick<Credentials, "address" | "clientId">
+
 type Named = "address" | "client_id"
 
 /** An address or client id that is paused from now on, for the log. */
@@ -91,14 +93,14 @@ export class FailureGuard {
   }
 
   /** Returns whether the address or the client id of this client is paused. Undefined means neither. */
-  pauseOf({ address, clientId }: Credentials, now: number): Named | undefined {
+  pauseOf({ address, clientId }: Guesser, now: number): Named | undefined {
     if (this.size === 0) return undefined
     if (this.limits.failuresPerAddress > 0 && this.addresses.isPaused(networkKey(address), now)) return "address"
     return this.limits.failuresPerClientId > 0 && this.clientIds.isPaused(clientId, now) ? "client_id" : undefined
   }
 
   /** Records a failed guess (its `credentialsKey`) and returns the pauses that begin with it. */
-  failed({ address, clientId }: Credentials, guess: string, now: number): ReadonlyArray<Pause> {
+  failed({ address, clientId }: Guesser, guess: string, now: number): ReadonlyArray<Pause> {
     const { limits } = this
     const pauses: Array<Pause> = []
     const short = guess.slice(0, guessLength)

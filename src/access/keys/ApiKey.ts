@@ -10,6 +10,8 @@ export type KeyRole = (typeof keyRoles)[number]
 export interface ApiKey {
   readonly name: string
   readonly secretHash: Uint8Array
+  /** True for a key of `http.keys_file` with a short secret. */
+  readonly isGuessable?: boolean
   readonly role: KeyRole
   /** A publisher may publish to topics that match one of these filters. Empty = all topics. */
   readonly topics: ReadonlyArray<string>

@@ -15,6 +15,9 @@ export interface KeysInFile {
 const roleOf = (text: string | undefined): KeyRole | undefined =>
   text === undefined || text === "" ? "administrator" : keyRoles.find((role) => role === text)
 
+/** Nobody finds a longer secret by trying it over HTTP. */
+const isGuessable = (secret: string): boolean => secret.length < 16 || new Set(secret).size < 8
+
 /** `now` becomes the creation time of the keys, in ms since 1970. */
 export const readKeysFile = (text: string, now: number): KeysInFile => {
   const keys = new Map<string, ApiKey>()
@@ -31,7 +34,10 @@ export const readKeysFile = (text: string, now: number): KeysInFile => {
     else if (known === undefined) fault(`expected one of the roles ${keyRoles.join(", ")}`)
     else if (more.length > 0) fault("scopes are not supported: give the key a role with fewer rights")
     else if (keys.has(name)) fault(`the key ${name} is there twice`)
-    else keys.set(name, { name, secretHash: hashSecret(secret), role: known, topics: [], since: now, expiresAt: null })
+    else {
+      const proof = { secretHash: hashSecret(secret), isGuessable: isGuessable(secret) }
+      keys.set(name, { name, ...proof, role: known, topics: [], since: now, expiresAt: null })
+    }
   }
   return { keys: [...keys.values()], faults }
 }

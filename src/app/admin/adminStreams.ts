@@ -9,6 +9,7 @@ import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
 import type { AdminMessages, MessageFault, OpenStream, StreamEntry } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
+import { Shares } from "../../http/Shares.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
@@ -34,24 +35,25 @@ const refused = (reasonCode: number, message: string): { readonly fault: Message
 
 export const openStreams = (broker: StreamingBroker): AdminMessages["subscribe"] => {
   const { counters, log } = broker.services
-  let opening = 0
+  const shares = new Shares()
   return async (request, caller) => {
     const { maxStreams } = broker.builtIn.settings().http
-    if (broker.streams.size + opening >= maxStreams) {
+    if (!shares.take(caller, maxStreams)) {
       counters.event_streams_refused_total++
-      log.about("event streams", "warning", "event stream refused: too many", { limit: "http.max_streams", maxStreams })
-      return refused(ReasonCode.ServerBusy, `there are ${maxStreams} streams already (http.max_streams)`)
+      const fields = { caller: caller.name, limit: "http.max_streams", maxStreams }
+      log.about(caller.name, "warning", "event stream refused: too many", fields)
+      const message =
+        `there are ${shares.total} streams already, and ${caller.name} has no further share (http.max_streams)`
+      return refused(ReasonCode.ServerBusy, message)
     }
-    opening++
-    try {
-      const reader = new StreamReader(broker, caller, request.filters)
-      const fault = await reader.subscribe(request.retained)
-      if (fault !== undefined) return fault
-      counters.event_streams_opened_total++
-      return reader
-    } finally {
-      opening--
-    }
+    const reader = new StreamReader(broker, caller, request.filters, () => shares.giveBack(caller))
+    const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
+      reader.close()
+      throw defect
+    })
+    if (fault === undefined) counters.event_streams_opened_total++
+    else reader.close()
+    return fault ?? reader
   }
 }
 
@@ -62,8 +64,10 @@ class StreamReader implements OpenStream {
   private readonly permissions: Permissions
   private stream: MessageStream | undefined
   private checkedRules: object | undefined
+  private onClosed: (() => void) | undefined
 
-  constructor(broker: StreamingBroker, caller: CallerFacts, filters: ReadonlyArray<string>) {
+  constructor(broker: StreamingBroker, caller: CallerFacts, filters: ReadonlyArray<string>, onClosed: () => void) {
+    this.onClosed = onClosed
     this.broker = broker
     this.caller = caller
     this.filters = filters
@@ -173,6 +177,8 @@ class StreamReader implements OpenStream {
   }
 
   close(): void {
+    this.onClosed?.()
+    this.onClosed = undefined
     const { stream } = this
     if (stream === undefined) return
     this.stream = undefined

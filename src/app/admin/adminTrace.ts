@@ -4,7 +4,7 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { ClientEvents } from "../../metrics/ClientEvents.ts"
-import { mostTraces, Tracer } from "../../trace/Tracer.ts"
+import { Tracer } from "../../trace/Tracer.ts"
 import { logChange } from "./logChange.ts"
 
 /** A trace becomes the follower of `history`. */
@@ -16,7 +16,8 @@ export const adminTrace = (services: ConnectionServices, history: ClientEvents):
       const stream = tracer.start(wishes)
       if (stream === undefined) {
         return yield* new Refused({
-          message: `there are ${mostTraces} traces on this node already. End one of them first.`
+          message:
+            `there are ${tracer.size} traces on this node already, and ${wishes.caller.name} has no further share. End one of them first.`
         })
       }
       const { filter: { subject, value }, payload } = wishes

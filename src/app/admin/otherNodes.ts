@@ -6,15 +6,18 @@ import { type CallerFacts, roles } from "../../admin/Caller.ts"
 import type { OtherNodes } from "../../admin/OtherNodes.ts"
 import { lazyApi } from "../../admin/lazyApi.ts"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
-import { type ApiRequests, mostAnswerBytes } from "../../cluster/requests/ApiRequests.ts"
+import { type ApiRequests, mostAnswerBytes, mostForPeer } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { Shares } from "../../http/Shares.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
 
 /** The time limit for an answer of another node. */
 const patienceMillis = 2_000
+/** This many of the requests to a node are not for viewers. */
+const forAdministrators = 8
 
 export const otherNodes = (
   clusteredNode: Pick<ClusteredNode, "apiRequests" | "membership" | "state">,
@@ -22,8 +25,18 @@ export const otherNodes = (
 ): OtherNodes => {
   const { apiRequests, membership } = clusteredNode
   const { self, table } = membership
+  // A node answers only some requests of this one at a time. Viewers must leave room for others.
+  const ofViewers = new Map<string, Shares>()
   const ask: OtherNodes["ask"] = async (node, request) => {
+    const caller = { name: request.caller, role: request.role }
+    const shares = caller.role === "viewer" ? ofViewers.get(node) ?? new Shares() : undefined
+    if (shares !== undefined) ofViewers.set(node, shares)
+    if (shares?.take(caller, mostForPeer - forAdministrators) === false) {
+      return { node, reason: `too many requests of ${caller.name} wait for it` }
+    }
     const answer = await apiRequests.ask(node, request, patienceMillis)
+    shares?.giveBack(caller)
+    if (shares?.total === 0) ofViewers.delete(node)
     return "reason" in answer ? { node, ...answer } : withStream(ask, node, answer)
   }
   return {

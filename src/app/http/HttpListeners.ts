@@ -7,14 +7,13 @@ import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
-import type { HttpHandler } from "../../http/HttpServer.ts"
 import type { Expiry } from "../../listener/expiring.ts"
 import type { ListenerFailed } from "../../listener/transport.ts"
 import { errorAnswer } from "../../web/answers.ts"
 import { answerHealth, type HealthChecks } from "../../web/health.ts"
 import { answerStatus } from "../../web/status.ts"
 import type { Foundation } from "../makeFoundation.ts"
-import { type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
+import { type HttpSite, type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
 
 /** An open listener of the API. */
 export interface HttpAddress {
@@ -50,8 +49,9 @@ export class HttpListeners {
   private readonly foundation: Foundation
   private readonly opened = new Map<string, OpenHttpListener>()
   private readonly oneAtATime = Semaphore.makeUnsafe(1)
-  private readonly handler: HttpHandler
-  private site: HttpHandler | undefined
+  private readonly handler: HttpSite["handler"]
+  private readonly recognize: HttpSite["recognize"] = (head, address) => this.site?.recognize(head, address)
+  private site: HttpSite | undefined
   /** Bans are read from the store, after the listeners have opened. */
   bans: Pick<Bans, "keepsOut"> | undefined
 
@@ -60,7 +60,7 @@ export class HttpListeners {
     this.handler = (request, peer) => {
       const answer = answerHealth(request, health) ?? answerStatus(request, foundation.settings, health)
       if (answer !== undefined) return Promise.resolve(answer)
-      if (this.site !== undefined) return this.site(request, peer)
+      if (this.site !== undefined) return this.site.handler(request, peer)
       const message = "The broker is starting or stopping. /readyz says when it is ready."
       return Promise.resolve(errorAnswer(503, "NotReady", message, { "retry-after": "1" }))
     }
@@ -92,7 +92,7 @@ export class HttpListeners {
   }
 
   /** Serves the whole site until the scope ends. The parts of the broker that the site uses end with the same scope. */
-  serve(site: HttpHandler): Effect.Effect<void, never, Scope.Scope> {
+  serve(site: HttpSite): Effect.Effect<void, never, Scope.Scope> {
     return Effect.acquireRelease(
       Effect.sync(() => void (this.site = site)),
       () => Effect.sync(() => void (this.site = undefined))
@@ -153,7 +153,8 @@ export class HttpListeners {
       if (isTaken && listener.name === "http" && givesWay(settings.http)) {
         return this.notStarted(`another listener of this broker has port ${listener.port}`)
       }
-      const opening = openHttpListener(listener, settings, this.handler, this.foundation, bans)
+      const site = { handler: this.handler, recognize: this.recognize }
+      const opening = openHttpListener(listener, settings, site, this.foundation, bans)
       const opened = yield* unasked
         ? Effect.catch(opening, ({ detail }) => Effect.sync(() => this.notStarted(detail)))
         : opening

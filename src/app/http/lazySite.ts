@@ -6,7 +6,10 @@ import { loadStage } from "../../admin/lazyApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
+import { KnownCallers } from "../../web/KnownCallers.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
+import { LoginTokens } from "../../web/LoginTokens.ts"
+import type { HttpSite } from "./openHttpListener.ts"
 
 export interface LazySiteParts {
   readonly services: ConnectionServices
@@ -17,12 +20,17 @@ export interface LazySiteParts {
   readonly settings: () => Settings
 }
 
-export const lazySite = ({ services, ...parts }: LazySiteParts): HttpHandler => {
+export const lazySite = ({ services, ...parts }: LazySiteParts): HttpSite => {
+  const tokens = new LoginTokens(parts.keys)
+  const known = new KnownCallers({ ...parts, tokens })
   const load = async () => {
     await loadStage(() => import("../../admin/Api.ts"))
     const { site } = await loadStage(() => import("../../web/site.ts"))
-    return site({ ...services, ...parts })
+    return site({ ...services, ...parts, known, tokens })
   }
   let loaded: Promise<HttpHandler> | undefined
-  return async (request, peer) => (await (loaded ??= load()))(request, peer)
+  return {
+    handler: async (request, peer) => (await (loaded ??= load()))(request, peer),
+    recognize: (head, address) => known.recognize(head, address)
+  }
 }

@@ -6,13 +6,15 @@ import { isWithin, networksOf } from "../../config/network.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 
 import type { RequestFault } from "../../http/RequestFault.ts"
-import { type HttpHandler, HttpServer, type HttpServerRules } from "../../http/HttpServer.ts"
+import { HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
 import { bind } from "../../listener/bind.ts"
 import type { ListenerFailed, Transport } from "../../listener/transport.ts"
 import { encryptedTransport, plainTransport } from "../../listener/transport.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import type { TcpListener } from "../../platform/Tcp.ts"
 import type { Foundation } from "../makeFoundation.ts"
+
+export type HttpSite = Pick<HttpServerOptions, "handler" | "recognize">
 
 export interface OpenHttpListener {
   readonly settings: NamedHttpListener
@@ -52,7 +54,7 @@ export const rulesOf = (listener: NamedHttpListener, settings: Settings): HttpSe
 export const openHttpListener = Effect.fnUntraced(function* (
   settings: NamedHttpListener,
   all: Settings,
-  handler: HttpHandler,
+  site: HttpSite,
   { counters, log, overload, scheduler }: Pick<Foundation, "counters" | "log" | "overload" | "scheduler">,
   bans: Pick<Bans, "keepsOut">
 ): Effect.fn.Return<OpenHttpListener, ListenerFailed> {
@@ -60,18 +62,18 @@ export const openHttpListener = Effect.fnUntraced(function* (
   const listener = asMqtt.name
   const isEncrypted = settings.certificate !== ""
   const transport = isEncrypted
-    ? yield* encryptedTransport(asMqtt, { bans, counters, log, scheduler }, overload)
+    ? yield* encryptedTransport(asMqtt, { bans, counters, log, scheduler }, overload, true)
     : plainTransport
   const server = new HttpServer({
     isEncrypted,
-    handler,
+    ...site,
     after: (millis, timed) => {
       const timer = setTimeout(() => timed.onTimer(), millis)
       return () => clearTimeout(timer)
     },
-    onRefused: ({ limit, reason, status }: RequestFault, peer) => {
+    onRefused: ({ caller, limit, reason, status }: RequestFault, peer) => {
       counters.http_requests_refused_total++
-      const fields = { listener, peer, status, reason, limit }
+      const fields = { listener, peer, caller, status, reason, limit }
       if (limit === undefined) log.info("HTTP request refused", fields)
       else log.warning("HTTP request refused: a limit was reached", fields)
     },

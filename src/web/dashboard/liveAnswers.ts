@@ -6,7 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import type { ApiHandler } from "../../admin/webHandler.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { Shares } from "../../http/Shares.ts"
 import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
@@ -21,6 +23,7 @@ export interface LiveEvent {
 interface LiveParts {
   readonly api: ApiHandler
   readonly counters: Counters
+  readonly log: EventLog
   readonly settings: () => Settings
 }
 
@@ -38,18 +41,23 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.length > 0 && value.length <= mostQuestions &&
   value.every((one) => typeof one === "string" && one.length <= longestQuestion)
 
-export const liveAnswers = ({ api, counters, settings }: LiveParts) => {
-  let open = 0
+export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
+  const open = new Shares()
   return async ({ request }: SiteRequest, caller: CallerFacts): Promise<Response> => {
     const questions: unknown = await request.json().catch(() => undefined)
     if (!isQuestions(questions)) {
       return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
     }
-    if (open >= settings().http.maxStreams) {
+    if (!open.take(caller, settings().http.maxStreams)) {
       counters.event_streams_refused_total++
-      return errorAnswer(503, "Busy", `${open} dashboards are open already (http.max_streams).`, { "retry-after": "5" })
+      log.about(caller.name, "warning", "dashboard refused: too many", {
+        caller: caller.name,
+        limit: "http.max_streams"
+      })
+      const message =
+        `${open.total} dashboards are open already, and ${caller.name} has no further share (http.max_streams).`
+      return errorAnswer(503, "Busy", message, { "retry-after": "5" })
     }
-    open++
     counters.event_streams_opened_total++
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
     const writer = writable.getWriter()
@@ -57,7 +65,7 @@ export const liveAnswers = ({ api, counters, settings }: LiveParts) => {
     const { signal } = ending
     // The stream only ends by an error: its reader has cancelled it, or a request has failed.
     void writer.closed.catch(() => {
-      open--
+      open.giveBack(caller)
       ending.abort()
     })
     for (const [index, path] of questions.entries()) {

@@ -1,0 +1,153 @@
+// Divides the connections, the requests and the memory for bodies of one HTTP server among its callers. The head of a
+// request shows who its caller is. A known caller has a share of each limit (Shares.ts). All strangers have one share
+// together, and the oldest of them makes room when it is needed.
+// Invariant: a stranger never ends a request of a known caller.
+import { networkKey } from "../access/addresses.ts"
+import type { HttpLimits } from "./HttpLimits.ts"
+import type { RequestFault } from "./RequestFault.ts"
+import { type Holder, Shares } from "./Shares.ts"
+import { Strangers } from "./Strangers.ts"
+
+/** A connection, as far as it matters here. */
+export interface Occupant {
+  /** False while the broker works for it. */
+  readonly waitsForClient: boolean
+  /** Closes the connection, and calls `end`. */
+  giveWay(fault: RequestFault): void
+}
+
+/** A request, from its head to the end of its answer. */
+interface Visit {
+  /** Undefined for a stranger. */
+  readonly caller: Holder | undefined
+  readonly network: string
+  bodyBytes: number
+}
+
+const strangers: Holder = { name: "strangers", role: "none" }
+/** Their passwords take time to check. They have a share of their own, so they do not block health checks. */
+const unchecked: Holder = { name: "strangers with a password", role: "none" }
+
+const tooMuch = (what: string, limit: string, caller?: Holder): RequestFault => ({
+  status: 503,
+  reason: caller === undefined ? `too many ${what} at the same time` : `this caller has used its share of the ${what}`,
+  limit,
+  caller: caller?.name
+})
+
+export const tooManyConnections = tooMuch("connections", "http.max_connections")
+const tooManyBodyBytes = (caller?: Holder) => tooMuch("bytes of bodies", "http.max_body_memory", caller)
+
+export class Places<A extends Occupant> {
+  private readonly limits: () => HttpLimits
+  private readonly visits = new Map<A, Visit>()
+  /** Connections of known callers between two requests. The one that has waited longest comes first. */
+  private readonly idle = new Set<A>()
+  private readonly unknown = new Strangers<A>()
+  private readonly unknownWithBody = new Strangers<A>()
+  /** Connections of known callers during a request or a stream. */
+  private readonly connections = new Shares()
+  private readonly requests = new Shares()
+  private readonly uncheckedByNetwork = new Shares()
+  private readonly bodies = new Shares()
+
+  constructor(limits: () => HttpLimits) {
+    this.limits = limits
+  }
+
+  get bodyBytes(): number {
+    return this.bodies.total
+  }
+
+  get isBusy(): boolean {
+    return this.requests.total > 0
+  }
+
+  open(connection: A, address: string): void {
+    this.unknown.add(connection, networkKey(address))
+  }
+
+  close(connection: A): void {
+    this.end(connection)
+    this.idle.delete(connection)
+    this.unknown.delete(connection)
+  }
+
+  /**
+   * Returns the connection that has to make room for a new one from `address`. Every caller is a stranger until the head
+   * of its request is there, so strangers keep a quarter of the connections.
+   */
+  firstToGo(address: string): A | undefined {
+    const stranger = () => this.unknown.firstToGo(networkKey(address), (one) => one.waitsForClient)
+    const [idle] = this.idle
+    return this.unknown.size * 4 >= this.limits().maxConnections ? stranger() ?? idle : idle ?? stranger()
+  }
+
+  /** Called when the head of a request is there. Returns a fault if its caller has too many connections. */
+  begin(connection: A, caller: Holder | undefined, address: string): RequestFault | undefined {
+    if (caller !== undefined && !this.connections.take(caller, this.limits().maxConnections)) {
+      return tooMuch("connections", "http.max_connections", caller)
+    }
+    this.close(connection)
+    const network = networkKey(address)
+    this.visits.set(connection, { caller, network, bodyBytes: 0 })
+    if (caller === undefined) this.unknown.add(connection, network)
+    return undefined
+  }
+
+  /** True during a request of a known caller. */
+  isKnown(connection: A): boolean {
+    return this.visits.get(connection)?.caller !== undefined
+  }
+
+  /** Counts further bytes of a body. Returns a fault if there is no room for them. */
+  hold(connection: A, bytes: number): RequestFault | undefined {
+    const visit = this.visits.get(connection)
+    if (visit === undefined || bytes === 0) return undefined
+    const { caller, network } = visit
+    const { maxBodyBytes, maxBodyMemoryBytes } = this.limits()
+    while (!this.bodies.take(caller ?? strangers, maxBodyMemoryBytes, bytes, maxBodyBytes)) {
+      const other = this.unknownWithBody.firstToGo(network, (one) => one !== connection && one.waitsForClient)
+      if (other === undefined) return tooManyBodyBytes(caller)
+      other.giveWay(tooManyBodyBytes())
+    }
+    visit.bodyBytes += bytes
+    if (caller === undefined) this.unknownWithBody.add(connection, network)
+    return undefined
+  }
+
+  /**
+   * Counts a request while its handler works. Returns the function that ends this, or a fault. `mayHavePassword` is true
+   * if the request has credentials or a body.
+   */
+  work(connection: A, mayHavePassword: boolean): (() => void) | RequestFault {
+    const { caller, network = "" } = this.visits.get(connection) ?? {}
+    const { maxRequests } = this.limits()
+    const holder = caller ?? (mayHavePassword ? unchecked : strangers)
+    const refusal = () => tooMuch("requests", "http.max_requests", caller)
+    if (!this.requests.take(holder, maxRequests)) return refusal()
+    if (holder !== unchecked) return () => this.requests.giveBack(holder)
+    const ofNetwork = { name: network, role: "none" }
+    if (!this.uncheckedByNetwork.take(ofNetwork, Math.ceil(maxRequests / 2))) {
+      this.requests.giveBack(holder)
+      return refusal()
+    }
+    return () => {
+      this.requests.giveBack(holder)
+      this.uncheckedByNetwork.giveBack(ofNetwork)
+    }
+  }
+
+  /** Called when the answer is written, or the request is given up. A second call does nothing. */
+  end(connection: A): void {
+    const visit = this.visits.get(connection)
+    if (visit === undefined) return
+    const { bodyBytes, caller } = visit
+    this.visits.delete(connection)
+    this.bodies.giveBack(caller ?? strangers, bodyBytes)
+    this.unknownWithBody.delete(connection)
+    if (caller === undefined) return
+    this.connections.giveBack(caller)
+    this.idle.add(connection)
+  }
+}

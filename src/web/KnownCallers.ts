@@ -1,0 +1,102 @@
+// Recognises callers at once, by the head of a request. A known caller has its own share of each limit, and wrong
+// passwords of others at its address do not pause it. Being known gives no rights: identifyCaller.ts decides these.
+// Invariant: recognition is no way to try passwords. A secret that can be guessed counts only until there were too many
+// wrong ones for its name from that address.
+import { createHmac, randomBytes } from "node:crypto"
+import { networkKey } from "../access/addresses.ts"
+import { FailureGuard } from "../access/authentication/FailureGuard.ts"
+import type { ApiKey } from "../access/keys/ApiKey.ts"
+import type { ApiKeys } from "../access/keys/ApiKeys.ts"
+import type { Settings } from "../config/Settings.ts"
+import type { HttpRequest } from "../http/parseRequest.ts"
+import type { Holder } from "../http/Shares.ts"
+import { basicCredentials, bearerToken, type NameAndSecret } from "./authorizationHeader.ts"
+import type { LoginLinks } from "./loginLinks.ts"
+import { secretInCookies } from "./loginLinksCookie.ts"
+import type { LoginTokens } from "./LoginTokens.ts"
+
+export interface KnownCallersParts {
+  readonly keys: ApiKeys
+  readonly tokens: LoginTokens
+  readonly loginLinks: LoginLinks
+  /** Returns the settings in force. */
+  readonly settings: () => Settings
+}
+
+/** At this limit the user that has not called for the longest time becomes a stranger again. */
+const mostUsers = 10_000
+
+const holderOf = (key: ApiKey | undefined): Holder | undefined => key && { name: `key ${key.name}`, role: key.role }
+
+export class KnownCallers {
+  private readonly parts: KnownCallersParts
+  private readonly secret = randomBytes(32)
+  /** MQTT users whose password was right, by `placeOf`. */
+  private readonly users = new Map<string, { readonly proof: string; readonly holder: Holder }>()
+  /** Counts the wrong secrets for one name from one network, in its table of client ids. */
+  private readonly guesses: FailureGuard
+
+  constructor(parts: KnownCallersParts) {
+    this.parts = parts
+    this.guesses = new FailureGuard(parts.settings().authentication)
+  }
+
+  /** Returns undefined for a stranger. */
+  recognize({ header }: Pick<HttpRequest, "header">, address: string): Holder | undefined {
+    const { keys, loginLinks, tokens } = this.parts
+    const authorization = header("authorization")
+    if (authorization === undefined) {
+      const secret = secretInCookies(loginLinks, header("cookie") ?? "")
+      if (secret === undefined) return undefined
+      if (loginLinks.hasSession(secret)) return { name: "login link", role: "administrator" }
+      return holderOf(loginLinks.validKeyOf(secret, keys))
+    }
+    const token = bearerToken(authorization)
+    if (token !== undefined) return holderOf(tokens.find(token, Date.now()))
+    const given = basicCredentials(authorization)
+    return given && this.withSecret(given, address)
+  }
+
+  /** Returns the caller if the secret is that of its key, or the password that was right before at this address. */
+  withSecret(given: NameAndSecret, address: string): Holder | undefined {
+    const { keys, settings } = this.parts
+    const key = keys.check(given.name, given.secret, Date.now())
+    if (key !== undefined && key.isGuessable !== true) return holderOf(key)
+    const place = this.placeOf(given, address)
+    const named = keys.find(given.name)
+    const user = named === undefined ? this.users.get(place) : undefined
+    if (named?.isGuessable !== true && user === undefined) return undefined
+    const limits = settings().authentication
+    this.guesses.change({ ...limits, failuresPerAddress: 0, failuresPerClientId: limits.failuresPerAddress })
+    const [guesser, now] = [{ address, clientId: place }, performance.now()]
+    if (this.guesses.pauseOf(guesser, now) !== undefined) return undefined
+    if (key !== undefined) return holderOf(key)
+    const proof = this.digest(given.secret)
+    if (user?.proof === proof) return user.holder
+    this.guesses.failed(guesser, proof, now)
+    return undefined
+  }
+
+  /** Called when the password of an MQTT user was right. */
+  remember(given: NameAndSecret, address: string, { name, role }: Holder): void {
+    const place = this.placeOf(given, address)
+    this.users.delete(place)
+    const [oldest] = this.users.keys()
+    if (oldest !== undefined && this.users.size >= mostUsers) this.users.delete(oldest)
+    this.users.set(place, { proof: this.digest(given.secret), holder: { name, role } })
+  }
+
+  /** Called when a password that was right before has become wrong. */
+  forget(given: NameAndSecret, address: string): void {
+    this.users.delete(this.placeOf(given, address))
+  }
+
+  /** A digest keeps the entries small, however long the names are. */
+  private placeOf({ name }: NameAndSecret, address: string): string {
+    return this.digest(`${networkKey(address)} ${name}`)
+  }
+
+  private digest(text: string): string {
+    return createHmac("sha256", this.secret).update(text).digest("base64")
+  }
+}
