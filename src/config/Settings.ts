@@ -16,6 +16,8 @@ import {
 import {
   authClientIdFileDefaults,
   type AuthClientIdFileSettings,
+  authDynamicSecurityDefaults,
+  type AuthDynamicSecuritySettings,
   authPasswordFileDefaults,
   type AuthPasswordFileSettings
 } from "./sections/authFiles.ts"
@@ -111,6 +113,7 @@ export interface Settings extends DatabaseSettings {
   readonly auth_scram: AuthScramSettings
   readonly auth_client_id_file: AuthClientIdFileSettings
   readonly auth_password_file: AuthPasswordFileSettings
+  readonly auth_dynamic_security: AuthDynamicSecuritySettings
   readonly auth_ldap: AuthLdapSettings
   readonly authorization: AuthorizationSettings
   readonly limits: LimitsSettings
@@ -151,6 +154,7 @@ export const defaultSettings: Settings = {
   auth_scram: authScramDefaults,
   auth_client_id_file: authClientIdFileDefaults,
   auth_password_file: authPasswordFileDefaults,
+  auth_dynamic_security: authDynamicSecurityDefaults,
   ...databaseDefaults,
   auth_ldap: authLdapDefaults,
   authorization: authorizationDefaults,

@@ -8,7 +8,7 @@ import { authCertificate } from "./sections/authCertificate.ts"
 import { authHttp } from "./sections/authHttp.ts"
 import { authJwt } from "./sections/authJwt.ts"
 import { authScram, authUsers } from "./sections/authUsers.ts"
-import { authClientIdFile, authPasswordFile } from "./sections/authFiles.ts"
+import { authClientIdFile, authDynamicSecurity, authPasswordFile } from "./sections/authFiles.ts"
 import { authLdap } from "./sections/authLdap.ts"
 import { databaseKeys, databaseTables } from "./sections/databases.ts"
 import { authentication } from "./sections/authentication.ts"
@@ -72,6 +72,7 @@ export const knownKeys: ReadonlyMap<string, ReadonlyArray<string>> = new Map([
   ["auth_scram", keysOf(authScram)],
   ["auth_client_id_file", keysOf(authClientIdFile)],
   ["auth_password_file", keysOf(authPasswordFile)],
+  ["auth_dynamic_security", keysOf(authDynamicSecurity)],
   ...databaseKeys,
   ["auth_ldap", keysOf(authLdap)],
   ["authorization", keysOf(authorization)],
@@ -159,6 +160,7 @@ const tables = Schema.Struct({
   auth_scram: optionalTable(authScram, defaultSettings.auth_scram),
   auth_client_id_file: optionalTable(authClientIdFile, defaultSettings.auth_client_id_file),
   auth_password_file: optionalTable(authPasswordFile, defaultSettings.auth_password_file),
+  auth_dynamic_security: optionalTable(authDynamicSecurity, defaultSettings.auth_dynamic_security),
   ...databaseTables,
   auth_ldap: optionalTable(authLdap, defaultSettings.auth_ldap),
   authorization: optionalTable(authorization, defaultSettings.authorization),

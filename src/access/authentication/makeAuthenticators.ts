@@ -23,6 +23,11 @@ const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
   client_id_file: ({ auth_client_id_file }) => makeClientIdFileAuthenticator(auth_client_id_file),
   password_file: ({ auth_password_file: { path } }, { log, passwords }) =>
     makePasswordFileAuthenticator(path, passwords, log),
+  dynamic_security: (settings, parts) =>
+    Effect.flatMap(
+      Effect.promise(() => import("./authenticators/dynamicSecurityAuthenticator.ts")),
+      (made) => made.makeDynamicSecurityAuthenticator(settings, parts)
+    ),
   anonymous: (settings) => Effect.succeed(anonymousOf(settings, settings.authentication.links)),
   certificate: makeCertificateAuthenticator,
   http: (settings, parts) =>

@@ -2,6 +2,7 @@
 // replaces this one.
 // Invariant: the first source with a matching rule decides. Superusers are always allowed.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
+import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"
 import type { ClientRules } from "./ClientRules.ts"
 import { FetchedSource } from "./FetchedRules.ts"
@@ -15,9 +16,9 @@ export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 export const ownRules = { file: "jwt", isOwn: true } as const
 
 /** A source is a set of rules, a service that decides, or a database from which rules are fetched. */
-export type RuleSourceInForce = RuleFile | RuleSet | AskedSource | FetchedSource | typeof ownRules
+export type RuleSourceInForce = RuleFile | RuleSet | RoleSource | AskedSource | FetchedSource | typeof ownRules
 /** The rules for one client. */
-export type RulesInForce = ClientRules | AskedRules | FetchedRules
+export type RulesInForce = ClientRules | RoleRules | AskedRules | FetchedRules
 
 export class Authorization {
   private static last = 0
@@ -36,7 +37,7 @@ export class Authorization {
     const { denyCovers, noMatch } = options
     this.options = options
     this.sets = files.map((file) => "rules" in file ? new RuleSet(file) : file)
-    this.awaits = this.sets.some((set) => !(set instanceof RuleSet) && set !== ownRules)
+    this.awaits = this.sets.some((set) => !(set instanceof RuleSet || set instanceof RoleSource) && set !== ownRules)
     this.checksMessages = this.sets.every((set) => !("fetch" in set) || set instanceof FetchedSource)
     this.denyCovers = denyCovers
     this.noMatch = {
@@ -62,7 +63,7 @@ export class Authorization {
     const rules = this.sets.flatMap((set): RulesInForce | ReadonlyArray<RulesInForce> =>
       "isOwn" in set
         ? own
-        : set instanceof RuleSet || set instanceof FetchedSource
+        : set instanceof RuleSet || set instanceof RoleSource || set instanceof FetchedSource
         ? set.for(subject)
         : new AskedRules(set, subject)
     )

@@ -2,6 +2,7 @@
 // this object when the client first publishes or subscribes. Invariants: an answer is never older than the rules in
 // force. The number of remembered answers is bounded.
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
+import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -56,14 +57,27 @@ export class Permissions {
     if (this.subject.superuser) return superuser
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
     for (const rules of this.rules) {
-      const decision = rules.subscribe(filter, qos, authorization.denyCovers)
+      const decision = rules instanceof RoleRules
+        ? rules.subscribe(topicFilter, filter, authorization.checksMessages)
+        : rules.subscribe(filter, qos, authorization.denyCovers)
       if (decision === undefined) continue
+      if (decision.filtered === true) this.checksMessages = true
       const wider = "wider" in rules && authorization.checksMessages && hasWildcard(filter) ? rules.wider : undefined
       if (decision.allowed || wider === undefined) return decision
       this.checksMessages = true
       return wider
     }
     return authorization.noMatch
+  }
+
+  /**
+   * Says whether a subscription to this filter may deliver a message with this topic. An answer that has to be fetched
+   * first counts as a refusal.
+   */
+  delivers(topicFilter: string, topic: string, qos: number): boolean {
+    const { allowed, file, filtered } = this.subscribe(topicFilter, qos)
+    if (filtered !== true) return allowed
+    return this.rules.some((rules) => rules instanceof RoleRules && rules.file === file && rules.receivesAll(topic))
   }
 
   /**

@@ -4,6 +4,8 @@
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
+import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
+import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
@@ -28,7 +30,7 @@ export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly fa
 }
 
 /** Sources that are text. */
-export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | DatabaseType>
+export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | "dynamic_security" | DatabaseType>
 
 const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
   default: parseAclConfig,
@@ -58,7 +60,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
     faults.push(fault)
     return Effect.void
   }
-  for (const { path, type } of authorization.sources) {
+  for (const [index, { path, type }] of authorization.sources.entries()) {
     if (type === "built_in") {
       // `Authorization.replacing` later puts the rules from the node's own store here.
       files.push(noRules)
@@ -83,6 +85,12 @@ export const loadRules = Effect.fn("loadRules")(function* (
     const file = type === "default" ? defaultRulesName : path
     const text = type === "default" ? defaultRules : yield* Effect.catch(readText("authorization.sources", path), noted)
     if (text === undefined) continue
+    if (type === "dynamic_security") {
+      const security = yield* inSlices(parseDynamicSecurity(file, text))
+      files.push(new RoleSource(file, security, index === authorization.sources.length - 1))
+      for (const fault of security.faults) faults.push(fault)
+      continue
+    }
     const parsed = yield* inSlices(parsers[type](file, text))
     files.push(yield* inSlices(RuleSet.inSteps(parsed.rules)))
     if (parsed.rules.rules.length === 0 && parsed.faults.length === 0) {

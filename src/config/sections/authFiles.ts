@@ -1,4 +1,5 @@
-// `[auth_client_id_file]` and `[auth_password_file]`: files with the clients that may connect.
+// `[auth_client_id_file]`, `[auth_password_file]` and `[auth_dynamic_security]`: files with the clients that may
+// connect.
 import type { Fields } from "../table.ts"
 import { choice, filePath } from "../settingCodecs.ts"
 
@@ -14,8 +15,14 @@ export interface AuthPasswordFileSettings {
   readonly path: string
 }
 
+export interface AuthDynamicSecuritySettings {
+  /** The file of Mosquitto's plugin "dynamic security"; "" = none. */
+  readonly path: string
+}
+
 export const authClientIdFileDefaults: AuthClientIdFileSettings = { path: "", unknown: "ignore" }
 export const authPasswordFileDefaults: AuthPasswordFileSettings = { path: "" }
+export const authDynamicSecurityDefaults: AuthDynamicSecuritySettings = { path: "" }
 
 const path = filePath("a path")
 
@@ -25,3 +32,5 @@ export const authClientIdFile: Fields<AuthClientIdFileSettings> = {
 }
 
 export const authPasswordFile: Fields<AuthPasswordFileSettings> = { path: ["path", path] }
+
+export const authDynamicSecurity: Fields<AuthDynamicSecuritySettings> = { path: ["path", path] }

@@ -6,6 +6,7 @@ import { choice, codec, duration, integer, type SettingCodec } from "../settingC
 export const authenticatorTypes = [
   "client_id_file",
   "password_file",
+  "dynamic_security",
   "users",
   "jwt",
   "http",

@@ -4,7 +4,7 @@ import { choice, codec, duration, integer, type SettingCodec, truth } from "../s
 import { isTree } from "../SettingsSource.ts"
 import { databaseTypes } from "./databases.ts"
 
-const fileTypes = ["acl_config", "mosquitto", "toml"] as const
+const fileTypes = ["acl_config", "mosquitto", "dynamic_security", "toml"] as const
 const serviceTypes = ["built_in", "jwt", "http", ...databaseTypes] as const
 const sourceTypes = ["default", ...fileTypes, ...serviceTypes] as const
 

@@ -1,6 +1,6 @@
 // Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
 // client has resumed the session or the rules have changed: then the judge checks until no older message is left.
-// Second, a subscription is wider than Mosquitto's acl_file lets the client read: then the judge checks as long as the
+// Second, a subscription is wider than a file of Mosquitto lets the client read: then the judge checks as long as the
 // connection lasts. Other sessions have no judge. Invariant: a message is delivered if the client may subscribe to
 // exactly its topic, or if the rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
@@ -105,10 +105,10 @@ export class ReadJudge {
     const known = this.answers.get(key)
     if (known !== undefined) return known
     const answer = authorization.awaits
-      ? this.isBrought(topic, qos) || this.isAllowed(topic, qos)
+      ? this.isBrought(topic, qos) || this.isAllowed(topic, topic, qos)
       // The rules are asked first, because rules in memory are found by topic. A client may have a hundred thousand
       // subscriptions.
-      : this.isAllowed(topic, qos) || this.isBrought(topic, qos)
+      : this.isAllowed(topic, topic, qos) || this.isBrought(topic, qos)
     if (this.answers.size >= remembered) this.answers.clear()
     this.answers.set(key, answer)
     return answer
@@ -118,16 +118,15 @@ export class ReadJudge {
     let looked = 0
     for (const { filter, topicFilter } of this.subscriptions()?.values() ?? []) {
       if (this.checksAll && ++looked > lookedThrough) return false
-      if (matchesName(filter, topic) && (!this.checksAll || this.isAllowed(topicFilter, qos))) return true
+      if (matchesName(filter, topic) && (!this.checksAll || this.isAllowed(topicFilter, topic, qos))) return true
     }
     return false
   }
 
-  /** Returns true if the rules allow the whole filter. An answer that has to be fetched first counts as a refusal. */
-  private isAllowed(filter: string, qos: number): boolean {
+  /** Returns true if the rules let this filter deliver the topic. */
+  private isAllowed(filter: string, topic: string, qos: number): boolean {
     const own = unmountedFilter(this.connection.mountpoint, filter)
     if (own === undefined || own === "") return false
-    const { allowed, filtered } = this.permissions.subscribe(own, qos)
-    return allowed && filtered !== true
+    return this.permissions.delivers(own, unmountedFilter(this.connection.mountpoint, topic) ?? "", qos)
   }
 }

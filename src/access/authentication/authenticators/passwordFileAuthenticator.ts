@@ -18,11 +18,13 @@ const wrongPassword: Deny = {
   reason: "wrong password"
 }
 
+type Users = ReadonlyMap<string, Omit<PasswordEntry, "line">>
+
 /** How many users are read to find the most frequent cost. */
 const lookedAt = 1_000
 
 /** Returns the hash for unknown users. Checking it takes as long as for most users of the file. */
-const usual = (users: ReadonlyMap<string, PasswordEntry>): PasswordHash => {
+const usual = (users: Users): PasswordHash => {
   const kinds = new Map<string, { count: number; readonly hash: PasswordHash }>()
   let seen = 0
   for (const { hash } of users.values()) {
@@ -39,7 +41,7 @@ const usual = (users: ReadonlyMap<string, PasswordEntry>): PasswordHash => {
 
 export const passwordFileAuthenticator = (
   name: string,
-  users: ReadonlyMap<string, PasswordEntry>,
+  users: Users,
   passwords: PasswordChecks
 ): Authenticator => {
   const decoy = usual(users)

@@ -1,0 +1,75 @@
+// The authenticator "dynamic_security": the clients in the file of Mosquitto's plugin of that name.
+// Invariant: only a client with the right password learns that its user is disabled or bound to another client id.
+import { Effect } from "effect"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { type Client, parseDynamicSecurity } from "../../dynamicSecurity/parseDynamicSecurity.ts"
+import { readText } from "../../readText.ts"
+import { inSlices } from "../../rules/steps.ts"
+import type { Answer, Authenticator } from "../Authenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
+import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
+import { unsupported } from "../passwords/verifyPassword.ts"
+import { passwordFileAuthenticator } from "./passwordFileAuthenticator.ts"
+import { isReadableByAll } from "./readLineFile.ts"
+
+/** Returns why this user may not connect with this client id. */
+const refusalOf = ({ clientId: bound, isDisabled }: Client, clientId: string): string | undefined =>
+  isDisabled
+    ? "the user is disabled"
+    : bound !== undefined && bound !== clientId
+    ? "the user is bound to another client id"
+    : undefined
+
+export const dynamicSecurityAuthenticator = (
+  name: string,
+  clients: ReadonlyMap<string, Client>,
+  passwords: PasswordChecks
+): Authenticator => {
+  const users = new Map(
+    [...clients].flatMap(([user, { hash }]) => hash === undefined ? [] : [[user, { hash, superuser: false }] as const])
+  )
+  const byPassword = passwordFileAuthenticator(name, users, passwords)
+  return {
+    name,
+    cacheable: true,
+    check: (credentials) => {
+      const client = credentials.userName === undefined ? undefined : clients.get(credentials.userName)
+      const judged = (answer: Answer): Answer => {
+        if (client === undefined || answer._tag === "Deny") return answer
+        if (answer._tag === "Ignore") {
+          return { _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason: "the user has no password" }
+        }
+        const reason = refusalOf(client, credentials.clientId)
+        return reason === undefined ? answer : { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason }
+      }
+      const answer = byPassword.check(credentials)
+      return Effect.isEffect(answer) ? Effect.map(answer, judged) : judged(answer)
+    },
+    stillAllows: ({ clientId, userName }) => {
+      const client = userName === undefined ? undefined : clients.get(userName)
+      return client?.hash !== undefined && refusalOf(client, clientId) === undefined
+    }
+  }
+}
+
+const setting = "auth_dynamic_security.path"
+
+export const makeDynamicSecurityAuthenticator: AuthenticatorFactory = Effect.fnUntraced(
+  function* ({ auth_dynamic_security: { path } }, { log, passwords }) {
+    const text = yield* Effect.mapError(
+      readText(setting, path),
+      (fault) => new AuthenticationInvalid({ faults: [fault] })
+    )
+    if (text === undefined) return yield* new AuthenticationInvalid({ faults: [`${setting}: not set`] })
+    const security = yield* inSlices(parseDynamicSecurity(path, text))
+    const faults = [...security.faults]
+    for (const [user, { hash }] of security.clients) {
+      const fault = hash === undefined ? undefined : unsupported(hash)
+      if (fault !== undefined) faults.push(`${path}: user ${JSON.stringify(user)}: ${fault}`)
+    }
+    if (faults.length > 0) return yield* new AuthenticationInvalid({ faults })
+    for (const entry of security.warnings) log.warning("an entry of this file has no effect", { file: path, entry })
+    if (yield* isReadableByAll(path)) log.warning("password file can be read by everybody: chmod o-r", { file: path })
+    return dynamicSecurityAuthenticator(`dynamic_security ${path}`, security.clients, passwords)
+  }
+)

@@ -1,0 +1,65 @@
+// An object within dynamic-security.json, which knows its place. Keys are found in any case of letters, as by Mosquitto.
+// Invariant: a value of the wrong type is reported with its place, and is never quoted.
+
+type Report = (fault: string) => void
+
+export class JsonPart {
+  /** Such as "roles[2].acls[0]". */
+  readonly place: string
+  readonly #values = new Map<string, unknown>()
+  readonly #report: Report
+
+  constructor(value: unknown, place: string, report: Report) {
+    this.place = place
+    this.#report = report
+    if (typeof value !== "object" || value === null || Array.isArray(value)) {
+      report(`${place === "" ? "" : `${place}: `}expected an object`)
+      return
+    }
+    for (const [key, below] of Object.entries(value).toReversed()) this.#values.set(key.toLowerCase(), below)
+  }
+
+  fault(key: string, message: string): void {
+    this.#report(`${this.#placeOf(key)}: ${message}`)
+  }
+
+  text(key: string): string | undefined {
+    return this.#typed(key, "a text", (value) => typeof value === "string")
+  }
+
+  /** A text that must be there and must not be empty. */
+  name(key: string): string | undefined {
+    const value = this.#values.get(key)
+    if (typeof value === "string" && value !== "") return value
+    this.fault(key, "expected a text that is not empty")
+    return undefined
+  }
+
+  truth(key: string): boolean | undefined {
+    return this.#typed(key, "true or false", (value) => typeof value === "boolean")
+  }
+
+  whole(key: string): number | undefined {
+    return this.#typed(key, "a whole number", (value): value is number => Number.isInteger(value))
+  }
+
+  table(key: string): JsonPart {
+    return new JsonPart(this.#values.get(key.toLowerCase()) ?? {}, this.#placeOf(key), this.#report)
+  }
+
+  list(key: string): ReadonlyArray<JsonPart> {
+    const items = this.#typed(key, "a list", (value): value is ReadonlyArray<unknown> => Array.isArray(value)) ?? []
+    return items.map((item, index) => new JsonPart(item, `${this.#placeOf(key)}[${index}]`, this.#report))
+  }
+
+  #typed<A>(key: string, expected: string, is: (value: unknown) => value is A): A | undefined {
+    const value = this.#values.get(key.toLowerCase())
+    if (is(value)) return value
+    if (value !== undefined && value !== null) this.fault(key, `expected ${expected}`)
+    return undefined
+  }
+
+  #placeOf(key: string): string {
+    return this.place === "" ? key : `${this.place}.${key}`
+  }
+}

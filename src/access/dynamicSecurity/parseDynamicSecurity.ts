@@ -1,0 +1,181 @@
+// Parses the file of Mosquitto's plugin "dynamic security": clients, groups, roles and the default access. The
+// authenticator, the rule source and `emqttd import` use it. Pure.
+// Invariants: roles and their rules stand in the order in which Mosquitto asks them. No fault quotes a password hash.
+import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
+import type { Steps } from "../rules/steps.ts"
+import { JsonPart } from "./JsonPart.ts"
+
+const aclTypes = [
+  "publishClientSend",
+  "publishClientReceive",
+  "subscribeLiteral",
+  "subscribePattern",
+  "unsubscribeLiteral",
+  "unsubscribePattern"
+] as const
+export type AclType = typeof aclTypes[number]
+
+export interface Acl {
+  readonly topic: string
+  readonly allow: boolean
+}
+
+export interface Role {
+  readonly name: string
+  readonly allowsWildcards: boolean
+  readonly acls: ReadonlyMap<AclType, ReadonlyArray<Acl>>
+}
+
+export interface Client {
+  /** Undefined: no password fits. */
+  readonly hash: PasswordHash | undefined
+  /** The only client id with which this user may connect. Undefined means any. */
+  readonly clientId: string | undefined
+  readonly isDisabled: boolean
+  /** The client's own roles, then those of its groups. */
+  readonly roles: ReadonlyArray<Role>
+}
+
+export interface DynamicSecurity {
+  readonly clients: ReadonlyMap<string, Client>
+  readonly roles: ReadonlyArray<Role>
+  /** The roles of clients without a user name. */
+  readonly anonymousRoles: ReadonlyArray<Role>
+  /** The decisions if no rule matches. */
+  readonly defaults: { readonly [Action in "send" | "receive" | "subscribe" | "unsubscribe"]: boolean }
+  /** The version of Mosquitto that the file is written for. In 2.0 the pattern "#" also covers "$SYS/#". */
+  readonly version: "2.0" | "2.1"
+  /** True if a rule has %u or %c, which only 2.1 replaces. */
+  readonly hasPlaceholders: boolean
+  /** Entries that have no effect, here as in Mosquitto. */
+  readonly warnings: ReadonlyArray<string>
+  /** Each begins with the name of the file. If there is one, the rest must not be used. */
+  readonly faults: ReadonlyArray<string>
+}
+
+export function* parseDynamicSecurity(file: string, text: string): Steps<DynamicSecurity> {
+  const json = readJson(text)
+  const faults: Array<string> = []
+  if (json instanceof JsonFault) {
+    faults.push(`${file}:${text.slice(0, json.at).split("\n").length}: this is not JSON: ${json.reason}`)
+  }
+  const root = new JsonPart(json instanceof JsonFault ? {} : json, "", (fault) => faults.push(`${file}: ${fault}`))
+  const warnings: Array<string> = []
+  const hasPlaceholders = /["/]%[uc]["/]/.test(text)
+  const version = hasPlaceholders || /"(?:changeIndex|encoded_password|allowwildcardsubs)"/.test(text) ? "2.1" : "2.0"
+
+  const roles = new Map<string, Role>()
+  for (const [name, part] of named(root.list("roles"), "rolename")) {
+    const allowsWildcards = part.truth("allowwildcardsubs") ?? true
+    roles.set(name, { name, allowsWildcards, acls: aclsOf(part, version, warnings) })
+    yield
+  }
+  const rolesOf = (owner: JsonPart): ReadonlyArray<Role> =>
+    inOrder(references(owner.list("roles"), "rolename")).flatMap(({ name, place }) => {
+      if (!roles.has(name)) warnings.push(`${place}: there is no role ${JSON.stringify(name)}`)
+      return roles.get(name) ?? []
+    })
+
+  const groups = new Map<string, ReadonlyArray<Role>>()
+  const memberships = new Map<string, Array<Reference>>()
+  for (const [name, part] of named(root.list("groups"), "groupname")) {
+    groups.set(name, rolesOf(part))
+    for (const member of references(part.list("clients"), "username")) {
+      memberships.set(member.name, [...memberships.get(member.name) ?? [], { ...member, name }])
+      yield
+    }
+  }
+
+  const clients = new Map<string, Client>()
+  for (const [name, part] of named(root.list("clients"), "username")) {
+    const ofGroups = inOrder(memberships.get(name) ?? [])
+    for (const { name: group, place } of references(part.list("groups"), "groupname")) {
+      if (ofGroups.some((one) => one.name === group)) continue
+      warnings.push(`${place}: a client is a member only if the group lists it under "clients"`)
+    }
+    clients.set(name, {
+      hash: hashOf(part, warnings),
+      clientId: part.text("clientid"),
+      isDisabled: part.truth("disabled") ?? false,
+      roles: [...rolesOf(part), ...ofGroups.flatMap((group) => groups.get(group.name) ?? [])]
+    })
+    yield
+  }
+
+  const anonymous = root.text("anonymousGroup")
+  if (anonymous !== undefined && !groups.has(anonymous)) {
+    warnings.push(`anonymousGroup: there is no group ${JSON.stringify(anonymous)}`)
+  }
+  const access = root.table("defaultACLAccess")
+  const defaults = {
+    send: access.truth("publishClientSend") ?? false,
+    receive: access.truth("publishClientReceive") ?? false,
+    subscribe: access.truth("subscribe") ?? false,
+    unsubscribe: access.truth("unsubscribe") ?? false
+  }
+  const anonymousRoles = anonymous === undefined ? [] : groups.get(anonymous) ?? []
+  return { clients, roles: [...roles.values()], anonymousRoles, defaults, version, hasPlaceholders, warnings, faults }
+}
+
+/** A repeated name is a fault, because the versions of Mosquitto disagree about which entry counts. */
+function* named(parts: ReadonlyArray<JsonPart>, key: string): Generator<readonly [string, JsonPart]> {
+  const seen = new Set<string>()
+  for (const part of parts) {
+    const name = part.name(key)
+    if (name === undefined) continue
+    if (seen.has(name)) part.fault(key, `${JSON.stringify(name)} is in the list twice`)
+    seen.add(name)
+    yield [name, part]
+  }
+}
+
+interface Reference {
+  readonly name: string
+  readonly priority: number
+  readonly place: string
+}
+
+/** If a name is repeated, its first entry counts. */
+const references = (parts: ReadonlyArray<JsonPart>, key: string): ReadonlyArray<Reference> => {
+  const found = new Map<string, Reference>()
+  for (const part of parts) {
+    const name = part.name(key)
+    if (name === undefined || found.has(name)) continue
+    found.set(name, { name, priority: part.whole("priority") ?? -1, place: part.place })
+  }
+  return [...found.values()]
+}
+
+/** The highest priority comes first. Equal ones are sorted by the bytes of their names. */
+const inOrder = (all: ReadonlyArray<Reference>): ReadonlyArray<Reference> =>
+  all.toSorted((a, b) => b.priority - a.priority || Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)))
+
+const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: Array<string>): Role["acls"] => {
+  const found = new Map<string, Acl & { readonly type: AclType; readonly priority: number }>()
+  for (const part of role.list("acls")) {
+    const [given, topic] = [part.name("acltype"), part.name("topic")]
+    if (given === undefined || topic === undefined) continue
+    const type = aclTypes.find((one) => one.toLowerCase() === given.toLowerCase())
+    if (type === undefined) {
+      warnings.push(`${part.place}: there is no acltype ${JSON.stringify(given)}`)
+      continue
+    }
+    if (!validateTopicFilter(topic)) part.fault("topic", `${JSON.stringify(topic.slice(0, 60))} is not a topic filter`)
+    // A role may repeat a topic. Then 2.1 takes the first rule. 2.0 takes the last literal, and all other rules.
+    const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.place
+    if (version === "2.1" && found.has(key)) continue
+    found.set(key, { type, topic, allow: part.truth("allow") ?? false, priority: part.whole("priority") ?? 0 })
+  }
+  return Map.groupBy([...found.values()].toSorted((a, b) => b.priority - a.priority), ({ type }) => type)
+}
+
+/** Mosquitto 2.1 writes the hash as one text, 2.0 as three fields. */
+const hashOf = (client: JsonPart, warnings: Array<string>): PasswordHash | undefined => {
+  const [encoded, password] = [client.text("encoded_password"), client.text("password")]
+  if (encoded === undefined && password === undefined) return undefined
+  const hash = parsePasswordHash(encoded ?? `$7$${client.whole("iterations")}$${client.text("salt")}$${password}`)
+  if (hash === undefined) warnings.push(`${client.place}: no password fits, because the hash is damaged or unknown`)
+  return hash
+}
