@@ -4,7 +4,7 @@ import { addTo, allBytes, type ByteSet } from "./byteSets.ts"
 import { anchors, type Item, parseRegex, RegexRefused, type Repeat } from "./parseRegex.ts"
 
 export const longestPattern = 4096
-const mostStates = 10_000
+export const mostStates = 10_000
 
 /** The kinds of states. */
 export const [read, fork, mark, check, done] = [0, 1, 2, 3, 4] as const

@@ -1,0 +1,128 @@
+// The functions of the rules for lists and maps.
+import { type Budget, partSteps } from "../Budget.ts"
+import { compareNumbers, isNumeric } from "../numbers.ts"
+import type { Scope } from "../Scope.ts"
+import { bytesOf, isList, isMap, newMap, setPart, type Value, type ValueMap } from "../Value.ts"
+import { type Answer, define, type Functions, lookup, optional, overloaded, type Parameter } from "./define.ts"
+import { anything, count, list, map, position, text } from "./parameters.ts"
+
+/** Unlike `=`, this tells a number from its text. */
+const areSame = (a: Answer, b: Answer, budget: Budget): boolean => {
+  budget.spend(partSteps)
+  if (isNumeric(a) && isNumeric(b)) {
+    if (typeof a !== "number" || typeof b !== "number") budget.spend(partSteps * 8 + `${a}${b}`.length)
+    return compareNumbers(a, b) === 0
+  }
+  if (isList(a) && isList(b)) return a.length === b.length && a.every((one, i) => areSame(one, b[i], budget))
+  if (isMap(a) && isMap(b)) {
+    const names = namesOf(a, budget)
+    return names.length === namesOf(b, budget).length &&
+      names.every((name) => areSame(a[name], valueAt(b, name), budget))
+  }
+  if (typeof a === "string" && typeof b === "string" && a.length === b.length) budget.spend(a.length)
+  if (!(a instanceof Uint8Array && b instanceof Uint8Array)) return a === b
+  budget.spend(a.length)
+  return bytesOf(a).equals(b)
+}
+
+const namesOf = (from: ValueMap, budget: Budget): Array<string> => {
+  const names = Object.keys(from)
+  budget.spend(names.length * partSteps * 4)
+  return names
+}
+
+/** EMQX sorts the keys of a map with up to 32 of them, and gives larger maps no order. */
+const keysOf = (from: ValueMap, budget: Budget): ReadonlyArray<string> => {
+  const names = namesOf(from, budget)
+  if (names.length > 32) return names
+  budget.spend(names.reduce((sum, name) => sum + name.length, 0))
+  return names.sort()
+}
+
+const valueAt = (from: ValueMap, name: string): Answer => Object.hasOwn(from, name) ? from[name] : undefined
+
+export const elementAt = (from: ReadonlyArray<Value>, at: number): Answer => from.at(at > 0 ? at - 1 : at)
+
+/** A text along the path is read as JSON. */
+export const valueBy = (path: ReadonlyArray<string>, from: Answer, scope: Scope): Answer => {
+  let found = from
+  for (const name of path) {
+    const inner = map.read(found, scope)
+    if (inner === undefined) return undefined
+    found = valueAt(inner, name)
+  }
+  return found
+}
+
+export const dottedPath: Parameter<ReadonlyArray<string>> = {
+  wanted: "a key",
+  read: (value, scope) => {
+    const key = text.read(value)
+    scope?.budget.spend((key?.length ?? 0) * partSteps)
+    return key?.split(".")
+  }
+}
+
+const listedPath: Parameter<ReadonlyArray<string>> = {
+  wanted: "a key or a list of keys",
+  read: (value, scope) => {
+    const path = (isList(value) ? value : [value]).map((key) => text.read(key))
+    scope?.budget.spend(path.reduce((sum, key) => sum + partSteps + (key?.length ?? 0), 0))
+    return path.length > 0 && path.every((key) => key !== undefined) ? path : undefined
+  }
+}
+
+/** Any other value counts as an empty map. A constant must be a map, though. */
+const mapOrEmpty: Parameter<ValueMap> = {
+  wanted: map.wanted,
+  read: (value, scope) => map.read(value, scope) ?? (scope === undefined ? undefined : newMap())
+}
+
+const getting = (path: Parameter<ReadonlyArray<string>>) =>
+  define([path, mapOrEmpty, optional(anything, null)], ([names, from, otherwise], scope) => {
+    const found = valueBy(names, from, scope)
+    return found === undefined ? otherwise ?? undefined : found
+  }, lookup)
+
+const putting = (path: Parameter<ReadonlyArray<string>>, target: Parameter<ValueMap>) =>
+  define([path, anything, target], ([names, value, into], { budget }) => {
+    namesOf(into, budget)
+    const copy = newMap(into)
+    setPart(copy, names, value, budget)
+    return copy
+  }, lookup)
+
+const nthOfList = define([position, list], ([at, from]) => elementAt(from, at), lookup)
+const listThenNth = define([list, position], ([from, at]) => elementAt(from, at), lookup)
+
+/** `nth(list, n)` works too. */
+const nthFor = ([a, b]: ReadonlyArray<Answer>) => isList(a) || (isNumeric(b) && !isNumeric(a)) ? listThenNth : nthOfList
+
+export const collectionFunctions: Functions = {
+  nth: {
+    ...nthOfList,
+    mistake: (literals) => nthFor(literals).mistake?.(literals),
+    callExactly: (values, scope) => nthFor(values).callExactly(values, scope)
+  },
+  length: define([list], ([from]) => from.length, lookup),
+  first: define([list], ([from]) => from[0], lookup),
+  last: define([list], ([from]) => from.at(-1), lookup),
+  sublist: overloaded(
+    define([count(0), list], ([length, from]) => from.slice(0, length)),
+    define([count(1), count(0), list], ([start, length, from]) => from.slice(start - 1, start - 1 + length))
+  ),
+  contains: define([anything, list], ([item, from], { budget }) => from.some((one) => areSame(one, item, budget))),
+  eq: define([anything, anything], ([a, b], { budget }) => areSame(a, b, budget)),
+  map_new: define([], () => newMap()),
+  map_get: getting(dottedPath),
+  mget: getting(listedPath),
+  map_put: putting(dottedPath, mapOrEmpty),
+  mput: putting(listedPath, map),
+  map_size: define([map], ([from], { budget }) => namesOf(from, budget).length),
+  map_keys: define([map], ([from], { budget }) => keysOf(from, budget)),
+  map_values: define([map], ([from], { budget }) => keysOf(from, budget).map((key) => from[key] ?? null)),
+  map_to_entries: define(
+    [map],
+    ([from], { budget }) => keysOf(from, budget).map((key) => ({ key, value: from[key] ?? null }))
+  )
+}

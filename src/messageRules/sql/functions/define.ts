@@ -1,0 +1,82 @@
+// Makes a function of the rules from its parameters and its body. A parameter converts its argument when the rule runs,
+// and names a constant that can never work when the rule is read. Pure.
+import type { ExactFunction, Literals } from "../RuleFunction.ts"
+import type { Scope } from "../Scope.ts"
+import { textOf, type Value } from "../Value.ts"
+
+/** Undefined: the value is missing, or a function has no answer. */
+export type Answer = Value | undefined
+
+export interface Parameter<T> {
+  /** Completes "… must be", as in "a number". */
+  readonly wanted: string
+  /** Undefined: the value does not fit. There is no scope while the rule is read. */
+  readonly read: (value: Answer, scope?: Scope) => T | undefined
+  /** True for a unit, a position and the like, in contrast to the data that the function works on. */
+  readonly isOption?: boolean
+  /** Stands in for an argument that the call leaves out. */
+  readonly otherwise?: { readonly value: T }
+}
+
+export const optional = <T, const D>(parameter: Parameter<T>, value: D): Parameter<T | D> => ({
+  ...parameter,
+  otherwise: { value }
+})
+
+type Arguments<P> = { readonly [K in keyof P]: P[K] extends Parameter<infer T> ? T : never }
+
+type Traits = Pick<ExactFunction, "fault" | "isLookup" | "isVolatile" | "mistake">
+
+export type Functions = Readonly<Record<string, ExactFunction>>
+
+const wrongConstant = (parameters: ReadonlyArray<Parameter<unknown>>, literals: Literals): string | undefined => {
+  // A call with nothing but constants is a trial. It shows that data of the wrong type gives null.
+  const isTrial = !literals.includes(undefined)
+  for (const [index, { isOption = false, read, wanted }] of parameters.entries()) {
+    const literal = literals[index]
+    if (literal === undefined || (isTrial && !isOption) || read(literal) !== undefined) continue
+    const shown = typeof literal === "string" ? `'${literal}'` : textOf(literal) || "null"
+    return `value ${index + 1} must be ${wanted}, not ${shown}`
+  }
+  return undefined
+}
+
+/** The function has no answer if an argument does not fit its parameter. */
+export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
+  parameters: P,
+  body: (values: Arguments<P>, scope: Scope) => Answer,
+  traits: Traits = {}
+): ExactFunction => ({
+  ...traits,
+  fewest: parameters.filter(({ otherwise }) => otherwise === undefined).length,
+  most: parameters.length,
+  mistake: (literals) => wrongConstant(parameters, literals) ?? traits.mistake?.(literals),
+  callExactly: (values, scope) => {
+    const converted: Array<unknown> = []
+    for (let index = 0; index < parameters.length; index++) {
+      const { otherwise, read } = parameters[index] as Parameter<unknown>
+      const value = index < values.length ? read(values[index], scope) : otherwise?.value
+      if (value === undefined) return undefined
+      converted.push(value)
+    }
+    return body(converted as Arguments<P>, scope)
+  }
+})
+
+/** For a function whose longer form does not only add arguments at the end. */
+export const overloaded = (short: ExactFunction, long: ExactFunction): ExactFunction => ({
+  ...long,
+  fewest: short.fewest,
+  mistake: (literals) => (literals.length > short.most ? long : short).mistake?.(literals),
+  callExactly: (values, scope) => (values.length > short.most ? long : short).callExactly(values, scope)
+})
+
+/** For a function that takes its arguments as they are, also missing ones. */
+export const ofAny = (fewest: number, most: number, callExactly: ExactFunction["callExactly"]): ExactFunction => ({
+  fewest,
+  most,
+  callExactly
+})
+
+export const lookup = { isLookup: true } as const
+export const volatile = { isVolatile: true } as const
