@@ -40,7 +40,16 @@ const offset: Parameter<Offset> = {
 
 const dateSteps = 400
 
-const now = (): bigint => BigInt(Date.now()) * units.millisecond.nanos
+let lastMillis = 0
+let callsInMillisecond = 0
+
+/** The clock has milliseconds. The nanoseconds count the calls, so that points in a time series do not share a time. */
+const now = (): bigint => {
+  const millis = Date.now()
+  callsInMillisecond = millis === lastMillis ? callsInMillisecond + 1 : 0
+  lastMillis = millis
+  return BigInt(millis) * units.millisecond.nanos + BigInt(callsInMillisecond)
+}
 
 /** A time that no date has. */
 const outOfRange = second ** 3n
@@ -108,7 +117,7 @@ export const timeFunctions: Functions = {
       const time = value === null ? now() / units[name].nanos * units[name].nanos : timeOf(value, name)
       return written(time, zone, format, budget)
     },
-    formatAt(2, "write")
+    { ...formatAt(2, "write"), ...volatile }
   ),
   date_to_unix_ts: overloaded(
     define([unit, text, text], ([name, ...texts], { budget }) => read(name, 0, texts, budget), formatAt(1, "read")),
