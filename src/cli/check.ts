@@ -38,7 +38,10 @@ export const check = Effect.fnUntraced(function* ({ file, settings, warnings }: 
   if (faults.length > 0) return yield* exitWith(ExitCode.Configuration, faults)
   const ending = (yield* Effect.forEach(listeners, certificateWarnings)).flat()
   const ofBridges = yield* checkBridges(settings.bridges)
-  for (const warning of [...warnings, ...ofRules, ...ending, ...ofBridges]) yield* Console.error(`warning: ${warning}`)
+  const ofPlugins = yield* pluginWarnings(settings)
+  for (const warning of [...warnings, ...ofRules, ...ending, ...ofBridges, ...ofPlugins]) {
+    yield* Console.error(`warning: ${warning}`)
+  }
   return yield* Console.log(`ok: ${file ?? "no file, defaults"}`)
 }, Effect.scoped)
 
@@ -49,6 +52,11 @@ const messageRuleFaults = Effect.fnUntraced(function* (settings: Settings) {
   const faults = yield* checkRules(settings, { dataDir: settings.node.dataDir })
   return faults.map((fault) => `emqttd: ${fault}`)
 })
+
+const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
+  settings.plugins.directory === ""
+    ? Effect.succeed([])
+    : Effect.promise(async () => (await import("../plugin/checkPlugins.ts")).checkPlugins(settings))
 
 const faultsOf = <A, R>(
   checked: Effect.Effect<A, { readonly faults: ReadonlyArray<string> }, R>

@@ -21,14 +21,15 @@ const clientOf = ({ address = "", clientId, listener = "", userName }: Subject):
 /** `done` gets the refusal and the name of the plugin. */
 const askEach = (
   plugins: ReadonlyArray<HostedPlugin>,
+  client: Subject,
   question: Question,
   done: (refused: Refused | undefined, plugin: string) => void
 ): void => {
   const [plugin, ...others] = plugins
   if (plugin === undefined) return done(undefined, "")
-  plugin.ask(question, (verdict) => {
+  plugin.ask(question, client, (verdict) => {
     if (verdict._tag === "Refuse") return done(verdict, plugin.parts.name)
-    askEach(others, question, done)
+    askEach(others, client, question, done)
   })
 }
 
@@ -43,7 +44,7 @@ export const useForClients = (
   hooks.connecting = connecting.length === 0
     ? null
     : (client, done) =>
-      askEach(connecting, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) =>
+      askEach(connecting, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) =>
         done(refused === undefined ? undefined : refusalOf(refused, plugin)))
   hooks.subscribing = subscribing.length === 0
     ? null
@@ -72,7 +73,8 @@ const askForAll = (
   subscriptions.forEach(({ denied, qos, topicFilter }, index) => {
     if (denied === true) return
     left++
-    askEach(plugins, { hook: "onSubscribe", input: { ...clientOf(client), topicFilter, qos } }, (refusal, plugin) => {
+    const input = { ...clientOf(client), topicFilter, qos }
+    askEach(plugins, client, { hook: "onSubscribe", input }, (refusal, plugin) => {
       if (refusal !== undefined) {
         refused.add(index)
         refusedFilter(plugin, client, topicFilter, refusal.reason)

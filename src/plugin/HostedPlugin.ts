@@ -1,11 +1,14 @@
 // One plugin as the hooks of the broker see it. It counts the answers and applies the configured policy if an answer is
 // missing.
-// Invariant: after too many failures in a row the plugin is off, and the log says so once.
+// Invariants: the failures of one hook never switch another hook off. The log says when a hook goes off and on.
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import type { Origin } from "../mqtt/Origin.ts"
 import { type Hook, type Outcome, pass, type PluginFacts, type Question } from "./calls.ts"
+import { HookFailures } from "./HookFailures.ts"
 import type { PluginHost } from "./PluginHost.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
+import { senderOf } from "./senderOf.ts"
 
 /** The decision about a message, a client or a subscription. */
 export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }>
@@ -24,70 +27,121 @@ export interface HostedPluginParts {
   readonly policies: Pick<PluginsSettings, "maxFailures" | "onFailure" | "onTimeout" | "timeLimitMillis">
   /** These counts continue when a new version replaces this one. */
   readonly tally: PluginTally
-  readonly log: Pick<EventLog, "about" | "error">
-  /** The plugin is off from now on. */
-  readonly switchedOff: () => void
+  readonly log: Pick<EventLog, "about" | "error" | "info">
 }
 
 export class HostedPlugin {
   readonly parts: HostedPluginParts
   readonly host: PluginHost
-  /** Why it is off. */
-  offBecause: string | undefined
   /**
    * The version that has replaced this one. It gets the clients that were still waiting for an earlier plugin when the
    * version changed.
    */
   successor: HostedPlugin | undefined
-  private failures = 0
+  private readonly failures: { readonly [Name in Hook]: HookFailures }
+  /** Why its thread cannot be started again. */
+  private goneBecause: string | undefined
 
   constructor(parts: HostedPluginParts, host: PluginHost) {
     this.parts = parts
     this.host = host
+    this.failures = {
+      onMessage: this.failuresOf("onMessage"),
+      onConnect: this.failuresOf("onConnect"),
+      onSubscribe: this.failuresOf("onSubscribe")
+    }
   }
 
   get facts(): PluginFacts {
     return this.host.facts
   }
 
+  /** True while at least one hook is not asked. */
+  get isOff(): boolean {
+    return this.goneBecause !== undefined || this.facts.hooks.some((hook) => this.failures[hook].isOff)
+  }
+
+  /** Names the hooks that fail again and again. It is "" if there are none. */
+  get trouble(): string {
+    return this.goneBecause ?? this.facts.hooks.flatMap((hook) => {
+      const { isOff, trouble } = this.failures[hook]
+      return trouble === undefined ? [] : `${hook}${isOff ? " is off" : ""}: ${trouble}`
+    }).join("; ")
+  }
+
   has(hook: Hook): boolean {
     return this.facts.hooks.includes(hook)
   }
 
-  /** Calls `done` exactly once, either immediately or later. */
-  ask(question: Question, done: (verdict: Verdict) => void): void {
-    if (this.successor !== undefined) return this.successor.ask(question, done)
-    if (this.offBecause !== undefined) return done(this.instead(this.parts.policies.onFailure, question.hook))
-    this.host.ask(question, (outcome) => done(this.judge(outcome, question.hook)))
+  /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */
+  ask(question: Question, origin: Origin, done: (verdict: Verdict) => void): void {
+    if (this.successor !== undefined) return this.successor.ask(question, origin, done)
+    const { hook } = question
+    if (this.goneBecause !== undefined || this.failures[hook].isOff) {
+      return done(this.instead(this.parts.policies.onFailure, hook))
+    }
+    this.host.ask(question, (outcome) => done(this.judge(outcome, hook, origin)), origin)
   }
 
-  private judge(outcome: Outcome, hook: Hook): Verdict {
+  /** Logs a failure. This is also called if a plugin ends between two calls. */
+  failed(reason: string, hook?: Hook): void {
+    const { log, name } = this.parts
+    log.about(`${name} ${hook}`, "warning", "plugin failed", { plugin: name, hook, reason })
+  }
+
+  gone(reason: string): void {
+    const isNew = this.goneBecause === undefined
+    this.goneBecause = `it cannot be started again: ${reason}`
+    if (isNew) this.logOff({ reason: this.goneBecause })
+  }
+
+  back(): void {
+    this.goneBecause = undefined
+    this.parts.log.info("plugin switched on again", { plugin: this.parts.name })
+  }
+
+  /** Ends the plugin after its last answer. */
+  retire(): void {
+    for (const failures of Object.values(this.failures)) failures.end()
+    this.host.retire()
+  }
+
+  end(): void {
+    this.host.end()
+    for (const failures of Object.values(this.failures)) failures.end()
+  }
+
+  private failuresOf(hook: Hook): HookFailures {
+    const { log, name, policies } = this.parts
+    return new HookFailures(policies.maxFailures, {
+      switchedOff: (reason, millis) => {
+        this.logOff({ hook, reason, seconds: millis / 1_000 })
+        this.host.cancel(hook)
+      },
+      switchedOn: () => log.info("plugin switched on again", { plugin: name, hook })
+    })
+  }
+
+  private logOff(fields: { readonly reason: string; readonly hook?: Hook; readonly seconds?: number }): void {
+    const { log, name, policies } = this.parts
+    log.error("plugin switched off", { plugin: name, ...fields, on_failure: policies.onFailure })
+  }
+
+  private judge(outcome: Outcome, hook: Hook, origin: Origin): Verdict {
     const { policies: { onFailure, onTimeout, timeLimitMillis }, tally } = this.parts
+    const failures = this.failures[hook]
     tally[results[outcome._tag]]++
     if (outcome._tag !== "Failed" && outcome._tag !== "Late") {
-      this.failures = 0
+      failures.answered()
       return outcome
     }
     const isLate = outcome._tag === "Late"
-    this.failed(isLate ? `it has not answered within ${timeLimitMillis} ms` : outcome.reason)
+    if (this.goneBecause === undefined && !failures.isOff) {
+      const reason = isLate ? `it has not answered within ${timeLimitMillis} ms` : outcome.reason
+      this.failed(reason, hook)
+      failures.failed(senderOf(origin), reason)
+    }
     return this.instead(isLate ? onTimeout : onFailure, hook)
-  }
-
-  /** This is also called if a plugin ends between two calls. */
-  failed(reason: string): void {
-    if (this.offBecause !== undefined) return
-    const { log, name, policies: { maxFailures } } = this.parts
-    log.about(name, "warning", "plugin failed", { plugin: name, reason })
-    if (++this.failures >= maxFailures) this.switchOff(`${maxFailures} failures in a row, the last one: ${reason}`)
-  }
-
-  switchOff(reason: string): void {
-    if (this.offBecause !== undefined) return
-    const { log, name, policies: { onFailure }, switchedOff } = this.parts
-    this.offBecause = reason
-    log.error("plugin switched off", { plugin: name, reason, on_failure: onFailure })
-    this.host.end()
-    switchedOff()
   }
 
   private instead(policy: PluginPolicy, hook: Hook): Verdict {

@@ -68,6 +68,9 @@ export class InProcessHost implements PluginHost {
     this.runner.ask(question.hook === "onMessage" ? withOwnBytes(question) : question, done)
   }
 
+  /** The runner has all calls already. */
+  cancel(): void {}
+
   retire(): void {
     this.isOver = true
   }

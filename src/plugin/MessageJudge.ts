@@ -8,12 +8,14 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { isSystemTopic, matches } from "../mqtt/Topic.ts"
 import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
 import type { Judged, Judgement, MessageHooks } from "../publish/MessageHooks.ts"
+import { type MessageLimits, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import type { Change, MessageInput } from "./calls.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 
 export interface MessageJudgeParts {
   readonly topics: TopicTable
   readonly toSystemTime: (at: number) => number
+  readonly limits: () => MessageLimits
   readonly refused: (plugin: string, message: Message, reason: string) => void
 }
 
@@ -136,7 +138,7 @@ export class MessageJudge implements MessageHooks {
     judgements.forEach((message, index) => {
       if (typeof message === "number" || !this.hookedBy(message.topicName).plugins.includes(plugin)) return
       open++
-      plugin.ask({ hook: "onMessage", input: this.inputOf(message) }, (verdict) => {
+      plugin.ask({ hook: "onMessage", input: this.inputOf(message) }, message.origin, (verdict) => {
         judgements[index] = this.apply(plugin, message, verdict)
         answered()
       })
@@ -160,12 +162,14 @@ export class MessageJudge implements MessageHooks {
         } catch (error) {
           if (!(error instanceof ProtocolError)) throw error
           this.parts.refused(plugin.parts.name, message, error.message)
-          return error.reasonCode
+          // PUBACK has no reason code for a packet that is too large.
+          const { reasonCode } = error
+          return reasonCode === ReasonCode.PacketTooLarge ? ReasonCode.ImplementationSpecificError : reasonCode
         }
     }
   }
 
-  /** Throws ProtocolError if the message cannot be written as a packet. */
+  /** Throws ProtocolError if the change takes the message above a limit. */
   private changed(message: Message, change: Change): Message {
     const { payload, properties, qos, retain, topic } = change
     const made = Message.make({
@@ -177,6 +181,13 @@ export class MessageJudge implements MessageHooks {
       properties: properties === undefined ? message.properties : { ...message.properties, ...properties },
       now: message.receivedAt
     })
+    // A mount point may have taken the message above a limit already, so only the changed parts are checked.
+    const limits = this.parts.limits()
+    const deep = made.topic === message.topic ? undefined : topicExcess(made, limits)
+    if (deep !== undefined) throw new ProtocolError(ReasonCode.TopicNameInvalid, "", `after the change ${deep}`)
+    const hasGrown = made.payloadLength > message.payloadLength || properties !== undefined
+    const large = hasGrown ? sizeExcess(made, limits) : undefined
+    if (large !== undefined) throw new ProtocolError(ReasonCode.PacketTooLarge, "", `after the change ${large}`)
     made.mark = message.mark
     return made
   }

@@ -1,12 +1,15 @@
 // Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts).
-import type { Deed, Outcome, PluginFacts, Question } from "./calls.ts"
+import type { Origin } from "../mqtt/Origin.ts"
+import type { Deed, Hook, Outcome, PluginFacts, Question } from "./calls.ts"
 
 export interface PluginHost {
   readonly facts: PluginFacts
   /** True if many calls at once cost much less than each of them alone. */
   readonly takesBatches: boolean
-  /** Calls `done` exactly once, either immediately or later. */
-  ask(question: Question, done: (outcome: Outcome) => void): void
+  /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */
+  ask(question: Question, done: (outcome: Outcome) => void, origin: Origin): void
+  /** The calls of this hook that have not begun fail. */
+  cancel(hook: Hook): void
   /** Ends the plugin after its last answer. */
   retire(): void
   /** Ends the plugin now. Unanswered calls fail. */
@@ -15,8 +18,10 @@ export interface PluginHost {
 
 export interface HostEvents {
   readonly deed: (deed: Deed) => void
-  /** The plugin has ended while it was idle. The host starts it again. */
+  /** The plugin has ended, and no call is known to be the cause. The host starts it again. */
   readonly crashed: (reason: string) => void
-  /** The plugin has ended and cannot be started again. */
+  /** The plugin has ended and cannot be started again. The host goes on trying. */
   readonly gone: (reason: string) => void
+  /** The plugin runs again after it was gone. */
+  readonly back: () => void
 }

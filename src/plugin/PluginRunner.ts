@@ -3,12 +3,17 @@
 // Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
 // the next message of a publisher only when it has answered the last one, or is late.
 import { Buffer } from "node:buffer"
+import { isShallowJson, parseBoundedJson } from "../access/parseBoundedJson.ts"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
 import type { Context, Message, NewMessage, Properties } from "./PluginApi.ts"
 import { isQoS, payloadOf, readOutcome, shown, topicFault } from "./readOutcome.ts"
+import { TimeLimit } from "./TimeLimit.ts"
 
 const noProperties: Properties = Object.freeze({})
+
+/** Real documents have far fewer levels, and a recursive function of a plugin still has room on the stack. */
+const deepestPayload = 1_000
 
 /** A message as a hook gets it. */
 class GivenMessage implements Message {
@@ -20,8 +25,11 @@ class GivenMessage implements Message {
   readonly userName: string | undefined
   readonly receivedAt: number
   readonly properties: Properties
+  /** A plugin may copy all fields of the message, so this one is private at run time too. */
+  readonly #log: Context["log"]
 
-  constructor(input: MessageInput) {
+  constructor(input: MessageInput, log: Context["log"]) {
+    this.#log = log
     this.topic = input.topic
     this.payload = input.payload
     this.qos = input.qos
@@ -38,11 +46,12 @@ class GivenMessage implements Message {
   }
 
   json<A>(): A | undefined {
-    try {
-      return JSON.parse(this.text())
-    } catch {
-      return undefined
+    const text = this.text()
+    const value = parseBoundedJson(text, deepestPayload)
+    if (value === undefined && !isShallowJson(text, deepestPayload)) {
+      this.#log.warning(`json() returns undefined for ${shown(this.topic)}: more than ${deepestPayload} levels`)
     }
+    return value as A | undefined
   }
 }
 
@@ -58,10 +67,10 @@ interface Call {
 export class PluginRunner {
   /** Gets the id of a call before its hook runs, and 0 when the hook has returned. */
   onRunning: ((id: number) => void) | undefined
+  readonly timeLimit: TimeLimit
   readonly facts: LoadedPlugin["facts"]
   private readonly hooks: LoadedPlugin["hooks"]
   private readonly context: Context
-  private readonly timeLimitMillis: number
   /** By client id: the messages behind one whose hook awaits something. */
   private readonly queues = new Map<string, Array<Call>>()
 
@@ -69,7 +78,7 @@ export class PluginRunner {
     this.facts = facts
     this.hooks = hooks
     this.context = context
-    this.timeLimitMillis = timeLimitMillis
+    this.timeLimit = new TimeLimit(timeLimitMillis)
   }
 
   /** Rejects with PluginFault. `file` is an absolute path. */
@@ -94,7 +103,8 @@ export class PluginRunner {
     let outcome: Outcome | undefined
     this.onRunning?.(id)
     try {
-      const result = this.hooks.get(hook)?.(message === undefined ? input : new GivenMessage(message), this.context)
+      const given = message === undefined ? input : new GivenMessage(message, this.context.log)
+      const result = this.hooks.get(hook)?.(given, this.context)
       if (isPromise(result)) this.awaitResult(call, result, message)
       else outcome = readOutcome(hook, result, message)
     } catch (error) {
@@ -110,11 +120,11 @@ export class PluginRunner {
     const once = (outcome: Outcome): void => {
       if (isOver) return
       isOver = true
-      clearTimeout(timer)
+      stop()
       done(outcome)
       if (message !== undefined) this.runQueue(message.clientId)
     }
-    const timer = setTimeout(() => once(late), this.timeLimitMillis)
+    const stop = this.timeLimit.start(() => once(late))
     Promise.resolve(result).then((value) => readOutcome(question.hook, value, message)).then(
       once,
       (error: unknown) => once(failed(reasonOf(error)))

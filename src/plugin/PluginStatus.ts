@@ -2,7 +2,7 @@
 import type { Hook } from "./calls.ts"
 
 /**
- * "running"; "off" = it has failed too often; "unloaded" = an administrator has stopped it; "faulty" = its file cannot be
+ * "running"; "off" = a hook has failed too often and pauses; "unloaded" = an administrator has stopped it; "faulty" = its file cannot be
  * loaded.
  */
 export type PluginState = "running" | "off" | "unloaded" | "faulty"
@@ -19,7 +19,7 @@ export interface PluginStatus {
   readonly version: string
   readonly description: string
   readonly state: PluginState
-  /** Why it does not run, or why the new version of its file is not in use. "" = all is well. */
+  /** Why it does not run, which hook fails, or why the new version of its file is not in use. "" = all is well. */
   readonly reason: string
   readonly inProcess: boolean
   readonly topics: ReadonlyArray<string>

@@ -4,17 +4,21 @@
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { Message } from "../mqtt/Message.ts"
+import { reasonName } from "../mqtt/ReasonCode.ts"
+import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../publish/Source.ts"
-import type { Deed, PluginStart } from "./calls.ts"
+import type { Deed } from "./calls.ts"
 import { useForClients } from "./ClientJudge.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
 import { InProcessHost } from "./InProcessHost.ts"
 import { MessageJudge } from "./MessageJudge.ts"
+import { openGuardWarning } from "./openGuardWarning.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { findPlugins } from "./pluginFiles.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
+import { startOf } from "./startOf.ts"
 import { ThreadHost } from "./ThreadHost.ts"
 
 export interface PluginsParts {
@@ -39,6 +43,7 @@ export class Plugins {
   private readonly judge: MessageJudge
   private readonly queue: PublishQueue
   private settings: Settings
+  private limits: MessageLimits
   /** Changes come one after the other. */
   private last: Promise<unknown> = Promise.resolve()
 
@@ -46,10 +51,12 @@ export class Plugins {
     const { services } = this.parts = parts
     const { journal, log, scheduler, settings, topics } = services
     this.settings = settings
+    this.limits = messageLimitsOf(settings)
     this.states = new PluginStates(journal)
     this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, publishCapacity)
     this.judge = new MessageJudge({
       topics,
+      limits: () => this.limits,
       toSystemTime: (at) => scheduler.clock.toSystemTime(at),
       refused: (plugin, { publisher, topic }, reason) =>
         log.about(publisher, "warning", "message refused by a plugin", { client_id: publisher, topic, plugin, reason })
@@ -60,12 +67,13 @@ export class Plugins {
   apply(settings: Settings): Promise<ReadonlyArray<string>> {
     return this.inOrder(async () => {
       this.settings = settings
+      this.limits = messageLimitsOf(settings)
       const { faults, files } = await findPlugins(settings.plugins.directory)
       for (const [name, entry] of this.entries) {
         if (files.has(name)) continue
         this.entries.delete(name)
         this.arrange()
-        entry.current?.host.retire()
+        entry.current?.retire()
       }
       const found = await Promise.all([...files].map(([name, file]) => this.renew(name, file)))
       return [...faults, ...found.filter((fault) => fault !== undefined)]
@@ -92,7 +100,7 @@ export class Plugins {
       entry.current = undefined
       entry.fault = ""
       this.arrange()
-      current?.host.retire()
+      current?.retire()
       return true
     })
   }
@@ -103,7 +111,7 @@ export class Plugins {
 
   /** Ends all threads. */
   end(): void {
-    for (const { current } of this.entries.values()) current?.host.end()
+    for (const { current } of this.entries.values()) current?.end()
   }
 
   private inOrder<A>(change: () => Promise<A>): Promise<A> {
@@ -113,17 +121,17 @@ export class Plugins {
   }
 
   private statusOf({ current, fault, inProcess, name, tally }: Entry): PluginStatus {
-    const offBecause = current?.offBecause
+    const ofFile = fault === "" || current === undefined ? fault : `the new version has a fault: ${fault}`
     return {
       name,
       version: current?.facts.version ?? "",
       description: current?.facts.description ?? "",
       state: current === undefined
         ? this.states.isUnloaded(name) ? "unloaded" : "faulty"
-        : offBecause === undefined
-        ? "running"
-        : "off",
-      reason: offBecause ?? (fault === "" || current === undefined ? fault : `the new version has a fault: ${fault}`),
+        : current.isOff
+        ? "off"
+        : "running",
+      reason: current?.trouble || ofFile,
       inProcess,
       topics: current?.facts.topics ?? [],
       hooks: current?.facts.hooks ?? [],
@@ -150,47 +158,40 @@ export class Plugins {
     entry.fault = ""
     this.arrange()
     if (before !== undefined) before.successor = entry.current
-    before?.host.retire()
+    before?.retire()
     log.answer("info", "plugin loaded", { plugin: name, version: entry.current.facts.version || undefined })
+    const warning = openGuardWarning(name, entry.current.facts, this.settings.plugins)
+    if (warning !== undefined) {
+      log.answer("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
+    }
     return undefined
   }
 
   private async open(entry: Entry, file: string): Promise<HostedPlugin> {
     const { name, tally } = entry
-    const { node, plugin_settings, plugins } = this.settings
-    const { inProcess = false, values = {} } = plugin_settings.find((one) => one.name === name) ?? {}
-    const start = (): PluginStart => ({
-      file,
-      name,
-      node: node.name,
-      settings: values,
-      state: this.states.of(name),
-      maxStateBytes: plugins.maxStateBytes,
-      timeLimitMillis: plugins.timeLimitMillis
-    })
+    const { settings } = this
+    const { plugin_settings, plugins } = settings
+    const inProcess = plugin_settings.find((one) => one.name === name)?.inProcess === true
+    const start = () => startOf(settings, name, file, this.states.of(name))
     const made: { plugin: HostedPlugin | undefined } = { plugin: undefined }
     const events: HostEvents = {
       deed: (deed) => this.carryOut(name, deed),
       crashed: (reason) => made.plugin?.failed(reason),
-      gone: (reason) => made.plugin?.switchOff(`it cannot be started again: ${reason}`)
+      gone: (reason) => made.plugin?.gone(reason),
+      back: () => made.plugin?.back()
     }
     const host: PluginHost = inProcess
       ? await InProcessHost.open(start(), events)
       : await ThreadHost.open(start, plugins.timeLimitMillis, events)
     entry.inProcess = inProcess
     const { log } = this.parts.services
-    const parts = { name, policies: plugins, tally, log, switchedOff: () => this.arrange() }
-    return made.plugin = new HostedPlugin(parts, host)
+    return made.plugin = new HostedPlugin({ name, policies: plugins, tally, log }, host)
   }
 
-  /** Installs the plugins in the hooks of the broker. It leaves out those that are off and have the policy "pass". */
+  /** Installs the plugins in the hooks of the broker. */
   private arrange(): void {
     const { clientHooks, log, publish } = this.parts.services
-    const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) =>
-      current === undefined || (current.offBecause !== undefined && current.parts.policies.onFailure === "pass")
-        ? []
-        : [current]
-    )
+    const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
     this.judge.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.judge.isWanted ? this.judge : null
     useForClients(
@@ -215,24 +216,24 @@ export class Plugins {
       case "State":
         return this.states.set(name, deed.key, deed.json)
       case "Publish":
-        return scheduler.enqueue({
-          run: () => {
-            const { payload, qos, retain, topic } = deed
-            const publisher = `plugin:${name}`
-            const message = Message.make({
-              topic,
-              payload,
-              qos,
-              retain,
-              publisher,
-              properties: null,
-              now: scheduler.now
-            })
-            this.judge.passes(message)
-            this.queue.push(message)
-          }
-        })
+        return scheduler.enqueue({ run: () => this.publish(name, deed) })
     }
+  }
+
+  private publish(plugin: string, { payload, qos, retain, topic }: Extract<Deed, { readonly _tag: "Publish" }>): void {
+    const { counters, log, scheduler: { now } } = this.parts.services
+    const refused = (reason: string): void =>
+      log.about(plugin, "warning", "message of a plugin refused", { plugin, topic, reason })
+    const message = Message.make({ topic, payload, qos, retain, publisher: `plugin:${plugin}`, properties: null, now })
+    const excess = excessOf(message, this.limits)
+    if (excess !== undefined) {
+      counters.messages_refused_total++
+      return refused(excess)
+    }
+    this.judge.passes(message)
+    this.queue.push(message, ({ reasonCode }) => {
+      if (reasonCode >= 0x80) refused(reasonName(reasonCode))
+    })
   }
 }
 

@@ -1,26 +1,36 @@
 // Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch. If the
-// thread does not answer in time, or ends, the running call fails. A new thread takes the other calls. Invariant: each
-// call is answered once.
+// thread does not answer in time, or ends, the call that is to blame fails. A new thread takes the other calls.
+// Invariants: each call is answered once. If no thread can be started, the host tries again until it is ended.
 import { Worker } from "node:worker_threads"
+import type { Origin } from "../mqtt/Origin.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { threadUrl } from "../platform/threadUrl.ts"
-import { type Call, packCalls } from "./batch.ts"
-import { failed, late, type Outcome, pass, type PluginFacts, type PluginStart, type Question } from "./calls.ts"
+import { packCalls } from "./batch.ts"
+import {
+  failed,
+  type Hook,
+  late,
+  type Outcome,
+  pass,
+  type PluginFacts,
+  type PluginStart,
+  type Question
+} from "./calls.ts"
 import { PluginFault } from "./loadPlugin.ts"
+import { OpenCalls } from "./OpenCalls.ts"
+import { pauseMillis } from "./pauseMillis.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import type { FromThread, ThreadData } from "./pluginThread.ts"
 
 /** A plugin may open connections while it is loaded. */
 const loadMillis = 10_000
-/**
- * If a hook awaits something, the thread itself ends its calls at the time limit. The broker waits a little longer for
- * their answers.
- */
+/** A thread that is blocked outside of a call may unpack a batch, so the broker waits a little longer. */
 const patienceMillis = 250
-/** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that does not answer. */
-export const callsPerBatch = 2_048
 
-interface Asked extends Call {
-  readonly done: (outcome: Outcome) => void
+const tooMany: Outcome = {
+  _tag: "Refuse",
+  reason: "too many calls of this sender wait, and its input stops the plugin again and again",
+  reasonCode: ReasonCode.QuotaExceeded
 }
 
 export class ThreadHost implements PluginHost {
@@ -29,9 +39,9 @@ export class ThreadHost implements PluginHost {
   private readonly start: () => PluginStart
   private readonly timeLimitMillis: number
   private readonly events: HostEvents
-  private readonly calls = new Map<number, Asked>()
+  private readonly calls = new OpenCalls()
   private thread: Worker | undefined
-  private progress = new Int32Array(new SharedArrayBuffer(8))
+  private progress = new Int32Array(new SharedArrayBuffer(12))
   private isReady = false
   /**
    * True while the thread works on a batch. Meanwhile the next batch grows, which is cheaper than many small batches.
@@ -39,11 +49,15 @@ export class ThreadHost implements PluginHost {
   private isBusy = false
   private isOver = false
   private isRetiring = false
-  private lastId = 0
-  private unsent: Array<Call> = []
+  /** True from a failed start until a thread is ready. */
+  private isGone = false
+  /** The number of threads in a row that have ended before their first call. */
+  private failedStarts = 0
+  private nextStart: ReturnType<typeof setTimeout> | undefined
   /** How many messages have come from the thread. */
   private received = 0
   private running = 0
+  private ticks = 0
   private movedAt = 0
   private watch: ReturnType<typeof setTimeout> | undefined
 
@@ -60,15 +74,16 @@ export class ThreadHost implements PluginHost {
     return host
   }
 
-  ask(question: Question, done: (outcome: Outcome) => void): void {
-    if (this.isOver) return done(failed("it has ended"))
-    const id = this.lastId = this.lastId % 0x3fff_ffff + 1
+  ask(question: Question, done: (outcome: Outcome) => void, origin: Origin = ""): void {
+    if (this.isOver || this.isGone) return done(failed("it has ended"))
     if (this.calls.size === 0) this.movedAt = performance.now()
-    const call = { id, question, done }
-    this.calls.set(id, call)
-    this.unsent.push(call)
-    if (this.unsent.length === 1) queueMicrotask(() => this.send())
+    if (this.calls.add(question, origin, done)) queueMicrotask(() => this.send())
+    if (this.thread === undefined) this.restart()
     this.watch ??= this.lookLater()
+  }
+
+  cancel(hook: Hook): void {
+    this.calls.cancel(failed("it is switched off"), hook)
   }
 
   retire(): void {
@@ -81,9 +96,9 @@ export class ThreadHost implements PluginHost {
     this.isOver = true
     this.dismiss()
     clearTimeout(this.watch)
-    const calls = [...this.calls.values()]
-    this.calls.clear()
-    for (const { done } of calls) done(failed("it has ended"))
+    clearTimeout(this.nextStart)
+    this.calls.threadLost(0)
+    this.calls.cancel(failed("it has ended"))
   }
 
   // --- the thread --------------------------------------------------------------------------------------------------
@@ -113,14 +128,14 @@ export class ThreadHost implements PluginHost {
         clearTimeout(timer)
         this.facts = message.facts
         this.isReady = true
-        this.unsent = [...this.calls.values()]
+        for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
         this.send()
         resolve()
       })
       const ended = (reason: string): void => {
         if (this.thread !== thread) return
         if (!this.isReady) return refuse(reason)
-        this.replace(failed(reason))
+        this.replace(failed(reason), Atomics.load(this.progress, 0))
       }
       thread.on(
         "error",
@@ -135,16 +150,18 @@ export class ThreadHost implements PluginHost {
     this.thread = undefined
     this.isReady = this.isBusy = false
     // The next thread gets its own memory, because this one may still write.
-    this.progress = new Int32Array(new SharedArrayBuffer(8))
+    this.progress = new Int32Array(new SharedArrayBuffer(12))
     this.received = 0
     this.running = 0
     void thread?.terminate()
   }
 
   private send(): void {
-    if (!this.isReady || this.isBusy || this.unsent.length === 0) return
+    if (!this.isReady || this.isBusy) return
+    const batch = this.calls.nextBatch()
+    if (batch.length === 0) return
     this.isBusy = true
-    this.thread?.postMessage(packCalls(this.unsent.splice(0, callsPerBatch)), [])
+    this.thread?.postMessage(packCalls(batch), [])
   }
 
   private take({ deeds, isFree, passed, replies }: Extract<FromThread, { readonly _tag: "Done" }>): void {
@@ -153,35 +170,44 @@ export class ThreadHost implements PluginHost {
       this.send()
     }
     for (const deed of deeds) this.events.deed(deed)
-    for (const id of passed) this.answer(id, pass)
-    for (const { id, outcome } of replies) this.answer(id, outcome)
-    if (this.isRetiring && this.calls.size === 0) this.end()
-  }
-
-  private answer(id: number, outcome: Outcome): void {
-    const call = this.calls.get(id)
-    this.calls.delete(id)
-    call?.done(outcome)
-  }
-
-  /** Ends the thread. The call that ran gets `outcome`, and a new thread gets the others. */
-  private replace(outcome: Outcome): void {
-    const guilty = Atomics.load(this.progress, 0)
-    this.dismiss()
-    const call = this.calls.get(guilty) ?? this.calls.values().next().value
-    if (call === undefined) this.events.crashed(outcome._tag === "Failed" ? outcome.reason : "it was late")
-    else {
-      this.calls.delete(call.id)
-      call.done(outcome)
-    }
-    // The answer may have switched the plugin off.
-    if (this.isOver) return
+    for (const id of passed) this.calls.answer(id, pass)
+    for (const { id, outcome } of replies) this.calls.answer(id, outcome)
     if (this.isRetiring && this.calls.size === 0) return this.end()
-    this.begin().catch((fault: unknown) => {
+    this.send()
+  }
+
+  /** Ends the thread. The call that is to blame gets `outcome`, and a new thread gets the others. */
+  private replace(outcome: Outcome, running: number): void {
+    const wasUsed = this.calls.wereSent
+    this.dismiss()
+    const guilty = this.calls.threadLost(running)
+    if (guilty !== undefined) this.calls.answer(guilty.id, outcome)
+    else this.events.crashed(outcome._tag === "Failed" ? outcome.reason : "its thread does not answer")
+    if (this.isRetiring && this.calls.size === 0) return this.end()
+    if (wasUsed) this.failedStarts = 0
+    // A plugin that ends by itself must not keep the broker busy with starts. The next call starts it earlier.
+    if (wasUsed || this.calls.size > 0) this.restart()
+    else this.restartLater()
+  }
+
+  private restart(): void {
+    if (this.isOver || this.thread !== undefined) return
+    clearTimeout(this.nextStart)
+    this.begin().then(() => {
+      if (this.isGone) this.events.back()
+      this.isGone = false
+    }, (fault: unknown) => {
       if (this.isOver) return
+      this.isGone = true
       this.events.gone(fault instanceof Error ? fault.message : String(fault))
-      this.end()
+      this.calls.cancel(failed("it has ended"))
+      if (this.isRetiring) this.end()
+      else this.restartLater()
     })
+  }
+
+  private restartLater(): void {
+    this.nextStart = setTimeout(() => this.restart(), pauseMillis(this.failedStarts++))
   }
 
   // --- time --------------------------------------------------------------------------------------------------------
@@ -199,13 +225,15 @@ export class ThreadHost implements PluginHost {
     if (!this.isReady) return
     const now = performance.now()
     const running = Atomics.load(this.progress, 0)
+    const ticks = Atomics.load(this.progress, 2)
     // If the broker has unread messages from the thread, the delay is the broker's and not the plugin's.
-    if (running !== this.running || Atomics.load(this.progress, 1) !== this.received) {
+    if (running !== this.running || ticks !== this.ticks || Atomics.load(this.progress, 1) !== this.received) {
       this.running = running
+      this.ticks = ticks
       this.movedAt = now
       return
     }
     const patience = running === 0 ? this.timeLimitMillis + patienceMillis : this.timeLimitMillis
-    if (now - this.movedAt >= patience) this.replace(late)
+    if (now - this.movedAt >= patience) this.replace(late, running)
   }
 }

@@ -13,7 +13,10 @@ export interface Reply {
 
 export interface ThreadData {
   readonly start: PluginStart
-  /** [0]: the id of the call that runs now, or 0. [1]: how many messages the thread has sent. */
+  /**
+   * [0]: the id of the call that runs now, or 0. [1]: how many messages the thread has sent. [2]: grows while the thread
+   * is free and waits for asynchronous hooks.
+   */
   readonly progress: Int32Array
 }
 
@@ -81,6 +84,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     return send({ _tag: "Fault", reason: error instanceof Error ? error.message : String(error) })
   }
   runner.onRunning = (id) => Atomics.store(progress, 0, id)
+  runner.timeLimit.onTick = () => Atomics.add(progress, 2, 1)
   const answer = (id: number, outcome: Outcome): void => {
     if (outcome._tag === "Pass") passed.push(id)
     else replies.push({ id, outcome: ownOutcome(outcome) })

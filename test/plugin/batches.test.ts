@@ -7,7 +7,8 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Settings } from "../../src/config/Settings.ts"
 import type { Outcome } from "../../src/plugin/calls.ts"
-import { callsPerBatch, ThreadHost } from "../../src/plugin/ThreadHost.ts"
+import { callsPerBatch } from "../../src/plugin/OpenCalls.ts"
+import { ThreadHost } from "../../src/plugin/ThreadHost.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -165,15 +166,15 @@ describe("messages that a client has sent together", () => {
       })
   )
 
-  it("keep their answers if a later one switches the plugin off", () => {
+  it("keep their answers if a later one fails", () => {
     const plugin = `export default { api: 1, topics: ["t/#"], hooks: { onMessage(message) {
       if (message.text() === "a") return "drop"
       throw new Error("broken")
     } } }`
-    return withClients({ files: { "a.js": plugin }, plugins: { maxFailures: 1 } }, async (clients) => {
+    return withClients({ files: { "a.js": plugin } }, async (clients) => {
       clients.client.send(publish("a"), publish("b"))
       await clients.delivered("b")
-      assert.strictEqual(clients.at.status("a").state, "off")
+      assert.deepInclude(clients.at.status("a").results, { dropped: 1, failed: 1 })
     })
   })
 })
@@ -184,7 +185,12 @@ describe("the thread of a plugin", () => {
       const timeLimitMillis = 30_000
       const file = join(directory, "b.js")
       const start = { file, name: "b", node: "", settings: {}, state: new Map(), maxStateBytes: 0, timeLimitMillis }
-      const host = await ThreadHost.open(() => start, timeLimitMillis, { deed() {}, crashed() {}, gone() {} })
+      const host = await ThreadHost.open(() => start, timeLimitMillis, {
+        deed() {},
+        crashed() {},
+        gone() {},
+        back() {}
+      })
       const about = { topic: "t", qos: 0, retain: false, userName: undefined, receivedAt: 0, properties: null } as const
       const ask = (clientId: string) =>
         new Promise<Outcome>((resolve) =>

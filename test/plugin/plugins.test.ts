@@ -145,24 +145,6 @@ describe("a plugin that fails", () => {
         await subscriber.expectNothing()
       }), 120_000)
   }
-
-  it("is switched off after some failures in a row, with an error in the log, and comes back with a reload", () =>
-    withPlugins({ files: { "bad.js": dangerous }, plugins: { maxFailures: 2, onFailure: "drop" } }, async (at) => {
-      const subscriber = await at.connect(5)
-      await subscriber.subscribe("#")
-      const client = await at.connect(5)
-      for (const topic of ["t/throw", "t/good", "t/throw"]) await client.publish(topic, "", { qos: 1 })
-      await subscriber.receive("publish", { topic: "t/good" })
-      assert.strictEqual(at.status("bad").state, "running")
-      await client.publish("t/throw", "", { qos: 1 })
-      assert.strictEqual(at.status("bad").state, "off")
-      assert.isTrue(at.lines.some((line) => line.includes("plugin switched off") && line.includes("2 failures")))
-      await client.publish("t/good", "", { qos: 1 })
-      await subscriber.expectNothing()
-      await Effect.runPromise(at.broker.reload(at.broker.currentSettings))
-      await client.publish("t/good", "", { qos: 1 })
-      await subscriber.receive("publish", { topic: "t/good" })
-    }))
 })
 
 describe("the directory of plugins", () => {

@@ -6,6 +6,7 @@ import { basename, extname, resolve } from "node:path"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import type { Deed, MessageInput, Outcome, PluginFacts, PluginStart } from "../../plugin/calls.ts"
+import { startOf } from "../../plugin/startOf.ts"
 import { ThreadHost } from "../../plugin/ThreadHost.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
@@ -56,16 +57,8 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
     return yield* exitWith(ExitCode.Usage, [`emqttd: --topic: expected a topic name without wildcards, got ${topic}`])
   }
   const name = basename(file, extname(file))
-  const { maxStateBytes, timeLimitMillis } = settings.plugins
-  const start = {
-    file: resolve(file),
-    name,
-    node: settings.node.name,
-    settings: settings.plugin_settings.find((one) => one.name === name)?.values ?? {},
-    state: new Map<string, string>(),
-    maxStateBytes,
-    timeLimitMillis
-  }
+  const { timeLimitMillis } = settings.plugins
+  const start = startOf(settings, name, resolve(file), new Map())
   const input: MessageInput = {
     topic,
     payload: new TextEncoder().encode(message),
@@ -114,7 +107,8 @@ const tryIt = async (start: PluginStart, input: MessageInput): Promise<Tried> =>
   const host = await ThreadHost.open(() => start, start.timeLimitMillis, {
     deed: (deed) => console.log(deedLine(deed)),
     crashed: () => {},
-    gone: () => {}
+    gone: () => {},
+    back: () => {}
   })
   const { facts } = host
   const isWanted = facts.hooks.includes("onMessage") && facts.topics.some((filter) => matches(filter, input.topic))
