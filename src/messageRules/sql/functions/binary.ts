@@ -18,11 +18,22 @@ export interface Strings<T> {
 
 const same = (text: string): string => text
 
+/** Converting between bytes and a string takes about this many steps, however short they are. */
+const conversionSteps = 500
+
 /** Texts stay as they are. If one of the values is not a text, all become strings of bytes. */
-export const asStrings = <const T extends ReadonlyArray<Binary>>(values: T): Strings<T> => {
-  const areTexts = values.every((value) => typeof value === "string")
-  const strings = (areTexts ? values : values.map(byteString)) as Strings<T>["strings"]
-  return { strings, back: areTexts ? same : fromByteString }
+export const asStrings = <const T extends ReadonlyArray<Binary>>(values: T, budget: Budget): Strings<T> => {
+  if (values.every((value) => typeof value === "string")) {
+    return { strings: values as Strings<T>["strings"], back: same }
+  }
+  budget.spend(values.length * conversionSteps)
+  return {
+    strings: values.map(byteString) as Strings<T>["strings"],
+    back: (text) => {
+      budget.spend(conversionSteps)
+      return fromByteString(text)
+    }
+  }
 }
 
 /** Call this before making a result that can be larger than the arguments. The caller of a function charges its result. */
@@ -43,7 +54,7 @@ export const chargeWhole = (value: Value, budget: Budget): void => {
   if (isList(value)) { for (const element of value) chargeWhole(element, budget) }
   else if (isMap(value)) {
     for (const name in value) {
-      budget.spend(partSteps + name.length)
+      budget.spend(partSteps * 6 + name.length)
       chargeWhole(value[name] ?? null, budget)
     }
   }

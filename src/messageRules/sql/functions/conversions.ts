@@ -12,7 +12,7 @@ export const isInteger = (value: Answer): boolean =>
   Number.isSafeInteger(value) || typeof value === "bigint" || (value instanceof Decimal && /^-?\d+$/.test(value.text))
 
 /** Writing a double with a fixed number of decimals takes about this many steps, and more for many digits. */
-const floatSteps = (value: number, decimals: number): number => decimals > 18 || Math.abs(value) > 2 ** 53 ? 4000 : 200
+const floatSteps = (value: number, decimals: number): number => decimals > 18 || Math.abs(value) > 2 ** 53 ? 6000 : 300
 
 /** The text that EMQX makes of a value. */
 export const stringOf = (value: Answer, budget: Budget): Binary => {
@@ -26,14 +26,14 @@ export const stringOf = (value: Answer, budget: Budget): Binary => {
 
 /** Joins the texts of values. Bytes stay bytes. */
 export const concatenated = (values: ReadonlyArray<Answer>, budget: Budget, separator: Binary = ""): Binary => {
-  budget.spend(values.length * partSteps)
+  budget.spend(values.length * partSteps * 2)
   const parts = values.map((value) => {
     const part = stringOf(value, budget)
     budget.spend(part.length)
     return part
   })
-  const { back, strings: [between, ...strings] } = asStrings([separator, ...parts])
-  return back(joined(strings, between, budget))
+  const { back, strings } = asStrings([separator].concat(parts), budget)
+  return back(joined(strings.slice(1), strings[0] ?? "", budget))
 }
 
 const is = (test: (value: Answer) => boolean) => ({ ...ofAny(1, 1, ([value]) => test(value)), ...lookup })

@@ -23,8 +23,11 @@ export const fixedText = (value: number, decimals: number): string => {
   const size = Math.abs(value)
   if (size > 2 ** 53 || decimals > 18) return signOf(value) + withPoint(exactDigits(size, decimals), decimals)
   const whole = Math.floor(size)
-  const fraction = BigInt(Math.round((size - whole) * Number(`1e${decimals}`)))
-  return signOf(value) + withPoint(String(BigInt(whole) * 10n ** BigInt(decimals) + fraction), decimals)
+  const scale = 10 ** decimals
+  const fraction = Math.round((size - whole) * scale)
+  if (fraction >= scale) return signOf(value) + withPoint(`${whole + 1}${"0".repeat(decimals)}`, decimals)
+  const digits = String(Number.isSafeInteger(fraction) ? fraction : BigInt(fraction))
+  return `${signOf(value)}${whole}${decimals === 0 ? "" : `.${digits.padStart(decimals, "0")}`}`
 }
 
 /** Leaves out zeros at the end, but keeps one digit after the point. */

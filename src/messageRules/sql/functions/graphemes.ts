@@ -1,78 +1,109 @@
 // Finds the characters of a text as a reader sees them: "e" with an accent is one, and so are a flag and "\r\n". EMQX
-// counts these. Pure.
+// counts these. The rules are those of annex 29 of Unicode 16. Intl.Segmenter has them too, but is too slow for long
+// texts. Pure.
 import type { Budget } from "../Budget.ts"
 
-const segmenter = new Intl.Segmenter("en", { granularity: "grapheme" })
-
-/** Two characters outside this set never belong together, except for "\r\n". */
-const mayJoin = /[\p{M}\p{Cf}\p{Cs}\p{Grapheme_Extend}\u0d4e\u0e33\u0eb3\u1100-\u11ff\ua960-\ua97f\ud7b0-\ud7ff]/u
-
-/** The segmenter is slow, and slower for long texts. */
-const window = 128
-const segmenterSteps = 200
-
-/** For each unit of UTF-16: 0 if it was not looked up yet, 1 if it stands alone, 2 if it may join its neighbour. */
-const kinds = new Uint8Array(0x10000)
-
-const isPlain = (text: string, at: number): boolean => {
-  if (at >= text.length) return true
-  const code = text.charCodeAt(at)
-  if (code < 0x300) return true
-  kinds[code] ||= mayJoin.test(String.fromCharCode(code)) ? 2 : 1
-  return kinds[code] === 1
+/** The first pattern that matches a code point gives its kind. The parts of a Korean syllable are L, V and T. */
+const patterns = {
+  joiner: /\u200d/,
+  linker: /[\u094d\u09cd\u0acd\u0b4d\u0c4d\u0d4d]/,
+  extend: /\p{Grapheme_Extend}|\p{Emoji_Modifier}/u,
+  prepend: /[\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2\u0d4e\u{110bd}\u{110cd}]/u,
+  control: /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u,
+  spacing: /(?![\u102b\u102c\u1038\u1062-\u1064\u1067-\u106d\u1083\u1087-\u109c])[\p{Mc}\u0e33\u0eb3]/u,
+  flag: /\p{Regional_Indicator}/u,
+  picture: /\p{Extended_Pictographic}/u,
+  consonant: new RegExp(
+    "[\u0915-\u0939\u0958-\u095f\u0978-\u097f\u0995-\u09b9\u09dc-\u09df\u09f0\u09f1\u0a95-\u0ab9\u0af9" +
+      "\u0b15-\u0b39\u0b5c-\u0b5f\u0b71\u0c15-\u0c39\u0c58-\u0c5a\u0d15-\u0d3a]"
+  ),
+  l: /[\u1100-\u115f\ua960-\ua97c]/,
+  v: /[\u1160-\u11a7\ud7b0-\ud7c6]/,
+  t: /[\u11a8-\u11ff\ud7cb-\ud7fb]/,
+  syllable: /[\uac00-\ud7a3]/,
+  other: /[^]/
 }
 
-/** Calls `visit` with the end of each character from `start` on, until it returns false. */
-export const eachCharacter = (text: string, start: number, budget: Budget, visit: (end: number) => boolean): void => {
-  let size = window
-  for (let at = start; at < text.length;) {
-    if (isPlain(text, at) && isPlain(text, at + 1)) {
-      at += text.charCodeAt(at) === 13 && text.charCodeAt(at + 1) === 10 ? 2 : 1
-      if (!visit(at)) return
-      continue
-    }
-    // The piece ends between two plain characters if it can, so that its last character is complete.
-    let end = at + 2
-    while (end < text.length && end - at < size && !(isPlain(text, end - 1) && isPlain(text, end))) end++
-    const isCut = end < text.length && end - at >= size
-    if (/[\r\ud800-\udbff]/.test(text[end - 1] ?? "") && /[\n\udc00-\udfff]/.test(text[end] ?? "")) end++
-    budget.spend((end - at + 4) * segmenterSteps)
-    const lengths = Array.from(segmenter.segment(text.slice(at, end)), ({ segment }) => segment.length)
-    if (isCut) lengths.pop()
-    size = lengths.length === 0 ? size * 2 : window
-    for (const length of lengths) if (!visit(at += length)) return
+type Kind = keyof typeof patterns
+const kinds = Object.keys(patterns) as Array<Kind>
+
+/** For each code point, 1 more than the index of its kind. 0: it was not looked up yet. */
+let known: Uint8Array | undefined
+const lookUpSteps = 500
+const stepsPerCodePoint = 10
+
+const kindOf = (code: number, budget: Budget): Kind => {
+  known ??= new Uint8Array(0x110000)
+  if (known[code] === 0) {
+    budget.spend(lookUpSteps)
+    const character = String.fromCodePoint(code)
+    known[code] = kinds.findIndex((kind) => patterns[kind].test(character)) + 1
   }
+  return kinds[(known[code] as number) - 1] as Kind
+}
+
+const continuesSyllable = (before: Kind, code: number, kind: Kind): boolean => {
+  if (before === "l") return kind === "l" || kind === "v" || kind === "syllable"
+  const endsWithVowel = before === "v" || (before === "syllable" && (code - 0xac00) % 28 === 0)
+  return kind === "v" ? endsWithVowel : kind === "t" && (endsWithVowel || before === "t" || before === "syllable")
+}
+
+/** Returns the end of the character that begins at `start`. */
+const endOfCharacter = (text: string, start: number, budget: Budget): number => {
+  const unit = text.charCodeAt(start)
+  const following = start + 1 < text.length ? text.charCodeAt(start + 1) : 0
+  if (unit === 13 && following === 10) return start + 2
+  if (unit < 0x300 && following < 0x300) return start + 1
+  let previous = text.codePointAt(start) as number
+  let before = kindOf(previous, budget)
+  // The last kind that does not only extend, and whether a linker has followed it.
+  let base = before
+  let isLinked = false
+  let flags = Number(before === "flag")
+  let at = start + (previous > 0xffff ? 2 : 1)
+  while (at < text.length && before !== "control") {
+    const code = text.codePointAt(at) as number
+    const kind = kindOf(code, budget)
+    const isExtension = kind === "extend" || kind === "linker" || kind === "joiner"
+    const joins = isExtension || kind === "spacing" || (before === "prepend" && kind !== "control") ||
+      (kind === "picture" && before === "joiner" && base === "picture") ||
+      (kind === "consonant" && base === "consonant" && isLinked) ||
+      (kind === "flag" && before === "flag" && flags === 1) || continuesSyllable(before, previous, kind)
+    if (!joins) break
+    isLinked = isExtension && (isLinked || kind === "linker")
+    if (!isExtension) base = kind
+    if (kind === "flag") flags++
+    before = kind
+    previous = code
+    at += code > 0xffff ? 2 : 1
+  }
+  budget.spend((at - start) * stepsPerCodePoint)
+  return at
 }
 
 export const characterCount = (text: string, budget: Budget): number => {
   let count = 0
-  eachCharacter(text, 0, budget, () => ++count > 0)
+  for (let at = 0; at < text.length; at = endOfCharacter(text, at, budget)) count++
   return count
 }
 
 /** Returns the place that lies `count` characters after `start`, or the end of the text. */
 export const afterCharacters = (text: string, start: number, count: number, budget: Budget): number => {
   if (count >= text.length - start) return text.length
-  let [at, left] = [start, count]
-  if (left > 0) {
-    eachCharacter(text, start, budget, (end) => {
-      at = end
-      return --left > 0
-    })
-  }
+  let at = start
+  for (let left = count; left > 0 && at < text.length; left--) at = endOfCharacter(text, at, budget)
   return at
 }
 
 export const reversed = (text: string, budget: Budget): string => {
-  budget.spend(text.length * 4)
+  budget.spend(text.length * 6)
   const result = Buffer.allocUnsafe(text.length * 2)
-  let start = 0
-  eachCharacter(text, 0, budget, (end) => {
-    for (let to = (text.length - end) * 2; start < end; start++) {
-      result[to++] = text.charCodeAt(start)
-      result[to++] = text.charCodeAt(start) >> 8
+  for (let at = 0; at < text.length;) {
+    const end = endOfCharacter(text, at, budget)
+    for (let to = (text.length - end) * 2; at < end; at++) {
+      result[to++] = text.charCodeAt(at)
+      result[to++] = text.charCodeAt(at) >> 8
     }
-    return true
-  })
+  }
   return result.toString("utf16le")
 }

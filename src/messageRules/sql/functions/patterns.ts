@@ -2,7 +2,7 @@
 import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
-import { type Binary, byteString, ensureRoom } from "./binary.ts"
+import { type Binary, byteString } from "./binary.ts"
 import { type Answer, define, type Functions } from "./define.ts"
 import { binary } from "./parameters.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "./regex/compileRegex.ts"
@@ -17,20 +17,21 @@ let cachedBytes = 0
 const compileSteps = { perPattern: 2000, perByte: 200, perState: 50 }
 const searchSteps = 200
 
-const tryCompiling = (source: string): Regex | RegexRefused => {
+const tryCompiling = (source: string, keepsGroups: boolean): Regex | RegexRefused => {
   try {
-    return compileRegex(source)
+    return compileRegex(source, keepsGroups)
   } catch (error) {
     if (error instanceof RegexRefused) return error
     throw error
   }
 }
 
-const compiled = (pattern: Binary, budget?: Budget): Regex | RegexRefused => {
+const compiled = (pattern: Binary, keepsGroups: boolean, budget?: Budget): Regex | RegexRefused => {
   const source = byteString(pattern)
-  const known = cache.get(source)
+  const key = `${keepsGroups} ${source}`
+  const known = cache.get(key)
   if (known !== undefined) return known
-  const regex = tryCompiling(source)
+  const regex = tryCompiling(source, keepsGroups)
   if (source.length > longestPattern) return regex
   const states = regex instanceof RegexRefused ? (regex.isMalformed ? 0 : mostStates) : regex.states.length / 4
   cachedBytes += 1024 + source.length * 256 + states * 16
@@ -38,15 +39,15 @@ const compiled = (pattern: Binary, budget?: Budget): Regex | RegexRefused => {
     cache.clear()
     cachedBytes = 0
   }
-  cache.set(source, regex)
+  cache.set(key, regex)
   budget?.spend(compileSteps.perPattern + source.length * compileSteps.perByte + states * compileSteps.perState)
   return regex
 }
 
 /** Undefined: the pattern is malformed. Throws RuleLimit for one that EMQX would run. */
-const searchIn = (subject: Buffer, pattern: Binary, budget: Budget): RegexSearch | undefined => {
+const searchIn = (subject: Buffer, pattern: Binary, keepsGroups: boolean, budget: Budget): RegexSearch | undefined => {
   budget.spend(searchSteps)
-  const regex = compiled(pattern, budget)
+  const regex = compiled(pattern, keepsGroups, budget)
   if (!(regex instanceof RegexRefused)) return new RegexSearch(regex, subject, budget)
   if (regex.isMalformed) return undefined
   throw new RuleLimit("a pattern from the message is too large, or has a form that this broker does not support")
@@ -54,7 +55,7 @@ const searchIn = (subject: Buffer, pattern: Binary, budget: Budget): RegexSearch
 
 const constantPattern = (literals: Literals): Regex | RegexRefused | undefined => {
   const pattern = binary.read(literals[1])
-  return pattern === undefined ? undefined : compiled(pattern)
+  return pattern === undefined ? undefined : compiled(pattern, true)
 }
 
 const fault = (literals: Literals): string | undefined => {
@@ -78,15 +79,16 @@ const replaced = (subject: Buffer, search: RegexSearch, replacement: Replacement
   let length = 0
   const append = (from: Buffer, start: number, end: number): void => {
     if (length + end - start > result.length) {
-      ensureRoom(length + end - start, budget)
+      budget.spend(length + end - start)
       result = Buffer.concat([result.subarray(0, length)], (length + end - start) * 2)
     }
-    for (let at = start; at < end; at++) result[length++] = from[at] as number
+    if (end - start > 64) length += from.copy(result, length, start, end)
+    else for (let at = start; at < end; at++) result[length++] = from[at] as number
   }
   const { edges } = search
   let copied = 0
   while (search.next()) {
-    budget.spend(4 + replacement.length * 4)
+    budget.spend(8 + replacement.length * 8)
     append(subject, copied, edges[0] as number)
     copied = edges[1] as number
     for (const part of replacement) {
@@ -112,12 +114,12 @@ const groupsOf = (subject: Buffer, { edges }: RegexSearch, budget: Budget): Answ
 export const patternFunctions: Functions = {
   regex_match: define(
     [binary, binary],
-    ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, budget)?.next(),
+    ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, false, budget)?.next(),
     { fault }
   ),
   regex_extract: define([binary, binary], ([value, pattern], { budget }) => {
     const subject = bytesOf(value)
-    const search = searchIn(subject, pattern, budget)
+    const search = searchIn(subject, pattern, true, budget)
     return search && (search.next() ? groupsOf(subject, search, budget) : [])
   }, {
     fault,
@@ -129,7 +131,7 @@ export const patternFunctions: Functions = {
   }),
   regex_replace: define([binary, binary, binary], ([value, pattern, template], { budget }) => {
     const subject = bytesOf(value)
-    const search = searchIn(subject, pattern, budget)
+    const search = searchIn(subject, pattern, true, budget)
     budget.spend(template.length * partSteps * 8)
     return search && replaced(subject, search, replacementOf(template), budget)
   }, {

@@ -29,7 +29,7 @@ const valueCounts: ReadonlyMap<string, number> = new Map(
 
 /** More digits than this are only zeros. */
 const mostPrecision = 1000
-const controlSteps = 400
+const controlSteps = 600
 
 const adjusted = (string: string, length: number, { isLeft, pad, width = length }: Control): string =>
   isLeft ? string + pad.repeat(width - length) : pad.repeat(width - length) + string
@@ -45,7 +45,7 @@ const textField = (string: string, control: Control, budget: Budget): string | u
   if (most === undefined) return string
   if (most > (width ?? most)) return undefined
   const head = string.slice(0, most * 4)
-  budget.spend(head.length * partSteps * 2)
+  budget.spend(head.length * partSteps * 4)
   const units = (head.match(isUnicode ? /[^][\x80-\xbf]*/g : /[^]/g) ?? []).slice(0, most)
   if (most === width) return adjusted(units.join(""), units.length, control)
   return adjusted(units.join("") + pad.repeat(most - units.length), most, control)
@@ -57,7 +57,7 @@ const escapes: ReadonlyMap<string, string> = new Map(
 
 /** Writes a value as a term of Erlang. `~p` shows a text as `<<"ab">>`, and `~w` as `<<97,98>>`. */
 const termOf = (value: Answer, isPretty: boolean, budget: Budget): string => {
-  budget.spend(partSteps * 4)
+  budget.spend(partSteps * 24)
   if (isList(value)) return `[${value.map((element) => termOf(element, isPretty, budget)).join(",")}]`
   if (isMap(value)) {
     const entries = Object.keys(value).sort().map((key) =>
@@ -114,7 +114,7 @@ const numberField = (control: Control, [value, prefix = ""]: ReadonlyArray<Answe
 const fieldOf = (control: Control, values: ReadonlyArray<Answer>, budget: Budget): string | undefined => {
   const { isUnicode, letter, precision, width = precision } = control
   const [value] = values
-  budget.spend(controlSteps + (width ?? 0) + (precision ?? 0) * 8)
+  budget.spend(controlSteps + (width ?? 0) * 2 + (precision ?? 0) * 8)
   for (const one of values) chargeWhole(one ?? null, budget)
   switch (letter) {
     case "~":

@@ -10,7 +10,9 @@ import { binary, count, integer, oneOf, text } from "./parameters.ts"
 /** Each character of a set, by its code point. */
 const setOf = (characters: string, budget?: Budget): Set<number> => {
   budget?.spend(characters.length * partSteps)
-  return new Set(Array.from(characters, (character) => character.codePointAt(0) ?? 0))
+  const set = new Set<number>()
+  for (let at = 0; at < characters.length; at++) set.add(characters.codePointAt(at) as number)
+  return set
 }
 
 const asciiSpaces = setOf("\t\n\v\f\r ")
@@ -34,7 +36,7 @@ const withoutTrailing = (string: string, cut: ReadonlySet<number>): string => {
 }
 
 const trimmed = (value: Binary, trim: (string: string, cut: ReadonlySet<number>) => string, budget: Budget): Binary => {
-  const { back, strings: [string] } = asStrings([value])
+  const { back, strings: [string] } = asStrings([value], budget)
   const rest = trim(string, typeof value === "string" ? spaces : asciiSpaces)
   budget.spend((string.length - rest.length) * 4)
   return back(rest)
@@ -43,7 +45,7 @@ const trimmed = (value: Binary, trim: (string: string, cut: ReadonlySet<number>)
 /** As in EMQX, "\r\n" is one character that neither "\r" nor "\n" matches, unless `isLineCut`. */
 const tokens = (string: string, separators: string, isLineCut: boolean, budget: Budget): Array<string> => {
   const cut = setOf(isLineCut ? `${separators}\r\n` : separators, budget)
-  budget.spend(string.length * 6)
+  budget.spend(string.length * 12)
   const found: Array<string> = []
   let start = 0
   for (let at = 0, size = 1; at < string.length; at += size) {
@@ -56,14 +58,6 @@ const tokens = (string: string, separators: string, isLineCut: boolean, budget: 
   }
   if (start < string.length) found.push(string.slice(start))
   return found
-}
-
-/** Making a value of a string of bytes takes about this many steps. */
-const bytesSteps = 200
-
-const piecesOf = (value: Binary, pieces: ReadonlyArray<string>, back: (piece: string) => Binary, budget: Budget) => {
-  if (typeof value !== "string") budget.spend(pieces.length * bytesSteps)
-  return pieces.map(back)
 }
 
 const escapes: ReadonlyMap<string, string> = new Map(
@@ -107,7 +101,7 @@ export const textFunctions: Functions = {
   ltrim: define([binary], ([value], { budget }) => trimmed(value, withoutLeading, budget)),
   rtrim: define([binary, optional(binary, null)], ([value, characters], { budget }) => {
     if (characters === null) return trimmed(value, withoutTrailing, budget)
-    const { back, strings: [string, cut] } = asStrings([value, characters])
+    const { back, strings: [string, cut] } = asStrings([value, characters], budget)
     budget.spend(string.length * 4)
     return back(withoutTrailing(string, setOf(cut, budget)))
   }),
@@ -128,32 +122,32 @@ export const textFunctions: Functions = {
     }
   ),
   split: define([binary, optional(binary, " "), optional(splitOption, "trim")], ([value, part, how], { budget }) => {
-    const { back, strings: [string, separator] } = asStrings([value, part])
+    const { back, strings: [string, separator] } = asStrings([value, part], budget)
     const which = how.startsWith("leading") ? "leading" : how.startsWith("trailing") ? "trailing" : "all"
     const pieces = splitAt(string, separator, which, budget)
-    return piecesOf(value, how.endsWith("notrim") ? pieces : pieces.filter((piece) => piece !== ""), back, budget)
+    return (how.endsWith("notrim") ? pieces : pieces.filter((piece) => piece !== "")).map(back)
   }),
   tokens: define([binary, binary, optional(oneOf("nocrlf"), null)], ([value, characters, how], { budget }) => {
-    const { back, strings: [string, separators] } = asStrings([value, characters])
-    return piecesOf(value, tokens(string, separators, how !== null, budget), back, budget)
+    const { back, strings: [string, separators] } = asStrings([value, characters], budget)
+    return tokens(string, separators, how !== null, budget).map(back)
   }),
   replace: define(
     [binary, binary, binary, optional(oneOf("all", "leading", "trailing"), "all")],
     ([value, part, replacement, which], { budget }) => {
-      const { back, strings: [string, from, to] } = asStrings([value, part, replacement])
+      const { back, strings: [string, from, to] } = asStrings([value, part, replacement], budget)
       return back(joined(splitAt(string, from, which, budget), to, budget))
     }
   ),
   find: define(
     [binary, binary, optional(oneOf("leading", "trailing"), "leading")],
     ([value, part, which], { budget }) => {
-      const { back, strings: [string, wanted] } = asStrings([value, part])
+      const { back, strings: [string, wanted] } = asStrings([value, part], budget)
       const [at] = wanted === "" ? [0] : occurrences(string, wanted, which, budget)
       return at === undefined ? "" : back(string.slice(at))
     }
   ),
-  rm_prefix: define([binary, binary], (values) => {
-    const { back, strings: [string, prefix] } = asStrings(values)
+  rm_prefix: define([binary, binary], (values, { budget }) => {
+    const { back, strings: [string, prefix] } = asStrings(values, budget)
     return back(string.startsWith(prefix) ? string.slice(prefix.length) : string)
   }),
   ascii: define([binary], ([value]) => bytesOf(value.slice(0, 2))[0]),

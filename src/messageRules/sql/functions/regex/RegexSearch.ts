@@ -3,10 +3,13 @@
 // Invariant: all matches together take time in proportion to the length of the text, and every step is charged.
 import type { Budget } from "../../Budget.ts"
 import { wordBytes } from "./byteSets.ts"
-import { check, fork, mark, read, type Regex } from "./compileRegex.ts"
+import { type Regex, stateKinds } from "./compileRegex.ts"
 import { anchors } from "./parseRegex.ts"
 
-const stepsPerState = 2
+const { check, fork, mark, read, run } = stateKinds
+const stepsPerState = 4
+const stepsPerFork = 7
+const stepsPerMatch = 16
 const newline = 10
 
 export class RegexSearch {
@@ -18,8 +21,11 @@ export class RegexSearch {
   /** A row for each place of the text, with a bit for each fork. */
   private readonly taken: Uint8Array
   private readonly rowBytes: number
-  /** Pairs to go back to: a state and a place, or the complement of an edge and its earlier value. */
-  private stack = new Int32Array(16)
+  /**
+   * Three numbers for each way back: a state, and the first and the last place at which to try it. Or the complement of
+   * an edge, and twice its earlier value.
+   */
+  private stack = new Int32Array(12)
   private from = 0
   private wasEmpty = false
 
@@ -35,52 +41,58 @@ export class RegexSearch {
 
   /** Finds the next match. False: there is none. Throws RuleLimit. */
   next(): boolean {
-    const { edges, regex: { firstBytes }, rowBytes, taken, text } = this
-    this.budget.spend(edges.length + rowBytes)
+    const { edges, rowBytes, taken } = this
+    this.budget.spend(stepsPerMatch + edges.length + rowBytes)
     for (let edge = 0; edge < edges.length; edge++) edges[edge] = -1
     // The forks of the last match did not fail, so the next one may take those at its end again.
     for (let i = this.from * rowBytes; i < (this.from + 1) * rowBytes; i++) taken[i] = 0
-    for (let start = this.from; start <= text.length; start++) {
-      if (start < text.length && firstBytes[text[start] as number] === 0) continue
-      const end = this.endOfMatch(start)
-      if (end < 0) continue
-      edges[0] = start
-      edges[1] = this.from = end
-      this.wasEmpty = end === start
-      return true
-    }
-    return false
+    this.budget.spend(this.search(this.budget.left))
+    if (edges[0] === -1) return false
+    this.from = edges[1] as number
+    this.wasEmpty = edges[0] === edges[1]
+    return true
   }
 
-  /** Returns -1 if no match begins here. */
-  private endOfMatch(start: number): number {
-    const { edges, regex: { first, sets, states }, rowBytes, taken, text } = this
-    const allowed = this.budget.left
+  /** Sets the edges if it finds a match. Returns its steps, and gives up when they exceed the allowed ones. */
+  private search(allowed: number): number {
+    const { edges, regex: { first, firstBytes, sets, states }, rowBytes, taken, text } = this
     let { stack } = this
+    let start = this.from
     let top = 0
     let state = first
     let at = start
-    let steps = stepsPerState
-    let end = -1
-    search: while ((steps += stepsPerState) <= allowed) {
+    let steps = 0
+    while ((steps += stepsPerState) <= allowed) {
       const kind = states[state]
       const detail = states[state + 2] as number
       let goesOn = true
       if (top === stack.length) stack = this.grown()
       if (kind === read) {
         goesOn = at < text.length && sets[detail + (text[at++] as number)] === 1
-      } else if (kind === fork) {
-        const index = at * rowBytes + (detail >> 3)
-        const known = taken[index] as number
-        goesOn = (known & (1 << (detail & 7))) === 0
+      } else if (kind === fork || kind === run) {
+        const bit = 1 << (detail & 7)
+        const set = kind === run ? states[(states[state + 1] as number) + 2] as number : -1
+        const from = at
+        let index = at * rowBytes + (detail >> 3)
+        goesOn = ((taken[index] as number) & bit) === 0
         if (goesOn) {
-          taken[index] = known | (1 << (detail & 7))
+          taken[index] = (taken[index] as number) | bit
+          while (set >= 0 && at < text.length && sets[set + (text[at] as number)] === 1) {
+            index += rowBytes
+            if (((taken[index] as number) & bit) !== 0) break
+            taken[index] = (taken[index] as number) | bit
+            at++
+          }
           stack[top++] = states[state + 3] as number
+          stack[top++] = from
           stack[top++] = at
-          steps += stepsPerState
+          steps += stepsPerFork + (at - from) * 2
+          // A run has read all that it can, so only its ways back are left.
+          goesOn = kind === fork
         }
       } else if (kind === mark) {
         stack[top++] = ~detail
+        stack[top++] = edges[detail] as number
         stack[top++] = edges[detail] as number
         edges[detail] = at
         steps += stepsPerState
@@ -89,7 +101,8 @@ export class RegexSearch {
       } else if (this.wasEmpty && at === this.from) {
         goesOn = false
       } else {
-        end = at
+        edges[0] = start
+        edges[1] = at
         break
       }
       if (goesOn) {
@@ -97,14 +110,22 @@ export class RegexSearch {
         continue
       }
       do {
-        if (top === 0) break search
-        at = stack[--top] as number
-        state = stack[--top] as number
+        if (top === 0) {
+          do start++
+          while (start < text.length && firstBytes[text[start] as number] === 0)
+          if (start > text.length) return steps
+          state = first
+          at = start
+          break
+        }
+        state = stack[top - 3] as number
+        at = stack[top - 1] as number
+        if (at === stack[top - 2]) top -= 3
+        else stack[top - 1] = at - 1
         if (state < 0) edges[~state] = at
       } while (state < 0)
     }
-    this.budget.spend(steps)
-    return end
+    return steps
   }
 
   private grown(): Int32Array<ArrayBuffer> {

@@ -6,8 +6,9 @@ import { anchors, type Item, parseRegex, RegexRefused, type Repeat } from "./par
 export const longestPattern = 4096
 export const mostStates = 10_000
 
-/** The kinds of states. */
-export const [read, fork, mark, check, done] = [0, 1, 2, 3, 4] as const
+/** The kinds of states. A run is a fork whose next state reads a byte and leads back to it, as in `a*`. */
+export const stateKinds = { read: 0, fork: 1, run: 2, mark: 3, check: 4, done: 5 } as const
+const { check, done, fork, mark, read, run } = stateKinds
 
 export interface Regex {
   /**
@@ -23,11 +24,11 @@ export interface Regex {
   readonly groups: number
 }
 
-/** `source` has one character for each byte. Throws RegexRefused. */
-export const compileRegex = (source: string): Regex => {
+/** `source` has one character for each byte. A search is faster if it keeps no groups. Throws RegexRefused. */
+export const compileRegex = (source: string, keepsGroups: boolean): Regex => {
   if (source.length > longestPattern) throw new RegexRefused(`the pattern has more than ${longestPattern} bytes`, false)
   const { groups, item } = parseRegex(source)
-  const builder = new StateBuilder()
+  const builder = new StateBuilder(keepsGroups)
   const last = builder.add(done, 0, 0)
   const first = builder.build(item, last, last)
   const sets = new Uint8Array(builder.sets.size * 256)
@@ -65,7 +66,12 @@ class StateBuilder {
   readonly states: Array<number> = []
   readonly sets = new Map<ByteSet, number>()
   forks = 0
+  private readonly keepsGroups: boolean
   private built = 0
+
+  constructor(keepsGroups: boolean) {
+    this.keepsGroups = keepsGroups
+  }
 
   add(kind: number, next: number, detail: number, other = 0): number {
     if (this.states.length >= mostStates * 4) throw this.tooLarge()
@@ -93,6 +99,7 @@ class StateBuilder {
         return item.items.map((one) => this.build(one, next, nextIfEmpty))
           .reduceRight((later, earlier) => this.add(fork, earlier, this.forks++, later))
       case "Group": {
+        if (!this.keepsGroups) return this.build(item.item, next, nextIfEmpty)
         const end = this.add(mark, next, item.number * 2 + 1)
         const emptyEnd = next === nextIfEmpty ? end : this.add(mark, nextIfEmpty, item.number * 2 + 1)
         return this.add(mark, this.build(item.item, end, emptyEnd), item.number * 2)
@@ -121,6 +128,7 @@ class StateBuilder {
       const loop = either(0, after[0])
       const round = this.build(item, loop, after[0])
       this.states[loop + (isGreedy ? 1 : 3)] = round
+      if (isGreedy && item._tag === "Byte") this.states[loop] = run
       exits = [round, after[0] === after[1] ? round : this.build(item, loop, after[1])]
       if (least === 0) exits = after[0] === after[1] ? [loop, loop] : optional(exits)
     } else {

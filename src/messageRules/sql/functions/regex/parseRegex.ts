@@ -198,7 +198,7 @@ class RegexParser {
       if (byte > 255) throw malformed(`"\\${text}", which is more than a byte`)
       return byte
     }
-    const property = this.take(/([pP])(?:\{(\^?)([^}]*)\}|([A-Z]))/y)
+    const property = this.take(/([pP])(?:\{(\^?)([^}]*)\}|([A-Za-z]))/y)
     if (property) {
       const [text, letter, caret, longName, name = longName ?? ""] = property
       const set = this.options.has("i") && /^L[ult]$/.test(name) ? undefined : categoryOf(name)
