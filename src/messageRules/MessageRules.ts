@@ -8,6 +8,7 @@ import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Sett
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
+import { type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
@@ -95,10 +96,12 @@ export class MessageRules {
   private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
   /** The hops of the message that is being routed. A plugin may have replaced the message object. */
   private currentHops = 0
+  private limits: MessageLimits
 
   constructor(parts: MessageRulesParts) {
     this.parts = parts
     const { ruleSessions, services } = parts
+    this.limits = messageLimitsOf(services.settings)
     this.setAside = new SetAside(services.journal)
     const publish = (message: Message, source: Source) => {
       this.currentHops = this.hops.get(message) ?? 0
@@ -181,6 +184,7 @@ export class MessageRules {
   apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
     return Effect.gen({ self: this }, function* () {
       const faults: Array<string> = []
+      this.limits = messageLimitsOf(settings)
       for (const [name, active] of this.active) {
         if (settings.message_rules.some((one) => one.name === name)) continue
         this.active.delete(name)
@@ -271,8 +275,9 @@ export class MessageRules {
     const { services } = this.parts
     if (sink === undefined) {
       const { journal, scheduler } = services
+      const limits = () => this.limits
       return Effect.succeed(
-        republishing(one, { journal, scheduler, queue: this.queue, now: () => scheduler.now, hops: this.hops })
+        republishing(one, { journal, scheduler, queue: this.queue, now: () => scheduler.now, hops: this.hops, limits })
       )
     }
     const scope = active.scope = Scope.makeUnsafe()

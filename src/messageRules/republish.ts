@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import { excessOf, type MessageLimits } from "../publish/messageLimits.ts"
 import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import type { PublishQueue } from "../publish/PublishQueue.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
@@ -19,6 +20,7 @@ export const mostHops = 8
 export interface RepublishParts extends AcknowledgedParts {
   readonly queue: PublishQueue
   readonly now: () => number
+  readonly limits: () => MessageLimits
   /** Remembers how many rules a message has passed, until it was routed. */
   readonly hops: WeakMap<Message, number>
 }
@@ -51,6 +53,8 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
       })
       // No access rule applies here, so a client must not be able to choose a topic of the broker.
       if (made.topic.startsWith("$") && topic.texts[0] === "") return "a value must not begin the topic with $"
+      const excess = excessOf(made, parts.limits())
+      if (excess !== undefined) return `it cannot be published: ${excess}`
       parts.hops.set(made, hops + 1)
       return made
     } catch (error) {

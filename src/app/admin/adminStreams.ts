@@ -12,6 +12,7 @@ import { sessionIdOf } from "../../config/sessionIds.ts"
 import { Shares } from "../../http/Shares.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import { mountedFilter } from "../../session/mountpoint.ts"
 import { judgeSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
@@ -237,8 +238,10 @@ class StreamReader implements OpenStream {
   private judgeOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
     if (!decisions.some(({ filtered }) => filtered)) return null
     return (topic) => {
-      const { allowed, filtered } = this.permissions.subscribe(unmountedTopic(this.caller.mountpoint, topic), 0)
-      return allowed && filtered !== true
+      const own = unmountedTopic(this.caller.mountpoint, topic)
+      const { filters, permissions } = this
+      return permissions.delivers(own, own, 0) ||
+        filters.some((one) => matches(parseSharedFilter(one)?.filter ?? one, own) && permissions.delivers(one, own, 0))
     }
   }
 
