@@ -177,7 +177,7 @@ const makeServices = (
     log,
     zoneDrops: new ZoneDrops(),
     drops: undefined,
-    cluster: { reconciler: null },
+    cluster: { reconciler: null, pendingEnds: null },
     clientHooks: { connecting: null, subscribing: null },
     presence: sys.presence
       ? new ClientPresence({

@@ -28,8 +28,8 @@ export const startSystemTopics = (
   }
   const gauges = (): Gauges => ({
     clients: counters.clients_connected_total - counters.clients_disconnected_total,
-    sessions: sessions.size,
-    subscriptions: router.subscriptionCount,
+    sessions: sessions.clientCount,
+    subscriptions: router.clientSubscriptionCount,
     sharedSubscriptions: router.sharedSubscriptionCount,
     routes: router.filterCount + (clusteredNode?.routes.routes.table.size ?? 0),
     retained: retainer.count

@@ -1,9 +1,10 @@
 // The names under which the sessions of a bridge are known within the broker. Pure.
+import { kindOf } from "./sessionIds.ts"
 
 /** Each bridge has its own zone. Its name cannot clash with any [zones.<name>]. */
 export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
 
-export const isBridgeZone = (zone: string): boolean => zone.startsWith("bridge:")
+export const isBridgeZone = (zone: string): boolean => kindOf(zone) === "bridge"
 
 /** Limit of the setting `connections`. */
 export const mostBridgeConnections = 64
@@ -15,7 +16,8 @@ export const bridgeClientId = (bridge: string, connection: number): string =>
 /** The client id at the peer if the settings have none. `identity` is the name of the broker or cluster. */
 export const peerClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
 
-export const isOfAnyBridge = (clientId: string): boolean => clientId.startsWith("bridge:")
+/** Takes the id of a session or the publisher of a message, and never a client id from outside. */
+export const isOfAnyBridge = (clientId: string): boolean => kindOf(clientId) === "bridge"
 
 export const isOfBridge = (clientId: string, bridge: string): boolean =>
-  clientId.startsWith("bridge:") && (clientId === `bridge:${bridge}` || clientId.startsWith(`bridge:${bridge}:`))
+  isOfAnyBridge(clientId) && (clientId === `bridge:${bridge}` || clientId.startsWith(`bridge:${bridge}:`))

@@ -35,3 +35,11 @@ export const sessionIdOf = (clientId: string): string =>
 /** The name that operators, rules and plugins see for a session or a publisher. A second call changes nothing. */
 export const shownId = (sessionId: string): string =>
   isReservedClientId(sessionId) ? sessionId.replace(standIn, ":") : sessionId
+
+/**
+ * The id of a session from the store or from another node. Earlier versions gave a client that is called "bridge:x" the
+ * id of that bridge. Only the zone tells their sessions apart.
+ */
+export const sessionIdOfRow = (
+  { clientId, zone = "" }: { readonly clientId: string; readonly zone?: string }
+): string => kindOf(zone) === kindOf(clientId) ? clientId : sessionIdOf(clientId)

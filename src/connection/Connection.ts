@@ -3,6 +3,7 @@
 // the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
 // Invariants: packets are handled in the order in which they came, and none before CONNECT is answered.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
+import { sessionIdOf } from "../config/sessionIds.ts"
 import type { LimitsSettings } from "../config/Settings.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeControl } from "../mqtt/decodeControl.ts"
@@ -99,7 +100,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private pings = 0
   private drained = false
   private socketGone = false
-  private ending: Ending = withoutDisconnect
+  /** Null until the end of the connection has been reported. */
+  private ending: Ending | null = null
 
   constructor(
     socket: TcpSocket,
@@ -140,6 +142,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   /** While the client connects, this is the client id that the checks have found so far. */
   get clientId(): string {
     return this.attempt?.clientId ?? this.subject.clientId
+  }
+
+  /** Part of `ClientConnection`. */
+  get sessionId(): string {
+    return sessionIdOf(this.clientId)
   }
 
   /** Part of `ClientConnection`. */
@@ -210,6 +217,17 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.events === noEvents) this.events = [event]
     else this.events.push(event)
     this.wake()
+  }
+
+  /** Part of `ClientConnection`. The connection has not had its turn yet, so its events say how it will end. */
+  detached(): void {
+    if (this.ending !== null) return
+    const { attempt, events } = this
+    const attached = events.find((event) => event._tag === "Attached")
+    const close = events.find((event) => event._tag === "Close")
+    if (attached !== undefined && attempt !== null) connectionLog.connected(this, attached.sessionPresent, attempt)
+    const ending = close === undefined ? withoutDisconnect : endedFor(close.reasonCode, close.detail ?? close.reason)
+    this.reportEnd(ending, this.accepting || attached !== undefined)
   }
 
   // --- one turn ----------------------------------------------------------------------------------------------------
@@ -364,8 +382,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
         this.pings++
         return this.wake()
       case "Disconnect":
-        this.ending = endingOf(this.services.settings, packet, this.accepted.endsWithSession)
-        return this.finish()
+        return this.finish(endingOf(this.services.settings, packet, this.accepted.endsWithSession))
       case "Auth":
         return this.onAuth(packet)
     }
@@ -420,7 +437,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     session.wake()
     this.attempt = null
-    connectionLog.connected(this, sessionPresent, attempt)
+    if (this.ending === null) connectionLog.connected(this, sessionPresent, attempt)
     // [MQTT-3.1.2-24] [MQTT5-3.1.2-22] One and a half times the Keep Alive. With 0 the client may be silent for ever.
     this.idle.idleMillis = attempt.keepAliveSeconds * 1000 * settings.connection.keepAliveMultiplier || Infinity
     this.idle.endsAt = this.scheduler.clock.fromSystemTime(attempt.allowed?.expiresAt ?? Infinity)
@@ -443,9 +460,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   /** Sends a CONNACK with the reason and closes the connection [MQTT-3.2.2-5] [MQTT5-3.2.2-7]. */
   refuse(refusal: Refusal): void {
     connectionLog.refused(this, refusal, this.attempt?.names ?? this.subject)
-    this.ending = endedFor(refusal.reasonCode, refusal.reason)
     this.sendConnack(refusalConnack(this.version, refusal, this.services.settings))
-    this.finish()
+    this.finish(endedFor(refusal.reasonCode, refusal.reason))
   }
 
   // --- AUTH --------------------------------------------------------------------------------------------------------
@@ -524,8 +540,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.version = version
       this.sendConnack(refusalConnack(version, { reasonCode, reason }))
     }
-    this.ending = endedFor(reasonCode, reason)
-    this.finish()
+    this.finish(endedFor(reasonCode, reason))
   }
 
   /**
@@ -533,7 +548,6 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
    * [MQTT5-3.14.2-2].
    */
   private disconnect(reasonCode: number, reason: string, logged = reason): void {
-    this.ending = endedFor(reasonCode, logged)
     if (this.version === 5 && this.session !== null) {
       const bytes = fittingDisconnect(this.services.settings, { reasonCode, reason }, this.maximumPacketSize)
       if (bytes !== undefined) this.outlet.appendBytes(bytes)
@@ -541,15 +555,15 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       // Another connection took over, or the session was not there in time. CONNACK has no reason code for that.
       this.sendConnack(refusalConnack(this.version, { reasonCode: ReasonCode.ServerUnavailable, reason }))
     }
-    this.finish()
+    this.finish(endedFor(reasonCode, logged))
   }
 
   /**
    * Writes what is left, closes the socket and ends the actor. So no packet follows a DISCONNECT or a CONNACK that
    * refuses [MQTT-4.8.0-1] [MQTT-4.8.0-2] [MQTT5-4.13.2-1] [MQTT5-3.14.4-1] [MQTT5-3.14.4-2].
    */
-  private finish(): void {
-    if (this.phase !== Phase.Closed) connectionLog.ending(this, this.ending, this.attempt?.claimedId ?? "")
+  private finish(ending = withoutDisconnect): void {
+    this.reportEnd(ending, this.accepting)
     this.phase = Phase.Closed
     this.listener.left(this)
     this.idle.stop()
@@ -565,9 +579,17 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.wakeLast()
   }
 
+  /** A second call does nothing. `wasConnected`: the start of the connection has been reported. */
+  private reportEnd(ending: Ending, wasConnected: boolean): void {
+    if (this.ending !== null) return
+    this.ending = ending
+    if (wasConnected) connectionLog.disconnected(this, ending)
+    else connectionLog.notAccepted(this, ending, this.attempt?.claimedId ?? "")
+  }
+
   /** Tells the session at once, before the client's next connection can arrive. A second call does nothing. */
   private detach(): void {
-    const { expiryMillis, publishWill } = this.ending
+    const { expiryMillis, publishWill } = this.ending ?? withoutDisconnect
     this.session?.command({ _tag: "Detach", connection: this, publishWill, expiryMillis })
   }
 
@@ -579,13 +601,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.incoming?.close()
     this.keepBegun(0)
     if (crashed) {
-      connectionLog.ending(this, crashedEnding, this.attempt?.claimedId ?? "")
+      this.reportEnd(crashedEnding, this.accepting)
       this.idle.stop()
       this.socket.destroy()
     }
     this.attempt?.cancel()
     this.ruleAsking?.close()
-    connectionLog.closed(this, this.session !== null, crashed ? undefined : this.ending)
+    connectionLog.closed(this, this.session !== null)
     if (crashed) this.detach()
     this.session = null
     for (const event of this.events) this.decline(event)

@@ -1,5 +1,6 @@
 // The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
 // flood most lines are only counted. Invariant: no password and no token gets into the log.
+import type { FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import type { Subject } from "../access/rules/Rule.ts"
@@ -8,11 +9,12 @@ import type { ConnectionServices } from "./ConnectionServices.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Refusal } from "./Refusal.ts"
-import { crashedEnding, endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
+import { endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
 
 interface Logged {
   readonly services: ConnectionServices
   readonly clientId: string
+  readonly sessionId: string
   readonly version: ProtocolVersion
   readonly peer: string
   readonly subject: Subject
@@ -22,6 +24,8 @@ interface Logged {
 
 interface Followed extends Logged {
   readonly listenerAddress: string
+  /** A time of the broker's clock. 0: the connection has not written its CONNACK yet. */
+  readonly connectedAt: number
 }
 
 /** The names are those that the client claims, until authentication has checked them. */
@@ -72,7 +76,7 @@ const connected = (
 ): void => {
   const { counters, log, presence } = connection.services
   counters.clients_connected_total++
-  log.history.record(connection.clientId, {
+  log.history.record(connection.sessionId, {
     event: "connected",
     peer: connection.peer,
     listener: connection.subject.listener,
@@ -89,10 +93,16 @@ const connected = (
   presence.connected(presentClient(connection), terms)
 }
 
-const followedClient = (connection: Followed) => ({
-  ...presentClient(connection),
-  listenerAddress: connection.listenerAddress
-})
+const followedClient = (connection: Followed): FollowedClientFacts => {
+  const { connectedAt, listenerAddress, services: { scheduler: { clock, now } } } = connection
+  const systemTime = (at: number) => Math.round(clock.toSystemTime(at))
+  return {
+    ...presentClient(connection),
+    listenerAddress,
+    at: systemTime(now),
+    connectedAt: systemTime(connectedAt || now)
+  }
+}
 
 const presentClient = ({ clientId, peer, subject, version }: Logged): PresentClient => ({
   clientId,
@@ -102,7 +112,7 @@ const presentClient = ({ clientId, peer, subject, version }: Logged): PresentCli
 })
 
 /**
- * Returns the reason, with the name of the setting if a limit was reached. After CONNACK `closed` writes the reason
+ * Returns the reason, with the name of the setting if a limit was reached. After CONNACK `disconnected` writes the reason
  * into its line.
  */
 const protocolError = (connection: Logged, { clause, message, reasonCode }: ProtocolError): string => {
@@ -127,7 +137,7 @@ const limitOf = (reasonCode: number, clause: string, accepting: boolean): string
   return undefined
 }
 
-/** Returns the reason. After CONNACK `closed` writes it into its line. */
+/** Returns the reason. After CONNACK `disconnected` writes it into its line. */
 const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string => {
   const { counters, log } = connection.services
   counters.connections_timed_out_total++
@@ -141,42 +151,51 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   return what
 }
 
-/**
- * Records how the connection ends, for `emqttd ctl events`. `claimedId` is the client id of a CONNECT that has no
- * CONNACK yet; "" = none.
- */
-const ending = (connection: Logged, ending: Ending, claimedId: string): void => {
-  const { accepting, clientId, peer, services: { log: { history } } } = connection
-  const { reason, reasonCode } = ending
-  if (accepting) return void history.record(clientId, { event: "disconnected", peer, reason, reasonCode })
+/** Records the end of a connection without CONNACK. `claimedId` is the client id of its CONNECT; "" = none. */
+const notAccepted = ({ peer, services: { log: { history } } }: Logged, ending: Ending, claimedId: string): void => {
   const address = peer.slice(0, peer.lastIndexOf(":"))
-  if (ending !== withoutDisconnect) return history.recordPeer(claimedId, address, { event: "refused", peer, reason })
-  history.recordPeer(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
+  if (ending === withoutDisconnect) {
+    history.recordPeer(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
+  } else history.recordPeer(claimedId, address, { event: "refused", peer, reason: ending.reason })
 }
 
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 
-/** `wasIn`: the connection had a session. `ending` is undefined after a crash. */
-const closed = (connection: Followed, wasIn: boolean, ending: Ending | undefined): void => {
-  const { because, reason } = ending ?? crashedEnding
-  const { bans, counters, presence } = connection.services
-  counters.connections_closed_total++
-  if (wasIn) bans.disconnected(connection.clientId)
-  if (!connection.accepting) return
+/** Tells all followers at one moment, so that they all see the same order of connections. */
+const disconnected = (connection: Followed, { because, reason, reasonCode }: Ending): void => {
+  const { clientId, peer, services: { cluster, counters, log, presence }, sessionId } = connection
   counters.clients_disconnected_total++
+  log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode })
   if (reason !== undefined && because !== stopping) {
-    connection.services.log.about(connection.clientId, "info", "client disconnected", () => ({
-      client_id: connection.clientId,
+    log.about(clientId, "info", "client disconnected", () => ({
+      client_id: clientId,
       user_name: shownName(connection.subject.userName),
-      peer: connection.peer,
+      peer,
       reason
     }))
   }
   counters.follower?.disconnected(followedClient(connection), because)
-  if (presence?.isWanted === true) presence.disconnected(presentClient(connection), because)
+  const isWanted = presence?.isWanted === true
+  if (isWanted) presence.disconnected(presentClient(connection), because)
+  if (isWanted || counters.follower !== null) cluster.pendingEnds?.add(sessionId)
+}
+
+/** `wasIn`: the connection had a session. */
+const closed = ({ clientId, services: { bans, counters } }: Logged, wasIn: boolean): void => {
+  counters.connections_closed_total++
+  if (wasIn) bans.disconnected(clientId)
 }
 
 /** When the broker stops, its own log line is enough. Lines for all clients would add nothing. */
 const { because: stopping } = endedFor(ReasonCode.ServerShuttingDown, "")
 
-export const connectionLog = { closed, ending, refused, authenticated, connected, protocolError, timedOut } as const
+export const connectionLog = {
+  closed,
+  disconnected,
+  notAccepted,
+  refused,
+  authenticated,
+  connected,
+  protocolError,
+  timedOut
+} as const

@@ -24,7 +24,7 @@ import type { Translation } from "../session/Translation.ts"
 export interface ConsumerParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
-  /** The client id of the session. No client from outside can connect with it. */
+  /** The id of the session. No client id leads to it (config/sessionIds.ts). */
   readonly clientId: string
   /** The user whose access rules apply. "" = no rule applies. */
   readonly userName: string
@@ -81,7 +81,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     this.outlet = outlet
   }
 
-  /** Where the messages go, for `ctl clients` and the log. */
+  /** Where the messages go, for the log. */
   abstract get peer(): string
 
   /** The session is attached and has the wanted subscriptions, except the refused ones. */
@@ -91,6 +91,10 @@ export abstract class SessionClient extends Actor implements ClientConnection {
   protected abstract lost(reason: string): void
 
   get clientId(): string {
+    return this.parts.clientId
+  }
+
+  get sessionId(): string {
     return this.parts.clientId
   }
 

@@ -156,7 +156,6 @@ export class MessageRules {
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
       columnsOf: (message) => this.columnsOf(message),
-      isRuleSession: (clientId) => this.parts.ruleSessions.get(clientId) !== undefined,
       factsOf: (clientId) => {
         const { client = null, userName = null } = sessions.get(clientId) ?? {}
         return {

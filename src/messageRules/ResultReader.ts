@@ -3,6 +3,7 @@
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { limitQueue } from "../consumer/limitQueue.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
+import { Counters } from "../metrics/Counters.ts"
 import { Delivery } from "../mqtt/Delivery.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
@@ -65,7 +66,8 @@ export class ResultReader extends SessionClient {
 
   constructor(parts: ReaderParts) {
     const socket = new PacketSocket()
-    super("rule reader", outletFor(socket, parts.services), parts)
+    // Results are no traffic of clients, so the counters of the broker do not get them.
+    super("rule reader", outletFor(socket, { ...parts.services, counters: new Counters() }), parts)
     socket.acknowledge = (packetIdentifier) => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
     socket.take = (taken) => {
       this.held.push({ batch: this.session instanceof RuleSession ? this.session.qos2Batch : 0, taken })

@@ -1,5 +1,6 @@
-// Gives events to the rules that select them. Events of the rules' own sessions are left out, because a rule would
-// otherwise feed itself.
+// Gives events to the rules that select them. Only the sessions of clients have events. Messages that rules have
+// published cause none, because a rule would otherwise feed itself.
+import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { EventName } from "./eventSources.ts"
@@ -11,13 +12,10 @@ export interface RuleEventsParts {
   readonly node: string
   /** The fields of a message, as rules on topics get them. */
   readonly columnsOf: (message: Message) => Columns
-  readonly isRuleSession: (clientId: string) => boolean
   /** `username`, `peerhost` and `connected_at`, as far as the session of this client knows them. */
-  readonly factsOf: (clientId: string) => ValueMap
+  readonly factsOf: (sessionId: string) => ValueMap
   readonly tell: (event: EventName, columns: Columns) => void
 }
-
-const isRepublished = ({ publisher }: Message): boolean => publisher.startsWith("rule:")
 
 const hostOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
 
@@ -28,31 +26,33 @@ export class RuleEvents implements EventFollower {
     this.parts = parts
   }
 
-  private tell(event: EventName, clientId: string, fields: () => ValueMap): void {
-    const { isRuleSession, node, tell, wanted } = this.parts
-    if (!wanted.has(event) || isRuleSession(clientId)) return
+  private tell(event: EventName, sessionId: string, fields: () => ValueMap): void {
+    const { node, tell, wanted } = this.parts
+    if (!wanted.has(event) || !isOfClient(sessionId)) return
     tell(
       event,
       columnsOf({
         event: event.replace("_", "."),
-        clientid: clientId,
+        clientid: shownId(sessionId),
         timestamp: Date.now(),
         node,
-        ...this.parts.factsOf(clientId),
+        ...this.parts.factsOf(sessionId),
         ...fields()
       })
     )
   }
 
-  private about(event: EventName, clientId: string, message: Message, reason?: string): void {
-    if (!this.parts.wanted.has(event) || this.parts.isRuleSession(clientId) || isRepublished(message)) return
+  private about(event: EventName, sessionId: string, message: Message, reason?: string): void {
+    if (!this.parts.wanted.has(event) || kindOf(message.publisher) === "rule") return
+    // A message without a receiver is about its publisher, which may be a bridge. The columns have its identity.
+    const hasReceiver = event !== "message_dropped"
+    if (hasReceiver && !isOfClient(sessionId)) return
     const columns = this.parts.columnsOf(message)
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
-      clientid: clientId,
-      // A message without a receiver is about its publisher, whose identity is in the columns.
-      ...(event === "message_dropped" ? {} : this.parts.factsOf(clientId)),
-      from_clientid: message.publisher,
+      clientid: shownId(sessionId),
+      ...(hasReceiver ? this.parts.factsOf(sessionId) : {}),
+      from_clientid: shownId(message.publisher),
       from_username: columns.get("username") ?? null,
       timestamp: Date.now(),
       ...(reason === undefined ? {} : { reason })
@@ -62,41 +62,40 @@ export class RuleEvents implements EventFollower {
   }
 
   connected(client: FollowedClientFacts, terms: Parameters<EventFollower["connected"]>[1]): void {
-    this.tell("client_connected", client.clientId, () => ({
+    this.tell("client_connected", sessionIdOf(client.clientId), () => ({
       ...factsOf(client),
       clean_start: terms.cleanStart,
       keepalive: terms.keepAliveSeconds,
-      expiry_interval: terms.expiryMillis === Infinity ? 0xffff_ffff : Math.round(terms.expiryMillis / 1000),
-      connected_at: Date.now()
+      expiry_interval: terms.expiryMillis === Infinity ? 0xffff_ffff : Math.round(terms.expiryMillis / 1000)
     }))
   }
 
   disconnected(client: FollowedClientFacts, reason: string): void {
-    this.tell("client_disconnected", client.clientId, () => ({
+    this.tell("client_disconnected", sessionIdOf(client.clientId), () => ({
       ...factsOf(client),
       reason,
-      disconnected_at: Date.now()
+      disconnected_at: client.at
     }))
   }
 
-  subscribed(clientId: string, topic: string, qos: number): void {
-    this.tell("session_subscribed", clientId, () => ({ topic, qos }))
+  subscribed(sessionId: string, topic: string, qos: number): void {
+    this.tell("session_subscribed", sessionId, () => ({ topic, qos }))
   }
 
-  unsubscribed(clientId: string, topic: string): void {
-    this.tell("session_unsubscribed", clientId, () => ({ topic }))
+  unsubscribed(sessionId: string, topic: string): void {
+    this.tell("session_unsubscribed", sessionId, () => ({ topic }))
   }
 
-  delivered(clientId: string, message: Message): void {
-    this.about("message_delivered", clientId, message)
+  delivered(sessionId: string, message: Message): void {
+    this.about("message_delivered", sessionId, message)
   }
 
-  acknowledged(clientId: string, message: Message): void {
-    this.about("message_acked", clientId, message)
+  acknowledged(sessionId: string, message: Message): void {
+    this.about("message_acked", sessionId, message)
   }
 
-  deliveryDropped(clientId: string, message: Message, reason: string): void {
-    this.about("delivery_dropped", clientId, message, reason)
+  deliveryDropped(sessionId: string, message: Message, reason: string): void {
+    this.about("delivery_dropped", sessionId, message, reason)
   }
 
   withoutReceiver(message: Message): void {
@@ -104,7 +103,9 @@ export class RuleEvents implements EventFollower {
   }
 }
 
-const factsOf = ({ listenerAddress, peer, userName, version }: FollowedClientFacts): ValueMap => ({
+const factsOf = ({ at, connectedAt, listenerAddress, peer, userName, version }: FollowedClientFacts): ValueMap => ({
+  timestamp: at,
+  connected_at: connectedAt,
   username: userName ?? null,
   peername: peer,
   sockname: listenerAddress,

@@ -6,6 +6,7 @@ import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import { Session, type SessionOwner } from "../session/Session.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
+import { RuleSessionMark } from "./RuleSessionMark.ts"
 
 /** The results of a session's rule for one message. */
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
@@ -39,6 +40,9 @@ export class RuleSession extends Session {
    */
   qos2Batch = 0
   private readonly resultsOf: ResultsOf
+  /** True if results of events have come since the last mark. */
+  private hasEvents = false
+  private mark: RuleSessionMark | null = null
 
   constructor(clientId: string, services: SessionServices, owner: SessionOwner, resultsOf: ResultsOf) {
     super(clientId, withLargeMailbox(services), owner)
@@ -50,19 +54,37 @@ export class RuleSession extends Session {
     // A message of another node comes here if a client of this node wants it. The other node has run the rule already.
     if (this.services.router.remote.origin !== null) return
     for (const result of this.resultsOf(this, message)) {
-      super.deliver(result, route)
+      this.take(result, route)
       if (message.qos === 2 && this.durable !== null) this.qos2Batch = this.services.journal.barrier()
     }
   }
 
   /** Takes results that do not come through the router: those of events, and those that are tried again. */
   keep(results: ReadonlyArray<Message>): void {
-    for (const result of results) super.deliver(result, Route.of(this, events, undefined))
+    for (const result of results) this.take(result, Route.of(this, events, undefined))
+    this.hasEvents ||= results.length > 0
+  }
+
+  private take(result: Message, route: Route): void {
+    if (this.mark !== null) this.mark.later++
+    super.deliver(result, route)
+  }
+
+  override awaitEvents(written: () => void): boolean {
+    // If an earlier mark is still there, the sink is far behind or takes nothing.
+    if (!this.hasEvents || this.mark !== null) return false
+    this.hasEvents = false
+    this.mark = new RuleSessionMark(written)
+    this.wake()
+    return true
   }
 
   protected override receive(): void {
     super.receive()
     if (this.inbox.messageCount === 0) this.lazyOutgoing?.leaveLongQueueOnDisk()
+    if (this.mark?.isPassedIn(this) !== true) return
+    this.mark.passed()
+    this.mark = null
   }
 
   /** Without this, a session in memory would end when another reader takes it over. That reader sets its expiry again. */

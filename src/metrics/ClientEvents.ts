@@ -1,9 +1,10 @@
 // The latest events of each client, for the question "why is this client gone?". The code that writes a reason into the
 // log also records it here, so log and events never differ. An event keeps plain values; describeEvent.ts makes the
 // sentences when somebody reads the events. Events of sockets that have sent no client id are kept by address.
+// Events of bridges and rules only go to a live trace. So the methods that record take the id of a session.
 // Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
 // are dropped first.
-import { isOfClient, shownId } from "../config/sessionIds.ts"
+import { isOfClient, sessionIdOf, shownId } from "../config/sessionIds.ts"
 
 export const eventNames = [
   "connected",
@@ -72,10 +73,21 @@ const comparedEvents = 3
 const textBytes = ({ by, peer, reason, topic }: EventFacts): number =>
   2 * ((by?.length ?? 0) + (peer?.length ?? 0) + (reason?.length ?? 0) + (topic?.length ?? 0))
 
+/** These events belong to one connection, so each of them keeps its own place. */
+const unmerged: ReadonlySet<EventName> = new Set([
+  "connected",
+  "disconnected",
+  "session_ended",
+  "session_left",
+  "session_arrived",
+  "will_published",
+  "will_denied"
+])
+
 /** Only events that can occur in floods are merged. */
 const isSame = (one: EventFacts, other: EventFacts): boolean =>
   one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
-  one.event !== "connected" && one.event !== "disconnected"
+  !unmerged.has(one.event)
 
 /** The events of one subject, linked to the subjects whose last event is older or newer. */
 interface Events {
@@ -195,14 +207,15 @@ export class ClientEvents {
   }
 
   /** `times` is how often the event happened. Returns undefined if the settings keep no events. */
-  record(clientId: string, facts: EventFacts, times = 1): RecordedEvent | undefined {
+  record(sessionId: string, facts: EventFacts, times = 1): RecordedEvent | undefined {
+    const clientId = shownId(sessionId)
     this.follower?.onEvent(clientId, "", facts)
-    return this.clients.add(clientId, facts, this.clock(), times)
+    return isOfClient(sessionId) ? this.clients.add(clientId, facts, this.clock(), times) : undefined
   }
 
   /** Records an event of a socket that may have sent no client id. Then `clientId` is "". */
   recordPeer(clientId: string, address: string, facts: EventFacts): void {
-    if (clientId !== "") return void this.record(clientId, facts)
+    if (clientId !== "") return void this.record(sessionIdOf(clientId), facts)
     this.follower?.onEvent("", address, facts)
     this.addresses.add(address, facts, this.clock(), 1)
   }
@@ -218,12 +231,14 @@ export class ClientEvents {
    */
   dropped(
     last: RecordedEvent | undefined,
-    clientId: string,
+    sessionId: string,
     topic: string,
     reason: string,
     by?: string
   ): RecordedEvent | undefined {
+    const clientId = shownId(sessionId)
     this.follower?.onEvent(clientId, "", { event: "messages_dropped", topic, reason, by })
+    if (!isOfClient(sessionId)) return undefined
     if (last?.isKept !== true || last.facts.reason !== reason || last.facts.by !== by) {
       return this.clients.add(clientId, { event: "messages_dropped", reason, by }, this.clock(), 1)
     }

@@ -11,6 +11,9 @@ export interface FollowedClientFacts {
   /** The address of the client's listener, as the settings have it. */
   readonly listenerAddress: string
   readonly version: number
+  /** The times of the event and of the start of its connection, in ms since 1970. */
+  readonly at: number
+  readonly connectedAt: number
 }
 
 export interface EventFollower {
@@ -20,13 +23,13 @@ export interface EventFollower {
   ): void
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
   disconnected(client: FollowedClientFacts, reason: string): void
-  subscribed(clientId: string, topicFilter: string, qos: number): void
-  unsubscribed(clientId: string, topicFilter: string): void
+  subscribed(sessionId: string, topicFilter: string, qos: number): void
+  unsubscribed(sessionId: string, topicFilter: string): void
   /** The message was written to the client. */
-  delivered(clientId: string, message: Message): void
-  acknowledged(clientId: string, message: Message): void
+  delivered(sessionId: string, message: Message): void
+  acknowledged(sessionId: string, message: Message): void
   /** The session of this client has dropped the message. */
-  deliveryDropped(clientId: string, message: Message, reason: string): void
+  deliveryDropped(sessionId: string, message: Message, reason: string): void
   /** No client and no other node has got the message. */
   withoutReceiver(message: Message): void
 }

@@ -3,6 +3,7 @@
 // Invariant: no field is much longer than `longestField`. So a long client id cannot make a line that a journal would
 // split.
 
+import { shownId } from "../config/sessionIds.ts"
 import { historyDefaults } from "../config/sections/history.ts"
 import { LastLines } from "./LastLines.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
@@ -38,11 +39,17 @@ export const longestField = 1_000
 
 const levels: ReadonlyArray<LogLevel | "trace"> = ["trace", "debug", "info", "warning", "error"]
 const made = (fields: LazyFields): LogFields => {
-  const all = typeof fields === "function" ? fields() : fields
+  const all = withShownId(typeof fields === "function" ? fields() : fields)
   const isLong = (value: LogFields[string]) => typeof value === "string" && value.length > longestField
   return Object.values(all).some(isLong)
     ? Object.fromEntries(Object.entries(all).map(([name, value]) => [name, shortened(value)]))
     : all
+}
+
+/** Sessions and messages know a client only by the id of its session. */
+const withShownId = (fields: LogFields): LogFields => {
+  const id = fields["client_id"]
+  return typeof id === "string" && shownId(id) !== id ? { ...fields, client_id: shownId(id) } : fields
 }
 
 const shortened = (value: LogFields[string]): LogFields[string] =>

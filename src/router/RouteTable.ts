@@ -4,6 +4,7 @@
 //
 // A change of a filter without wildcards invalidates the answer for one topic. A change of a filter with wildcards
 // invalidates all answers. The cache is bounded. So invalidating answers never costs more than computing them did.
+import { isOfClient } from "../config/sessionIds.ts"
 import type { SharedStrategy } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
@@ -50,6 +51,7 @@ export class RouteTable {
   private oldest: IterableIterator<string> | undefined = undefined
   private readonly found: Array<Leaf> = []
   private subscriptions = 0
+  private clientSubscriptions = 0
   private sharedSubscriptions = 0
   private systemSubscriptions = 0
 
@@ -64,6 +66,10 @@ export class RouteTable {
   /** The number of subscriptions, including shared ones. */
   get size(): number {
     return this.subscriptions
+  }
+
+  get clientSize(): number {
+    return this.clientSubscriptions
   }
 
   get sharedSize(): number {
@@ -208,7 +214,7 @@ export class RouteTable {
       }
       leaf.add(route)
     }
-    this.count(filter, 1)
+    this.count(subscriber, filter, 1)
     this.changed(filter)
     if (!local) this.remote.changed(filter)
     return false
@@ -239,7 +245,7 @@ export class RouteTable {
     // Answers contain the group and not its members, so they stay valid when members join or leave.
     const existed = group.join(subscriber, subscription)
     if (!existed) {
-      this.count(filter, 1)
+      this.count(subscriber, filter, 1)
       this.sharedSubscriptions++
       if (!local) this.remote.groupChanged(group)
     }
@@ -257,19 +263,19 @@ export class RouteTable {
       const group = leaf instanceof FilterSubscribers ? leaf.group(parsed.group) : undefined
       if (!(leaf instanceof FilterSubscribers) || group === undefined || !group.leave(subscriber)) return false
       this.sharedSubscriptions--
-      this.count(filter, -1)
+      this.count(subscriber, filter, -1)
       if (!local) this.remote.groupChanged(group)
       if (group.size > 0) return true
       leaf.removeGroup(group)
     } else if (leaf instanceof Route) {
       if (leaf.subscriber !== subscriber) return false
       leaf.release()
-      this.count(filter, -1)
+      this.count(subscriber, filter, -1)
     } else {
       const position = leaf.positionOf(subscriber)
       if (position < 0) return false
       leaf.remove(position)
-      this.count(filter, -1)
+      this.count(subscriber, filter, -1)
     }
     if (leaf instanceof Route || leaf.isEmpty) trie.delete(filter)
     this.changed(filter)
@@ -277,7 +283,8 @@ export class RouteTable {
     return true
   }
 
-  private count(filter: string, more: 1 | -1): void {
+  private count(subscriber: Subscriber, filter: string, more: 1 | -1): void {
+    if (isOfClient(subscriber.clientId)) this.clientSubscriptions += more
     this.subscriptions += more
     if (isSystemTopic(filter)) this.systemSubscriptions += more
   }

@@ -147,6 +147,11 @@ export class Router extends MailboxActor<Request> {
     return this.table.size
   }
 
+  /** The number of subscriptions without those of bridges and message rules. */
+  get clientSubscriptionCount(): number {
+    return this.table.clientSize
+  }
+
   get sharedSubscriptionCount(): number {
     return this.table.sharedSize
   }

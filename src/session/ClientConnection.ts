@@ -1,6 +1,6 @@
 // The interfaces between a connection and its session, and the messages between them. The session declares both,
 // because sessions may not import the code of connections. Apart from these messages, the session only appends bytes to
-// the connection's outlet.
+// the connection's outlet, and calls `detached`.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
@@ -35,6 +35,8 @@ export interface ClientConnection {
   readonly hasClosed?: boolean
   /** These services have the settings of the listener's zone. A session that this connection creates keeps them. */
   readonly services: SessionServices
+  /** The id of the session that this connection asks for (config/sessionIds.ts). */
+  readonly sessionId: string
   /** The client as the access rules know it. */
   readonly subject: Subject
   /** The client's permissions, for access rules whose answers take time. */
@@ -63,6 +65,11 @@ export interface ClientConnection {
   wake(): void
   /** Adds an event to the connection's mailbox. */
   post(event: ConnectionEvent): void
+  /**
+   * The session has let this connection go, and calls this in its own turn. So the end of the connection is reported
+   * before its will, and before the client's next connection.
+   */
+  detached?(): void
 }
 
 /**

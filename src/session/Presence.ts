@@ -1,5 +1,6 @@
 // Reports clients that connect and disconnect. `$SYS` implements it, and a connection calls it after CONNACK and when
-// the connection has ended. Invariant: each client that was reported as connected is reported once as disconnected.
+// the connection has ended. Invariant: each client that was reported as connected is reported once as disconnected, and
+// before its next connection is reported.
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 
 export interface PresentClient {
@@ -23,4 +24,13 @@ export interface Presence {
   connected(client: PresentClient, terms: PresentTerms): void
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
   disconnected(client: PresentClient, reason: string): void
+}
+
+/** The ends of connections whose reports may not have arrived everywhere yet. The cluster implements it. */
+export interface PendingEnds {
+  /** `$SYS` or the message rules have just been told that a connection of this session has ended. */
+  add(sessionId: string): void
+  has(sessionId: string): boolean
+  /** Calls `run` when the reports have arrived, or at once if there are none. */
+  after(sessionId: string, run: () => void): void
 }

@@ -2,6 +2,7 @@
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
 // its end. Invariant: at most one connection is attached, and only the session changes this state.
+import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
@@ -68,6 +69,7 @@ export const sameClientId = (peer: string): string => `the same client id connec
 
 export class Session extends Actor
   implements DepartingSession, JudgedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
+  /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
   readonly services: SessionServices
   private readonly owner: SessionOwner
@@ -135,6 +137,14 @@ export class Session extends Actor
     this.owner = owner
   }
 
+  get kind(): SessionKind {
+    return kindOf(this.clientId)
+  }
+
+  get isOfClient(): boolean {
+    return isOfClient(this.clientId)
+  }
+
   get outgoing(): Outgoing {
     if (this.lazyOutgoing !== null) return this.lazyOutgoing
     const outgoing = new Outgoing(this.services, this, this.durable, this.stored)
@@ -152,6 +162,14 @@ export class Session extends Actor
    * node then continue with their packet identifiers.
    */
   get keepsExchanges(): boolean {
+    return false
+  }
+
+  /**
+   * Returns true if results of events wait in this session, which only happens to message rules. `written` is then called
+   * in a later turn, when the sink has them.
+   */
+  awaitEvents(_written: () => void): boolean {
     return false
   }
 
@@ -374,7 +392,7 @@ export class Session extends Actor
     this.resuming = connection
     if (this.connection !== null) {
       // [MQTT-3.1.4-2] [MQTT5-3.1.4-3] The client that is connected now is disconnected.
-      this.services.counters.sessions_taken_over_total++
+      if (this.isOfClient) this.services.counters.sessions_taken_over_total++
       this.connection.post(sentAway(connection))
       this.loseConnection()
     }
@@ -447,6 +465,7 @@ export class Session extends Actor
   }
 
   private loseConnection(): void {
+    this.connection?.detached?.()
     this.connection = null
     this.connected = false
     this.lazyOutgoing?.detach()
@@ -587,11 +606,6 @@ export class Session extends Actor
     return this.cleanToken !== null
   }
 
-  /** Bridges and message rules have sessions of their own classes. */
-  get isOfClient(): boolean {
-    return this.constructor === Session
-  }
-
   get isOutdated(): boolean {
     return this.lazyMove?.isOutdated === true
   }
@@ -653,7 +667,7 @@ export class Session extends Actor
   private depart(): Departure | null {
     const { clientId, connection, services } = this
     const { counters, scheduler } = services
-    if (connection !== null) counters.sessions_taken_over_total++
+    if (connection !== null && this.isOfClient) counters.sessions_taken_over_total++
     if (this.expiryMillis === 0 || this.isLeaving) {
       this.terminate(ReasonCode.SessionTakenOver, takenOverElsewhere)
       return null
@@ -754,7 +768,6 @@ export class Session extends Actor
    * subscriptions go to another member.
    */
   private terminate(reasonCode: number, reason: string, detail = reason): void {
-    recordEnd(this, reasonCode, detail)
     const { reconciler } = this.services.cluster
     if (reconciler !== null && (reconciler.isUnsettled || this.mayHaveCopies) && this.isOfClient && !this.isOutdated) {
       reconciler.ended(this.clientId, this.token)
@@ -763,6 +776,7 @@ export class Session extends Actor
       this.connection.post({ _tag: "Close", reasonCode, reason, detail })
       this.loseConnection()
     } else if (this.inbox.messageCount > 0) this.inbox.deliverTo(this.outgoing)
+    recordEnd(this, reasonCode, detail)
     this.conclude()
   }
 
@@ -789,7 +803,7 @@ export class Session extends Actor
     this.lastWill?.publish(this.services, this.clientId)
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = undefined
-    this.services.counters.sessions_ended_total++
+    if (this.isOfClient) this.services.counters.sessions_ended_total++
     this.stop()
   }
 

@@ -1,8 +1,8 @@
 // The registry maps each client id to its session. A connection asks it to open a session. The registry then makes a
 // new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
 // names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
-import { isBridgeZone } from "../config/bridgeNames.ts"
-import { isRuleZone } from "../config/ruleNames.ts"
+// Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
+import { isOfClient, kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -61,6 +61,8 @@ export type SessionsMessage =
   | { readonly _tag: "Reconcile"; readonly clientId: string }
   | { readonly _tag: "Stays"; readonly session: Session; readonly done: () => void }
   | { readonly _tag: "Ended"; readonly session: Session }
+  /** The reports about the end of the client's last connection have arrived. */
+  | { readonly _tag: "Reported"; readonly clientId: string }
   | { readonly _tag: "End"; readonly clientId: string; readonly reasonCode: number; readonly reason: string }
 
 const superseded: ConnectionEvent = {
@@ -108,11 +110,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** The connection whose CONNECT is being handled. After a crash it gets a refusal instead of waiting for ever. */
   private opening: ClientConnection | null = null
   private readonly byClientId = new Map<string, Session>()
-  /**
-   * Bridges and message rules have sessions of their own kind, which take only some of the messages. The key is the first
-   * word of their zone, as in "bridge:cloud". Set before sessions are restored.
-   */
-  readonly makers = new Map<string, MakeSession>()
+  /** The ids in `byClientId` that belong to bridges and message rules. */
+  private readonly ownIds = new Set<string>()
+  /** The sessions of bridges and message rules take only some of the messages. Set before sessions are restored. */
+  readonly makers = new Map<SessionKind, MakeSession>()
   /** Restored sessions of one zone share their services. */
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
@@ -129,8 +130,14 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     this.bridges = new BridgeRegister(services.journal)
   }
 
+  /** The number of sessions of all kinds. */
   get size(): number {
     return this.byClientId.size
+  }
+
+  /** The number of sessions of clients. */
+  get clientCount(): number {
+    return this.byClientId.size - this.ownIds.size
   }
 
   /** How many sessions are leaving for other nodes, without copies that only relay messages. */
@@ -145,11 +152,16 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   }
 
   get isBridgeDeparting(): boolean {
-    return [...this.departing].some(({ move, services }) => !move.isLingering && isBridgeZone(services.zone))
+    return [...this.departing].some(({ kind, move }) => !move.isLingering && kind === "bridge")
   }
 
   get(clientId: string): Session | undefined {
     return this.byClientId.get(clientId)
+  }
+
+  /** Takes a client id from outside. It never finds the session of a bridge or a rule. */
+  ofClient(clientId: string): Session | undefined {
+    return this.byClientId.get(sessionIdOf(clientId))
   }
 
   /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
@@ -175,11 +187,20 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return this.byClientId.values()
   }
 
+  *ofClients(): Iterable<Session> {
+    for (const session of this.byClientId.values()) if (session.isOfClient) yield session
+  }
+
+  /** The sessions of bridges and message rules. */
+  ofBroker(): ReadonlyArray<Session> {
+    return [...this.ownIds].flatMap((id) => this.byClientId.get(id) ?? [])
+  }
+
   /** The ids of connected clients whose sessions outlive their connections. */
   keptOfClients(): ReadonlyArray<string> {
     const found: Array<string> = []
-    for (const { clientId, connected, expiryMillis, services: { zone } } of this.byClientId.values()) {
-      if (connected && expiryMillis > 0 && !isBridgeZone(zone) && !isRuleZone(zone)) found.push(clientId)
+    for (const { clientId, connected, expiryMillis } of this.ofClients()) {
+      if (connected && expiryMillis > 0) found.push(clientId)
     }
     return found
   }
@@ -273,9 +294,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       case "Ended":
         if (this.departing.delete(message.session)) return
         if (this.byClientId.get(message.session.clientId) === message.session) {
-          this.byClientId.delete(message.session.clientId)
+          this.remove(message.session.clientId)
           this.releaseIfUnused(message.session.clientId)
         }
+        return
+      case "Reported":
+        if (this.remote?.tokenOf(message.clientId) !== 0) this.releaseIfUnused(message.clientId)
         return
       case "End":
         this.byClientId.get(message.clientId)?.command(message)
@@ -308,7 +332,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       this.refuseOtherUser(connection)
       return true
     }
-    if (present !== undefined || this.byClientId.size < settings.session.maxSessions) return false
+    if (present !== undefined || !isOfClient(clientId) || this.clientCount < settings.session.maxSessions) return false
     counters.sessions_refused_total++
     log.warning("connection refused: too many sessions", { client_id: clientId, limit: "session.max_sessions" })
     connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason: "too many sessions" })
@@ -342,7 +366,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
         reason: "taken over by a new connection",
         detail: sameClientId(connection.peer)
       })
-      this.byClientId.delete(clientId)
+      this.remove(clientId)
       session = undefined
     }
     if (!resume && present !== undefined) batch = present.forget()
@@ -353,8 +377,8 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       // Another CONNECT may come before the session's first turn. Setting the expiry now keeps that CONNECT from ending
       // the session. In a cluster, this would also end the client's older sessions.
       session.expiryMillis = expiryMillis
-      counters.sessions_created_total++
-    } else {
+      if (session.isOfClient) counters.sessions_created_total++
+    } else if (session.isOfClient) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
@@ -404,7 +428,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     const session = this.byClientId.get(clientId)
     this.applyFact(session)
     if (session === undefined || session.isFinished || !session.isOutdated) return undefined
-    this.byClientId.delete(clientId)
+    this.remove(clientId)
     return session
   }
 
@@ -472,7 +496,12 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   /** An open claim may have got the client id already, so the end of an older session must not release it. */
   private releaseIfUnused(clientId: string): void {
-    if (!this.byClientId.has(clientId) && !this.claiming.has(clientId)) this.remote?.ended(clientId)
+    if (this.byClientId.has(clientId) || this.claiming.has(clientId)) return
+    const { pendingEnds } = this.services.cluster
+    // As long as this node holds the client id, another node has to ask here before it accepts the client.
+    if (pendingEnds?.has(clientId) === true) {
+      pendingEnds.after(clientId, () => this.cast({ _tag: "Reported", clientId }))
+    } else this.remote?.ended(clientId)
   }
 
   /** True if another CONNECT has come after the claim, and the answer does not hold for it. */
@@ -514,7 +543,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       const isNewer = present.isOutdated || (present.isOfClient && outdated !== true && (token ?? 0) > present.token)
       if (!isNewer) return this.merge(present, state, done)
       present.outdate()
-      this.byClientId.delete(clientId)
+      this.remove(clientId)
     }
     const session = this.create(clientId, services)
     session.token = (session.isOfClient ? token : undefined) ?? this.remote?.tokenOf(clientId) ?? 0
@@ -579,7 +608,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   private yieldUp(clientId: string, end: boolean, reply: (departure: SessionDeparture | null) => void): void {
     const session = this.byClientId.get(clientId)
     if (session === undefined || session.isFinished) return reply(null)
-    this.byClientId.delete(clientId)
+    this.remove(clientId)
     const { journal } = this.services
     // Until its end is on disk, a crash would bring the session and its will back.
     const isStored = session.durable !== null || session.details.will !== null
@@ -606,9 +635,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     if (this.departing.delete(session) && !session.isFinished) {
       this.applyFact(session)
       const present = this.byClientId.get(session.clientId)
-      if (present === undefined || present.isFinished) this.byClientId.set(session.clientId, session)
+      if (present === undefined || present.isFinished) this.enter(session)
       else if (present.isOutdated && !session.isOutdated) {
-        this.byClientId.set(session.clientId, session)
+        this.enter(session)
         this.mergeAtHome(present)
       } else this.mergeAtHome(session)
     }
@@ -631,11 +660,11 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   /** Before the broker listens, makes a session from its rows in the store. Its deadlines run from `begin` on. */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): Session {
-    const { clientId, zone } = stored.row
+    const clientId = sessionIdOfRow(stored.row)
     // The store has two sessions of this client, because the broker was killed just after one replaced the other.
     this.byClientId.get(clientId)?.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: "" })
-    this.byClientId.delete(clientId)
-    const session = this.create(clientId, this.servicesOf(zone ?? ""))
+    this.remove(clientId)
+    const session = this.create(clientId, this.servicesOf(stored.row.zone ?? ""))
     session.restore(stored, subscriptions, committedAt)
     return session
   }
@@ -643,8 +672,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** Before the broker listens, restores what a session has taken from sessions of other nodes. */
   restoreTaken(number: string, value: Uint8Array): void {
     const { clientId, notes } = decodeTaken(value)
-    const session = this.byClientId.get(clientId)
-    if (String(session?.durable?.number) === number) session?.move.restoreTaken(notes)
+    // The record has no zone, which `sessionIdOfRow` would need.
+    const session = [this.get(clientId), this.ofClient(clientId)].find((one) => String(one?.durable?.number) === number)
+    if (session !== undefined) session.move.restoreTaken(notes)
     else this.services.journal.deleteRecordLazily(takenKind, number)
   }
 
@@ -660,12 +690,21 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   private create(clientId: string, services: SessionServices): Session {
     invariant(this.byClientId.get(clientId)?.isFinished !== false, "a client id names one session that is not over")
-    const [kind = ""] = services.zone.split(":", 1)
-    const make = services.zone === "" ? makeSession : this.makers.get(kind) ?? makeSession
+    const make = this.makers.get(kindOf(clientId)) ?? makeSession
     const session = make(clientId, services, this)
     // The child's id is a number, because a former session of the same client may still be ending.
     this.supervisor.startChild({ id: ++this.serial, kind: "worker", restart: "transient", start: session })
-    this.byClientId.set(clientId, session)
+    this.enter(session)
     return session
+  }
+
+  private enter(session: Session): void {
+    this.byClientId.set(session.clientId, session)
+    if (!session.isOfClient) this.ownIds.add(session.clientId)
+  }
+
+  private remove(clientId: string): void {
+    this.byClientId.delete(clientId)
+    this.ownIds.delete(clientId)
   }
 }

@@ -62,13 +62,6 @@ describe("a bridge between two brokers", () => {
       ))
   }
 
-  it("refuses a client that connects with the client id of the bridge", () =>
-    withBrokers((port) => bridgeTo(port, [topic({})]), async (here) => {
-      const client = await here.open(5)
-      client.send({ cmd: "connect", protocolId: "MQTT", protocolVersion: 5, clientId: "bridge:peer", clean: true })
-      await client.receive("connack", { reasonCode: 0x85 })
-    }))
-
   it("uses the second address while the first one is away, and goes back to the first", async () => {
     const first = new TestBroker()
     const second = new TestBroker()

@@ -53,6 +53,7 @@ class Nodes {
       const now = () => this.network.now
       const moves = new Takeover(
         {
+          enqueue: (task) => task(),
           bus,
           members: members(name),
           sessions,

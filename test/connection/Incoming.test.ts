@@ -46,7 +46,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
   const topics = new TopicTable({ slots: 16, maximumBytes: 256 })
   const link = {
     translation: mountpoint === "" ? undefined : new MountTranslation(mountpoint, topics),
-    ...{ version, outlet, mountpoint, clientId: "c", subject: { userName: "u" }, asking: { permissions: rules } },
+    ...{ version, outlet, mountpoint, sessionId: "c", subject: { userName: "u" }, asking: { permissions: rules } },
     wakes: 0,
     wake: () => void link.wakes++,
     waits: 0,

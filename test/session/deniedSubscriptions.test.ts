@@ -35,6 +35,7 @@ describe("the subscriptions of a client that is judged again", () => {
     const connection = {
       mountpoint: "",
       subject,
+      sessionId: subject.clientId,
       services: { rules, log, counters: new Counters() }
     } as unknown as ClientConnection
     const subscriptions = subscriptionsTo(10_000)

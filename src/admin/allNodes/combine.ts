@@ -2,7 +2,6 @@
 // Invariant: the figures of the single nodes are added up. A value that is the same on all nodes comes from the first
 // answer.
 import type { ClusterMember, ClusterStatus } from "../clusterApi.ts"
-import type { Events } from "../eventsApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.ts"
 
 export type All<A> = readonly [A, ...Array<A>]
@@ -45,13 +44,6 @@ export const combinedStatus = (all: All<Status>): Status => ({
 
 export const combinedCounts = (all: All<Counts>): Counts =>
   Object.fromEntries(Object.keys(all[0]).map((name) => [name, sum(all.map((counts) => counts[name] ?? 0))]))
-
-/** Each event gets the name of its node. */
-export const combinedEvents = (all: All<Events>): Events => ({
-  ...all[0],
-  events: all.flatMap(({ events, node }) => events.map((event) => ({ ...event, node })))
-    .sort((one, other) => one.at - other.at)
-})
 
 /** All workers read the same files, so equal faults count once. */
 export const combinedReloads = (all: All<Reloaded>): Reloaded => ({

@@ -14,7 +14,6 @@ import {
   type All,
   combinedCluster,
   combinedCounts,
-  combinedEvents,
   combinedListeners,
   combinedReloads,
   combinedStatus,
@@ -28,6 +27,7 @@ import type { Branches, TopicValues } from "../topicTreeApi.ts"
 import { combinedAttention, combinedHistory, combinedLoad, combinedLog } from "./overview.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
 import { pages } from "./mergePages.ts"
+import { combinedEvents } from "./combinedEvents.ts"
 import { eventsOfAll } from "./mergeStreams.ts"
 import { anyone, combined, everyone, type NodeAnswer, notWithWorkers, type Way, whoHasIt } from "./ways.ts"
 

@@ -76,7 +76,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
       return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: told, detail })
     }
     // The session may be attached already while the CONNACK still waits for the store.
-    const session = sessions.get(clientId)
+    const session = sessions.ofClient(clientId)
     session?.command({ _tag: "Step", run: () => applyChangedRules(session, authorization.whenRevoked) })
   }
   for (const listener of broker.listeners.open) {

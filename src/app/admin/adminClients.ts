@@ -16,6 +16,7 @@ import type {
 import type { ClientEvent } from "../../admin/eventsApi.ts"
 import { Invalid } from "../../admin/faults.ts"
 import type { InSlices } from "../../admin/pageAnswer.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Subscription } from "../../router/Subscription.ts"
@@ -53,7 +54,7 @@ export const adminClients = (
       return yield* inSlices(() =>
         makePage(query, {
           entries: connectedOf(sessions),
-          nameOf: ({ session }) => session.clientId,
+          nameOf: ({ session }) => shownId(session.clientId),
           keyOf: sort === "owed"
             ? ({ session }) => session.owed
             : sort === "connected_at"
@@ -72,7 +73,7 @@ export const adminClients = (
   show: (clientId) =>
     Effect.gen(function* () {
       const subscriptions = yield* inSlices(() => {
-        const all = sessions.get(clientId)?.subscriptions
+        const all = sessions.ofClient(clientId)?.subscriptions
         return makePage({ limit: subscriptionsShown }, {
           entries: all ? atMost(all.size, all.values()) : [],
           nameOf: ({ topicFilter }) => topicFilter,
@@ -80,9 +81,9 @@ export const adminClients = (
           rowOf: subscriptionRow
         })
       })
-      const session = sessions.get(clientId)
+      const session = sessions.ofClient(clientId)
       if (session === undefined || session.isFinished) return undefined
-      const topics = watch.current?.publishers.get(clientId)?.topics.map(({ topic }) => topic)
+      const topics = watch.current?.publishers.get(session.clientId)?.topics.map(({ topic }) => topic)
       return {
         ...detailsOf(session, subscriptions.rows, clock),
         ...(topics && { published_to: [...new Set(topics)].sort() }),
@@ -97,14 +98,14 @@ interface Connected {
 }
 
 function* connectedOf(sessions: Sessions): Iterable<Connected | undefined> {
-  for (const session of atMost(sessions.size, sessions.all())) {
+  for (const session of atMost(sessions.clientCount, sessions.ofClients())) {
     const { client } = session
     yield client === null || !client.accepting ? undefined : { session, client }
   }
 }
 
-const beginsWith = ({ client: { subject }, session }: Connected, start: string): boolean =>
-  [session.clientId, subject.userName, subject.address].some((text) => text?.startsWith(start))
+const beginsWith = ({ client: { subject } }: Connected, start: string): boolean =>
+  [subject.clientId, subject.userName, subject.address].some((text) => text?.startsWith(start))
 
 const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnection) => boolean, Invalid> => {
   const { address, listener, protocol, user_name } = query
@@ -128,7 +129,7 @@ const clientFilter = (query: ClientsQuery): Effect.Effect<(client: ClientConnect
 export const secondsOf = (millis: number): number | null => millis === Infinity ? null : millis / 1000
 
 const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client => ({
-  client_id: session.clientId,
+  client_id: shownId(session.clientId),
   user_name: client.subject.userName ?? null,
   peer: client.peer,
   listener: client.subject.listener ?? "",
@@ -172,7 +173,7 @@ const detailsOf = (
   const { client, clientId, details, durable, expiryMillis, owed, userName } = session
   const { expiresAt, outgoing, stored, will } = details
   return {
-    client_id: clientId,
+    client_id: shownId(clientId),
     connected: client !== null && client.accepting,
     user_name: userName ?? null,
     connection: client === null || !client.accepting ? null : connectionOf(client, clock),

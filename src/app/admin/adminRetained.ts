@@ -7,6 +7,7 @@ import type { AdminRetained } from "../../admin/AdminNode.ts"
 import { Invalid, Refused } from "../../admin/faults.ts"
 import type { InSlices } from "../../admin/pageAnswer.ts"
 import type { ListedRetained, RetainedFilter } from "../../admin/retainedApi.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
@@ -35,7 +36,7 @@ export const adminRetained = (services: ConnectionServices, inSlices: InSlices):
       topic: message.topic,
       qos: message.qos,
       payload_bytes: message.payloadLength,
-      publisher: message.publisher,
+      publisher: shownId(message.publisher),
       received_at: clock.toSystemTime(message.receivedAt),
       expires_at: expiresAt === 0 ? null : clock.toSystemTime(expiresAt)
     }

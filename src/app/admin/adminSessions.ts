@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import type { AdminSessions, AdminSubscriptions } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { ListedSession, ListedSubscription } from "../../admin/sessionsApi.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
@@ -32,8 +33,8 @@ export const adminSessions = ({ clock, inSlices, journal, log, sessions }: Parts
       const { connected, sort, user_name } = query
       return yield* inSlices(() =>
         makePage(query, {
-          entries: atMost(sessions.size, sessions.all()),
-          nameOf: ({ clientId }) => clientId,
+          entries: atMost(sessions.clientCount, sessions.ofClients()),
+          nameOf: ({ clientId }) => shownId(clientId),
           keyOf: sort === "owed" ? ({ owed }) => owed : sort === "expires_at"
             // Cursors are JSON, which has no Infinity.
             ? ({ details }) => Math.min(clock.toSystemTime(details.expiresAt), Number.MAX_SAFE_INTEGER)
@@ -48,7 +49,7 @@ export const adminSessions = ({ clock, inSlices, journal, log, sessions }: Parts
     }),
   end: (clientId) =>
     Effect.gen(function* () {
-      const session = sessions.get(clientId)
+      const session = sessions.ofClient(clientId)
       if (session === undefined || session.isFinished) return undefined
       const batch = yield* answered<number>((answer) => {
         session.command({ _tag: "Step", run: () => answer(session.forget()) })
@@ -71,9 +72,9 @@ export const adminSubscriptions = ({ inSlices, log, sessions }: Parts): AdminSub
       const { client_id, group, qos, sort, topic_filter } = query
       return yield* inSlices(() =>
         makePage(query, {
-          entries: subscriptionsOf(sessions, client_id),
+          entries: subscriptionsOf(sessionsOfClients(sessions, client_id)),
           // U+0000 is not allowed in client ids, so the pairs are in the order of the client ids.
-          nameOf: ({ clientId, subscription }) => `${clientId}\0${subscription.topicFilter}`,
+          nameOf: ({ clientId, subscription }) => `${shownId(clientId)}\0${subscription.topicFilter}`,
           searchedOf: ({ subscription }) => subscription.topicFilter,
           keyOf: sort === "topic_filter" ? ({ subscription }) => subscription.topicFilter : undefined,
           matches: ({ subscription }) =>
@@ -87,7 +88,7 @@ export const adminSubscriptions = ({ inSlices, log, sessions }: Parts): AdminSub
   add: (wanted) =>
     Effect.gen(function* () {
       const { client_id, identifier = 0, qos = 0, topic_filter } = wanted
-      const session = sessions.get(client_id)
+      const session = sessions.ofClient(client_id)
       if (session === undefined || session.isFinished) return undefined
       const event = yield* answered<ConnectionEvent>((answer) =>
         session.command({
@@ -115,7 +116,7 @@ export const adminSubscriptions = ({ inSlices, log, sessions }: Parts): AdminSub
     }),
   remove: (client_id, topic_filter) =>
     Effect.gen(function* () {
-      const session = sessions.get(client_id)
+      const session = sessions.ofClient(client_id)
       if (session?.subscriptions?.get(topic_filter) === undefined) return undefined
       const event = yield* answered<ConnectionEvent>((answer) =>
         session.command({
@@ -156,7 +157,7 @@ const isConnected = ({ client }: Session): boolean => client !== null && client.
 const sessionRow = (session: Session, clock: SteadyClock): ListedSession => {
   const { expiresAt } = session.details
   return {
-    client_id: session.clientId,
+    client_id: shownId(session.clientId),
     user_name: session.userName ?? null,
     connected: isConnected(session),
     stored: session.durable !== null,
@@ -172,11 +173,16 @@ interface Subscribed {
   readonly subscription: Subscription
 }
 
-/** `only` is a client id. A session may have a million subscriptions, so each of them is a step. */
-export function* subscriptionsOf(sessions: Sessions, only?: string): Iterable<Subscribed | undefined> {
-  const one = only === undefined ? undefined : sessions.get(only)
-  const all = only === undefined ? atMost(sessions.size, sessions.all()) : one === undefined ? [] : [one]
-  for (const { clientId, subscriptions } of all) {
+/** `only` is a client id. */
+const sessionsOfClients = (sessions: Sessions, only: string | undefined): Iterable<Session> => {
+  if (only === undefined) return atMost(sessions.clientCount, sessions.ofClients())
+  const one = sessions.ofClient(only)
+  return one === undefined ? [] : [one]
+}
+
+/** A session may have a million subscriptions, so each of them is a step. */
+export function* subscriptionsOf(sessions: Iterable<Session>): Iterable<Subscribed | undefined> {
+  for (const { clientId, subscriptions } of sessions) {
     yield undefined
     if (subscriptions === null) continue
     for (const subscription of atMost(subscriptions.size, subscriptions.values())) yield { clientId, subscription }
@@ -184,6 +190,6 @@ export function* subscriptionsOf(sessions: Sessions, only?: string): Iterable<Su
 }
 
 const listed = (clientId: string, subscription: Subscription): ListedSubscription => ({
-  client_id: clientId,
+  client_id: shownId(clientId),
   ...subscriptionRow(subscription)
 })

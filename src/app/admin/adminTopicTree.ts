@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer"
 import type { AdminTopicTree } from "../../admin/AdminNode.ts"
 import type { InSlices } from "../../admin/pageAnswer.ts"
 import { type Branch, mostBranches } from "../../admin/topicTreeApi.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Work } from "../../otp/inSlices.ts"
@@ -126,7 +127,7 @@ export const adminTopicTree = (
         values: samples.map((sample) => ({
           id: idOf(sample),
           at: timeOf(sample.at),
-          publisher: sample.publisher,
+          publisher: shownId(sample.publisher),
           qos: sample.qos,
           retain: sample.retain,
           payload: btoa(sample.start),

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import type { AdminTopics } from "../../admin/AdminNode.ts"
 import { Invalid } from "../../admin/faults.ts"
+import { isOfClient, shownId } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { InSlices } from "../../admin/pageAnswer.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
@@ -28,7 +29,7 @@ export const adminTopics = ({ inSlices, router, sessions, settings, topics }: Ad
       checkCursor(query),
       inSlices(() =>
         makePage(query, {
-          entries: subscriptionsOf(sessions),
+          entries: subscriptionsOf(atMost(sessions.size, sessions.all())),
           // Other nodes have the same filters, and their lists are merged with this one.
           nameOf: ({ subscription }) => `${filterOf(subscription)}\0${settings.node.name}`,
           searchedOf: ({ subscription }) => filterOf(subscription),
@@ -57,12 +58,12 @@ export const adminTopics = ({ inSlices, router, sessions, settings, topics }: Ad
         makePage(query, {
           entries: routesOf(router.match(topicName)),
           nameOf: ({ group, subscriber, topicFilter }) =>
-            `${subscriber.clientId}\0${group === undefined ? "" : topicFilter}`,
-          searchedOf: ({ subscriber }) => subscriber.clientId,
+            `${shownId(subscriber.clientId)}\0${group === undefined ? "" : topicFilter}`,
+          searchedOf: ({ subscriber }) => shownId(subscriber.clientId),
           // A subscription that has ended in between has no client any more.
-          matches: ({ subscriber }) => subscriber.clientId !== "",
+          matches: ({ subscriber }) => subscriber.clientId !== "" && isOfClient(subscriber.clientId),
           rowOf: ({ group, qos, subscriber, topicFilter }) => ({
-            client_id: subscriber.clientId,
+            client_id: shownId(subscriber.clientId),
             connected: subscriber.connected,
             topic_filter: topicFilter,
             qos,

@@ -56,7 +56,8 @@ export const startTakeover = (
       now,
       moveMillis: takeoverTimeoutMillis,
       post: (task) => cluster.post(task),
-      isFull: () => sessions.size >= settings.session.maxSessions
+      enqueue: (run) => scheduler.enqueue({ run }),
+      isFull: () => sessions.clientCount >= settings.session.maxSessions
     },
     (onYield) => {
       const directory = new Directory({
@@ -91,6 +92,7 @@ export const startTakeover = (
   takeover.begin()
   prepareStopping(clusteredNode, takeover, sessions, services)
   sessions.remote = takeover
+  services.cluster.pendingEnds = takeover.endReports
   later.takeover = takeover
   return takeover
 }

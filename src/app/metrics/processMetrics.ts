@@ -26,7 +26,7 @@ import { pluginFamilies } from "./pluginFamilies.ts"
 
 export interface MeasuredBroker {
   readonly services: ConnectionServices
-  readonly sessions: Pick<Sessions, "size">
+  readonly sessions: Pick<Sessions, "clientCount">
   readonly listeners: Listeners
   readonly overload: Overload
   /** Undefined if nothing survives a restart. */
@@ -155,8 +155,8 @@ const messageGauges = (
 ): ReadonlyArray<Family> => {
   const retain = retainWithin(settings)
   return [
-    gauge("sessions", "Sessions, with or without a connected client.", sessions.size),
-    gauge("subscriptions", "Subscriptions of all sessions.", router.subscriptionCount),
+    gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
+    gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
     gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(mostSubscriptions)),
     gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
     gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),

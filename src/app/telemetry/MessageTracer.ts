@@ -3,6 +3,7 @@
 // (W3C Trace Context). Subscribers get this property unchanged, so their spans belong to the same trace.
 // Invariant: the number of spans stays within the limit, however many messages ask for one.
 import { Context, Exit, Option, Tracer } from "effect"
+import { shownId } from "../../config/sessionIds.ts"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { PublishTracer, TurnSource } from "../../metrics/PublishTimes.ts"
@@ -62,7 +63,7 @@ export class MessageTracer implements PublishTracer {
     span.attribute("messaging.system", "mqtt")
     span.attribute("messaging.operation.name", "publish")
     span.attribute("messaging.destination.name", message.topic)
-    span.attribute("messaging.client.id", message.publisher)
+    span.attribute("messaging.client.id", shownId(message.publisher))
     span.attribute("messaging.message.body.size", message.payloadLength)
     span.attribute("messaging.mqtt.qos", message.qos)
     span.attribute("emqttd.receivers", receivers)

@@ -2,7 +2,7 @@
 // receiving side. A complete session is installed for the client that waits for it, merged into a present session, or
 // adopted without a client. Owned by Takeover. Invariants: each claim is answered once. The former holder gets a
 // confirmation only for data that is on disk here.
-import { isBridgeZone } from "../../config/bridgeNames.ts"
+import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
 import type { Claimed, SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
@@ -40,6 +40,10 @@ interface Arrival extends Move {
 }
 
 type MoveName = Pick<Move, "clientId" | "peer" | "token">
+
+/** The id under which the registry has the session. It differs only if a node of an earlier version sends it. */
+const sessionIdIn = ({ clientId, head }: MoveName & Partial<Pick<Arrival, "head">>): string =>
+  head ? sessionIdOfRow(head.row) : clientId
 
 export interface ArrivalsOptions extends MovesOptions {
   readonly bus: Bus
@@ -167,7 +171,7 @@ export class Arrivals {
    */
   private passEarlyParts(move: Arrival): void {
     const { answer, clientId, deliveries, head, peer, session, subscriptions } = move
-    if (head?.received === undefined || !isBridgeZone(head.row.zone ?? "")) return
+    if (head?.received === undefined || kindOf(sessionIdOfRow(head.row)) !== "bridge") return
     const { sessions } = this.options
     const isHere = sessions.get(clientId) !== undefined
     while (deliveries.length >= 2 * earlyPart && (isHere || answer !== null)) {
@@ -211,8 +215,9 @@ export class Arrivals {
   adopt(state: SessionState, token: number): void {
     const { adopted, journal, post, sessions } = this.options
     const { clientId } = state.row
-    sessions.adopt(state, (batch) => {
-      post(() => adopted(clientId))
+    const sessionId = sessionIdOfRow(state.row)
+    sessions.adopt({ ...state, row: { ...state.row, clientId: sessionId } }, (batch) => {
+      post(() => adopted(sessionId))
       whenCommitted(journal, batch, () => post(() => this.installed({ clientId, token, peer: state.from.node })))
     })
   }
@@ -273,7 +278,7 @@ export class Arrivals {
     for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
     if (hasEnded(clientId, token)) return taken(0)
     const isSettled = !this.has(clientId)
-    sessions.with(clientId, (found) => {
+    sessions.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
         return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? refuse(name) : taken(0))
@@ -298,10 +303,12 @@ export class Arrivals {
         if (head === null) return
         move.answer = null
         move.deliveries = []
-        move.merges ??= sessions.get(clientId) !== undefined
+        move.merges ??= sessions.get(sessionIdIn(move)) !== undefined
         const state: SessionState = { ...head, subscriptions, deliveries, from: { node: peer, session } }
-        if (answer === null) this.adopt(state, token)
-        else answer({ _tag: "Granted", token, state })
+        if (answer !== null && sessionIdIn(move) === clientId) return answer({ _tag: "Granted", token, state })
+        // A bridge that has claimed this id must not get the session of a client.
+        answer?.({ _tag: "Granted", token, state: null })
+        this.adopt(state, token)
       },
       refuse,
       giveUp: () => void this.late++,
@@ -313,10 +320,10 @@ export class Arrivals {
         move.deadline = now() + fenceMillis
         if (move.unfenced.size === 0) this.moves.fire(move, "fenced")
       },
-      release: ({ clientId }) => {
+      release: (move) => {
         // Another node may still be sending late messages for this client.
-        if (this.moves.of(clientId).some(({ phase }) => phase !== "receiving")) return
-        sessions.with(clientId, (session) => session?.release())
+        if (this.moves.of(move.clientId).some(({ phase }) => phase !== "receiving")) return
+        sessions.with(sessionIdIn(move), (session) => session?.release())
       },
       settle: ({ answer, clientId, token }) => {
         // The registry has to open the session before the next claim can take it away.

@@ -1,6 +1,7 @@
 // Sessions that leave this node. It turns orders, frames and time-outs into events for `step`, and has the actions of
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
+import { kindOf } from "../../config/sessionIds.ts"
 import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
@@ -13,7 +14,6 @@ import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
 import type { DepartureAction, Move } from "./step.ts"
-import { isBridgeZone } from "../../config/bridgeNames.ts"
 
 interface Leaving extends Move {
   wanted: Wanted
@@ -287,11 +287,11 @@ export class Departures {
   }
 
   /** An absent member also fills the gap by itself. So the session must be able to recognise what it gets twice. */
-  private mayAwaitAbsent({ departure, peer, relaysUntil }: Leaving): boolean {
+  private mayAwaitAbsent({ clientId, departure, peer, relaysUntil }: Leaving): boolean {
     const { bus, now } = this.options
     if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > mostRelays) return false
     // A copy of the session of a bridge would look like a second bridge.
-    return departure?.head.received !== undefined && !isBridgeZone(departure.head.row.zone ?? "") &&
+    return departure?.head.received !== undefined && kindOf(clientId) !== "bridge" &&
       reconciles(bus.peers.get(peer))
   }
 

@@ -1,6 +1,6 @@
 // Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
-import { isBridgeZone } from "../../config/bridgeNames.ts"
+import { kindOf } from "../../config/sessionIds.ts"
 import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { type Bus, FrameKind, reconciles } from "../Bus.ts"
@@ -107,7 +107,7 @@ export class SessionSender {
   }
 
   private get isPaced(): boolean {
-    return isBridgeZone(this.departure.head.row.zone ?? "") && reconciles(this.options.bus.peers.get(this.move.peer))
+    return kindOf(this.move.clientId) === "bridge" && reconciles(this.options.bus.peers.get(this.move.peer))
   }
 
   private partOf(content: Partial<SessionPart>): SessionPart {

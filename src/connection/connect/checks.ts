@@ -4,8 +4,7 @@
 import { randomUUID } from "node:crypto"
 import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
-import { isOfBridge } from "../../config/bridgeNames.ts"
-import { isOfRule } from "../../config/ruleNames.ts"
+import { isReservedClientId } from "../../config/sessionIds.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
@@ -154,15 +153,8 @@ function askPlugins(attempt: ConnectAttempt): CheckResult {
 }
 
 function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): CheckResult {
-  // The client ids of bridges and message rules are reserved. Otherwise a client could take the messages that wait for
-  // the peer of a bridge.
-  const { bridges, message_rules } = connection.services.settings
-  if (message_rules.some(({ name }) => isOfRule(clientId, name))) {
-    return refuse(ReasonCode.ClientIdentifierNotValid, "a message rule of this broker has this client id")
-  }
-  const bridge = bridges.find(({ name }) => isOfBridge(clientId, name))
-  if (bridge !== undefined) {
-    return refuse(ReasonCode.ClientIdentifierNotValid, `the bridge ${bridge.name} of this broker has this client id`)
+  if (isReservedClientId(clientId)) {
+    return refuse(ReasonCode.ClientIdentifierNotValid, "the client id has U+001F after its first word, bridge or rule")
   }
   return clientId === "" || Buffer.byteLength(clientId) > connection.services.settings.connection.maxClientIdLength
     ? refuse(

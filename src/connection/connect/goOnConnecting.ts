@@ -52,7 +52,7 @@ const requestSession = (
   attempt: ConnectAttempt,
   sessions: Pick<Sessions, "request">
 ): void => {
-  const { clientId, connect, expiryMillis, mountpoint, names, subject } = attempt
+  const { connect, expiryMillis, mountpoint, names, subject } = attempt
   const { services } = connection
   connection.phase = Phase.Opening
   connection.mountpoint = mountpoint
@@ -62,6 +62,6 @@ const requestSession = (
   connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)
   connectionLog.authenticated(connection, names.userName)
   attempt.names = subject
-  if (sessions.request({ _tag: "Open", clientId, connection, connect, expiryMillis })) return
+  if (sessions.request({ _tag: "Open", clientId: connection.sessionId, connection, connect, expiryMillis })) return
   connection.refuse({ reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" })
 }

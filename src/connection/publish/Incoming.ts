@@ -32,7 +32,7 @@ import { type FrameSource, type PublishHandler, type Received, WaitingPublishes 
 export interface Publisher extends FrameSource {
   readonly outlet: Outlet
   readonly version: ProtocolVersion
-  readonly clientId: string
+  readonly sessionId: string
   readonly subject: Subject
   readonly mountpoint: string
   readonly translation: Translation | undefined
@@ -93,7 +93,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.outlet = connection.outlet
     this.version = connection.version
     this.answer = connection.version === 5 ? Answer.ReasonCode : Answer.Acknowledgement
-    this.origin = originOf(connection.subject, connection.clientId)
+    this.origin = originOf(connection.subject, connection.sessionId)
     this.mountpoint = connection.mountpoint
     this.decoder = new PublishDecoder(services.topics, services.publishLimits)
     this.limits = limits
@@ -126,7 +126,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   onExceeded(limit: string): void {
     this.services.counters.publishers_rate_exceeded_total++
-    const fields = { client_id: this.owner.clientId, limit, action: this.limits.whenExceeded }
+    const fields = { client_id: this.owner.sessionId, limit, action: this.limits.whenExceeded }
     this.services.log.warning("client publishes faster than its limit", fields)
   }
 
@@ -327,12 +327,12 @@ export class Incoming implements PublishHandler, RateOwner {
     counters.messages_denied_total++
     const asked = unmountedTopic(this.mountpoint, topic)
     log.warning("message denied", {
-      client_id: this.owner.clientId,
+      client_id: this.owner.sessionId,
       user_name: this.owner.subject.userName,
       topic: asked,
       by
     })
-    log.history.record(this.owner.clientId, { event: "publish_denied", topic: asked, by })
+    log.history.record(this.owner.sessionId, { event: "publish_denied", topic: asked, by })
     if (this.owner.onDenied !== undefined) return this.owner.onDenied()
     if (settings.authorization.denyAction === "ignore") return
     throw new ProtocolError(ReasonCode.NotAuthorized, "authorization.deny_action", "not authorized to publish this")

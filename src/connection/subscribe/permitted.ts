@@ -13,6 +13,7 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 interface Asking {
   readonly subject: Subject
   readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
+  readonly sessionId: string
   readonly mountpoint: string
   /** The connection owns this object and uses it to wait for answers of the rules. */
   readonly asking: { readonly permissions: Permissions }
@@ -57,7 +58,7 @@ export const permitted = (
       topic_filter: request.topicFilter,
       by: decision?.by
     })
-    log.history.record(subject.clientId, {
+    log.history.record(asking.sessionId, {
       event: "subscription_denied",
       topic: request.topicFilter,
       by: decision?.by

@@ -73,12 +73,12 @@ export class ReadJudge {
   refuses(message: Message, qos: number, route: Route | null): boolean {
     const { topic } = message
     if (this.mayRead(topic, qos)) return false
-    const { services: { counters, drops, log }, subject: { clientId } } = this.connection
+    const { services: { counters, drops, log }, sessionId } = this.connection
     countDrop(drops, "denied")
     if (!this.checksAll) {
       counters.deliveries_dropped_denied_total++
-      log.warning("message not delivered: the client may not read it any more", { client_id: clientId, topic })
-      log.history.record(clientId, { event: "messages_dropped", reason: "the client may not read them any more" })
+      log.warning("message not delivered: the client may not read it any more", { client_id: sessionId, topic })
+      log.history.record(sessionId, { event: "messages_dropped", reason: "the client may not read them any more" })
       return true
     }
     counters.deliveries_filtered_total++

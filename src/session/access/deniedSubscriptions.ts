@@ -69,7 +69,7 @@ export const deniedSubscriptions = (
       why
     })
     const topic = unmountedFilter(connection.mountpoint, topicFilter) ?? topicFilter
-    services.log.history.record(subject.clientId, { event: "subscription_denied", topic, by, reason: why })
+    services.log.history.record(connection.sessionId, { event: "subscription_denied", topic, by, reason: why })
     return topicFilter
   })
 }

@@ -175,7 +175,7 @@ export class Exchanges {
   private tellAcknowledged({ message }: InflightEntry): void {
     const { counters: { follower } } = this.services
     if (follower !== null && message !== null && this.connection !== null) {
-      follower.acknowledged(this.connection.subject.clientId, message)
+      follower.acknowledged(this.connection.sessionId, message)
     }
   }
 

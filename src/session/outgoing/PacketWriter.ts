@@ -44,8 +44,8 @@ export class PacketWriter {
       if (frame.end - frame.start <= connection.maximumPacketSize) {
         connection.outlet.append(frame.buffer, frame.start, frame.end)
         const { counters } = this.services
-        countSent(counters, message, 0)
-        if (counters.follower !== null) counters.follower.delivered(connection.subject.clientId, message)
+        countSent(connection.outlet.counters, message, 0)
+        if (counters.follower !== null) counters.follower.delivered(connection.sessionId, message)
         return
       }
     }
@@ -98,8 +98,8 @@ export class PacketWriter {
     const start = output.position
     writePublish(output, message, hop, scheduler.now)
     outlet.append(output.buffer, start, output.position)
-    countSent(counters, message, hop.qos)
-    if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.subject.clientId, whole)
+    countSent(connection.outlet.counters, message, hop.qos)
+    if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.sessionId, whole)
     return true
   }
 

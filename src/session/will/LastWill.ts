@@ -4,6 +4,7 @@
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
 import { type Decision, nobodyKnown, type Subject } from "../../access/rules/Rule.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import type { Will } from "../../mqtt/Packet.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
@@ -73,7 +74,7 @@ export class LastWill {
     )
     if (message === undefined) return null
     const { payload, properties, qos, retain, topic } = message
-    const { mountpoint, subject } = storedSubject(row.by ?? "", clientId)
+    const { mountpoint, subject } = storedSubject(row.by ?? "", shownId(clientId))
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
       subject,
@@ -147,7 +148,7 @@ export class LastWill {
     this.dueAt = Infinity
     // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
     // superuser.
-    const before = this.subject ?? nobodyKnown(clientId)
+    const before = this.subject ?? nobodyKnown(shownId(clientId))
     const subject = before.superuser && !services.isStillSuperuser(before) ? { ...before, superuser: false } : before
     const source: Source = {
       permissions: new Permissions(services.rules, subject, 0),

@@ -2,6 +2,7 @@
 // with one key, which names its kind. Infinity becomes null, because JSON does not have it; bytes are base64. A
 // delivery includes its message, so no line depends on another.
 import { Result, Schema } from "effect"
+import { shownId } from "../../config/sessionIds.ts"
 import type { DeliveryRow, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
 import type { RetainedMessage } from "../records/rows.ts"
 
@@ -95,7 +96,7 @@ export const sessionLine = (
 ): Line => ({
   session: {
     session,
-    client_id: clientId,
+    client_id: shownId(clientId),
     expiry_millis: endless(expiryMillis),
     expires_at: endless(expiresAt),
     connected,

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import type { AdminNode } from "../../../admin/AdminNode.ts"
 import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
+import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import { expiriesOf, type MeasuredBroker } from "../../metrics/processMetrics.ts"
@@ -112,10 +113,10 @@ function* ofDrops({ broker, load }: ConcernParts): Iterable<Found> {
 
 function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
   let longest: ReadonlyArray<{ readonly clientId: string; readonly owed: number; readonly isAway: boolean }> = []
-  for (const { client, clientId, owed } of atMost(sessions.size, sessions.all())) {
+  for (const { client, clientId, owed } of atMost(sessions.clientCount, sessions.ofClients())) {
     yield 1
     if (owed < longQueue || owed <= (longest[mostOfKind - 1]?.owed ?? 0)) continue
-    longest = [...longest, { clientId, owed, isAway: client === null }]
+    longest = [...longest, { clientId: shownId(clientId), owed, isAway: client === null }]
       .sort((one, other) => other.owed - one.owed).slice(0, mostOfKind)
   }
   return longest.map(({ clientId, isAway, owed }) => ({
