@@ -6,12 +6,28 @@ import { missing } from "./allNodes/missing.ts"
 import { ShowsPayloads } from "./Caller.ts"
 import { NotFound } from "./faults.ts"
 
+export const UnreadablePayload = Schema.Struct({
+  at: Schema.Finite,
+  topic: Schema.String,
+  client_id: Schema.String,
+  reason: Schema.String,
+  /** Counted from 1: in characters, or in bytes if the payload is not UTF-8. */
+  position: Schema.Int,
+  /** The payload around the position. Only callers who may read payloads get it. */
+  excerpt: Schema.optional(Schema.String)
+})
+
+/** Nodes of older versions lack the optional fields. */
 export const ListedMessageRule = Schema.Struct({
   name: Schema.String,
   /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
   state: Schema.Literals(["running", "troubled", "disabled", "faulty"]),
   /** The reason for the state, in words. It is empty while the rule runs. */
   reason: Schema.String,
+  /** The words of the sink about its trouble. Only callers who may read payloads get them. */
+  sink_answer: Schema.optional(Schema.String),
+  /** The parts of the rule that cannot do what their writer meant. */
+  warnings: Schema.optional(Schema.Array(Schema.String)),
   /** Empty if the rule publishes its results as messages. */
   sink: Schema.String,
   /** Results since the start: matched = written + set_aside + dropped + stored, once nothing is on its way. */
@@ -25,6 +41,9 @@ export const ListedMessageRule = Schema.Struct({
   without_result: Schema.Int,
   /** Results that `on_change` or `every` has left out. */
   left_out: Schema.Int,
+  /** Messages that the rule could not read as JSON, and the last of them. */
+  unreadable: Schema.optional(Schema.Int),
+  last_unreadable: Schema.optional(UnreadablePayload),
   /** The number of dropped results by reason. */
   dropped: Schema.Record(Schema.String, Schema.Int),
   /** Results that wait for the sink. */
@@ -47,7 +66,9 @@ export const SetAsideResult = Schema.Struct({
   reason: Schema.String,
   topic: Schema.String,
   client_id: Schema.String,
-  result: Schema.Unknown
+  result: Schema.Unknown,
+  /** The result once more as a text, if it has numbers that many readers of JSON would round. */
+  result_json: Schema.optional(Schema.String)
 })
 
 export const SetAsideList = Schema.Struct({

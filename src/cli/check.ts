@@ -39,7 +39,16 @@ export const check = Effect.fnUntraced(function* ({ file, settings, warnings }: 
   const ending = (yield* Effect.forEach(listeners, certificateWarnings)).flat()
   const ofBridges = yield* checkBridges(settings.bridges)
   const ofPlugins = yield* pluginWarnings(settings)
-  for (const warning of [...warnings, ...ofRules, ...ending, ...ofBridges, ...ofPlugins]) {
+  for (
+    const warning of [
+      ...warnings,
+      ...ofRules,
+      ...ending,
+      ...ofBridges,
+      ...ofPlugins,
+      ...yield* messageRuleWarnings(settings)
+    ]
+  ) {
     yield* Console.error(`warning: ${warning}`)
   }
   return yield* Console.log(`ok: ${file ?? "no file, defaults"}`)
@@ -57,6 +66,11 @@ const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>
   settings.plugins.directory === ""
     ? Effect.succeed([])
     : Effect.promise(async () => (await import("../plugin/checkPlugins.ts")).checkPlugins(settings))
+
+const messageRuleWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
+  settings.message_rules.length === 0
+    ? Effect.succeed([])
+    : Effect.promise(async () => (await import("../messageRules/checkRules.ts")).checkMistakes(settings))
 
 const faultsOf = <A, R>(
   checked: Effect.Effect<A, { readonly faults: ReadonlyArray<string> }, R>

@@ -1,9 +1,11 @@
 // Wraps a result of a rule for the rule's session. The result is the payload of a message that only this session gets.
 // So it is stored, ordered and limited like any other message.
-import { Buffer } from "node:buffer"
+import { Buffer, isUtf8 } from "node:buffer"
+import { createHash } from "node:crypto"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
-import { isMap, jsonOf, newMap, parseOwnJson, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { hasBytes, withSequences } from "./bytesIn.ts"
+import { isList, isMap, jsonOf, newMap, parseOwnJson, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Envelope {
   /** Stays the same if the result is written again, so the target can remove duplicates. */
@@ -14,6 +16,41 @@ export interface Envelope {
   /** The number of rules that this message has passed. */
   readonly hops: number
   readonly fields: ValueMap
+  /** True if a stored result has bytes that are not UTF-8 among its fields. */
+  readonly hasBytes?: boolean
+}
+
+const longestLabel = 128
+
+/**
+ * Shortens a client id or a topic that each result of a message stores. They only keep results in order and tell the
+ * operator where one came from. Different texts stay different.
+ */
+export const labelOf = (text: string): string =>
+  text.length <= longestLabel
+    ? text
+    : `${text.slice(0, longestLabel - 9).toWellFormed()}…${createHash("sha256").update(text).digest("hex").slice(0, 8)}`
+
+/**
+ * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of
+ * the fields. A broker that does not know that key reads them as texts.
+ */
+export const storedForm = ({ clientId, fields, hops, id, topic }: Envelope): ValueMap => {
+  if (!hasBytes(fields)) return { id, clientId, topic, hops, fields }
+  const bytes: Array<number> = []
+  let position = 0
+  const encoded = withSequences(fields, (one) => {
+    if (typeof one !== "string" && !isUtf8(one)) bytes.push(position)
+    position++
+    return textOf(one)
+  })
+  return { id, clientId, topic, hops, fields: encoded, bytes }
+}
+
+const decoded = (fields: ValueMap, bytes: ReadonlyArray<Value>): ValueMap => {
+  const positions = new Set(bytes)
+  let position = 0
+  return withSequences(fields, (one) => positions.has(position++) ? Buffer.from(textOf(one), "base64") : one)
 }
 
 /**
@@ -26,13 +63,13 @@ export const templateFields = ({ fields, id }: Envelope): ValueMap =>
 /** No client can subscribe to it, because the message is never routed. */
 const resultTopic = new TopicName("rule/result", 2)
 
-export const sealed = ({ clientId, fields, hops, id, topic }: Envelope, now: number, maxAgeMillis: number): Message =>
+export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Message =>
   Message.make({
     topic: resultTopic,
-    payload: Buffer.from(jsonOf({ id, clientId, topic, hops, fields })),
+    payload: Buffer.from(jsonOf(storedForm(result))),
     qos: 1,
     retain: false,
-    publisher: clientId,
+    publisher: result.clientId,
     properties: maxAgeMillis === Infinity ? null : { messageExpiryInterval: Math.ceil(maxAgeMillis / 1000) },
     now
   })
@@ -41,12 +78,15 @@ export const sealed = ({ clientId, fields, hops, id, topic }: Envelope, now: num
 export const opened = (payload: Buffer): Envelope => envelopeOf(parseOwnJson(payload.toString("utf8")) ?? null)
 
 export const envelopeOf = (value: Value): Envelope => {
-  const { clientId, fields = null, hops, id, topic } = isMap(value) ? value : newMap()
+  const { bytes, clientId, fields: given, hops, id, topic } = isMap(value) ? value : newMap()
+  const fields = isMap(given) ? given : newMap()
+  const isEncoded = isList(bytes) && bytes.length > 0
   return {
     id: textOf(id ?? null),
     clientId: textOf(clientId ?? null),
     topic: textOf(topic ?? null),
     hops: typeof hops === "number" ? hops : 0,
-    fields: isMap(fields) ? fields : newMap()
+    fields: isEncoded ? decoded(fields, bytes) : fields,
+    hasBytes: isEncoded
   }
 }

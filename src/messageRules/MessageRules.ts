@@ -16,6 +16,7 @@ import type { Sessions } from "../session/Sessions.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import { readRule } from "./checkRules.ts"
+import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
 import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
 import { messageColumns } from "./messageColumns.ts"
@@ -23,6 +24,7 @@ import { openSink } from "./openSink.ts"
 import { republishing } from "./republish.ts"
 import { ResultWriter } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
+import { RuleNotices } from "./RuleNotices.ts"
 import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
 import type { RuleSession } from "./RuleSession.ts"
 import type { RuleSessions } from "./RuleSessions.ts"
@@ -30,7 +32,8 @@ import type { RuleStatus } from "./RuleStatus.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import { type RefusedResult, SetAside } from "./SetAside.ts"
 import type { SinkFailed, Writer } from "./Sink.ts"
-import { type Columns, JsonMemo } from "./sql/Scope.ts"
+import { JsonMemo } from "./sql/JsonMemo.ts"
+import type { Columns } from "./sql/Scope.ts"
 import { topicFiltersOf } from "./topicSources.ts"
 
 export interface MessageRulesParts {
@@ -50,6 +53,8 @@ interface Active {
   scope: Scope.Closeable | undefined
   /** Why the sink fails. Undefined while it works. */
   trouble: string | undefined
+  /** The words of the sink about its trouble. */
+  answer?: string | undefined
   fault: string | undefined
 }
 
@@ -92,7 +97,8 @@ export class MessageRules {
   private readonly hops = new WeakMap<Message, number>()
   private lastMessage: Message | undefined
   private lastColumns: Columns | undefined
-  private readonly json = new JsonMemo()
+  /** Belongs to `lastMessage`. */
+  private json = new JsonMemo()
   private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
   /** The hops of the message that is being routed. A plugin may have replaced the message object. */
   private currentHops = 0
@@ -127,13 +133,15 @@ export class MessageRules {
     if (active?.readers?.clientId !== clientId) return []
     const { rule } = active
     if (!rule.settings.enabled || !rule.isAbout(message)) return []
-    return rule.resultsOf(this.columnsOf(message), this.currentHops, this.parts.services.scheduler.now, this.json)
+    const columns = this.columnsOf(message)
+    return rule.resultsOf(columns, this.currentHops, this.parts.services.scheduler.now, this.json)
   }
 
   private columnsOf(message: Message): Columns {
     if (message === this.lastMessage && this.lastColumns !== undefined) return this.lastColumns
     const { scheduler, settings } = this.parts.services
     this.lastMessage = message
+    this.json = new JsonMemo()
     return this.lastColumns = messageColumns(message, {
       id: newMessageId(),
       node: settings.node.name,
@@ -166,12 +174,13 @@ export class MessageRules {
       },
       tell: (event, columns) => {
         const id = newMessageId()
+        const json = new JsonMemo()
         const withId = {
           names: ["id", ...columns.names],
           get: (name: string) => name === "id" ? id : columns.get(name)
         }
         for (const active of byEvent.get(event) ?? []) {
-          this.sessionOf(active)?.keep(active.rule.resultsOf(withId, 0, scheduler.now, this.json))
+          this.sessionOf(active)?.keep(active.rule.resultsOf(withId, 0, scheduler.now, json))
         }
       }
     })
@@ -212,7 +221,9 @@ export class MessageRules {
         present.writer?.tryNow()
         return undefined
       }
-      const rule = present?.rule ?? new RunningRule(one, parsed)
+      const { log } = this.parts.services
+      const definition = { settings: one, rule: parsed, sink }
+      const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
       const active: Active = {
         rule,
         sink,
@@ -230,28 +241,41 @@ export class MessageRules {
         if (present === undefined || present.fault !== undefined) this.active.set(one.name, active)
         return writer
       }
-      rule.change(one, parsed)
+      rule.change(definition)
+      for (const mistake of rule.warnings) {
+        log.about(`${one.name}.${mistake}`, "warning", "message rule has a mistake", { rule: one.name, mistake })
+      }
       if (present !== undefined) yield* this.endWriter(present)
-      active.writer = new ResultWriter(sink ?? sinkOfRepublish, writer, this.parts.run, {
-        written: (taken) => {
-          rule.tally.written += taken.length
-          for (const { done } of taken) done()
-        },
-        refused: (taken, reason) => {
-          const { log } = this.parts.services
-          rule.tally.discarded += this.setAside.add(one, { result: taken.result, reason, at: Date.now() })
-          log.warning("message rule: the sink refuses a result, which is set aside", { rule: one.name, reason })
-          taken.done()
-        },
-        expired: (taken) => {
-          const drops = this.parts.services.zoneDrops.of(ruleZone(one.name))
-          for (const { done } of taken) {
-            countDrop(drops, "expired")
-            done()
+      active.writer = new ResultWriter(
+        sink ?? sinkOfRepublish,
+        encodingBytes(writer, one, rule.notices),
+        this.parts.run,
+        {
+          written: (taken) => {
+            rule.tally.written += taken.length
+            for (const { done } of taken) done()
+          },
+          refused: (taken, reason, logged) => {
+            rule.tally.discarded += this.setAside.add(one, { result: taken.result, reason, at: Date.now() })
+            log.warning("message rule: the sink refuses a result, which is set aside", {
+              rule: one.name,
+              reason: logged
+            })
+            taken.done()
+          },
+          expired: (taken) => {
+            const drops = this.parts.services.zoneDrops.of(ruleZone(one.name))
+            for (const { done } of taken) {
+              countDrop(drops, "expired")
+              done()
+            }
+          },
+          troubled: (reason, retryMillis, answer) => {
+            active.answer = answer
+            this.troubled(active, reason, retryMillis)
           }
-        },
-        troubled: (reason, retryMillis) => this.troubled(active, reason, retryMillis)
-      })
+        }
+      )
       const { batchSize, poolSize } = active.writer.settings
       active.readers = new RuleReaders({
         ...this.parts,
@@ -274,10 +298,10 @@ export class MessageRules {
     const { services } = this.parts
     if (sink === undefined) {
       const { journal, scheduler } = services
-      const limits = () => this.limits
-      return Effect.succeed(
-        republishing(one, { journal, scheduler, queue: this.queue, now: () => scheduler.now, hops: this.hops, limits })
-      )
+      const { hops, queue } = this
+      const { notices } = active.rule
+      const [now, limits] = [() => scheduler.now, () => this.limits]
+      return Effect.succeed(republishing(one, { journal, scheduler, queue, now, hops, limits, notices }))
     }
     const scope = active.scope = Scope.makeUnsafe()
     const host = { dataDir: services.settings.node.dataDir }
@@ -405,7 +429,7 @@ export class MessageRules {
     return waiting
   }
 
-  private statusOf({ fault, rule: { settings, tally }, trouble }: Active): RuleStatus {
+  private statusOf({ answer, fault, rule: { notices, settings, tally, warnings }, trouble }: Active): RuleStatus {
     const state = fault !== undefined
       ? "faulty"
       : !settings.enabled
@@ -422,7 +446,11 @@ export class MessageRules {
       state,
       reason: fault ?? trouble ?? "",
       sink: settings.sink,
+      sinkAnswer: answer,
+      warnings,
       ...counts,
+      unreadable: notices.unreadable,
+      lastUnreadable: notices.lastUnreadable,
       setAside: this.setAside.count(settings.name),
       dropped: {
         ...this.parts.services.zoneDrops.of(ruleZone(settings.name)),

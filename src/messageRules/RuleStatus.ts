@@ -1,4 +1,5 @@
 // The status of a rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
+import type { UnreadableExample } from "./RuleNotices.ts"
 
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
 export type RuleState = "running" | "troubled" | "disabled" | "faulty"
@@ -8,6 +9,10 @@ export interface RuleStatus {
   readonly state: RuleState
   /** Why it is in this state, in words. "" = running. */
   readonly reason: string
+  /** The words of the sink about its trouble. They may quote payloads. */
+  readonly sinkAnswer: string | undefined
+  /** The mistakes of the rule, one line each. */
+  readonly warnings: ReadonlyArray<string>
   /** "" = the results are published again. */
   readonly sink: string
   readonly matched: number
@@ -16,6 +21,9 @@ export interface RuleStatus {
   readonly setAside: number
   readonly withoutResult: number
   readonly leftOut: number
+  /** Messages that the rule could not read as JSON. */
+  readonly unreadable: number
+  readonly lastUnreadable: UnreadableExample | undefined
   /** The number of results that the rule's session has dropped, by reason. */
   readonly dropped: Readonly<Record<string, number>>
   /** Results that wait for the sink. */

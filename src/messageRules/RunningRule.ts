@@ -1,11 +1,15 @@
 // One rule of the settings on this node: it decides for each message whether there is a result, and counts the
 // outcomes. Invariant: matched = written + set aside + dropped + stored, once nothing is on its way.
 import { createHash, randomBytes } from "node:crypto"
-import type { MessageRuleSettings } from "../config/Settings.ts"
+import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
-import { sealed } from "./Envelope.ts"
+import { labelOf, sealed } from "./Envelope.ts"
+import type { Origin, RuleNotices } from "./RuleNotices.ts"
+import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
+import { RuleLimit } from "./sql/Budget.ts"
+import type { JsonMemo } from "./sql/JsonMemo.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
-import type { Columns, JsonMemo } from "./sql/Scope.ts"
+import { type Columns, messageSize, type Scope } from "./sql/Scope.ts"
 import { jsonOf, textOf, type ValueMap } from "./sql/Value.ts"
 import { sourceTest } from "./topicSources.ts"
 
@@ -14,7 +18,7 @@ export interface RuleTally {
   matched: number
   written: number
   retried: number
-  /** Messages that are dropped because their results are too many or too large. Each counts as one result. */
+  /** Messages that are dropped because the rule has reached a limit. Each counts as one result. */
   tooLarge: number
   /** Refused results that the operator has deleted, or that were dropped at the limit. */
   discarded: number
@@ -39,10 +43,32 @@ export const newMessageId = (): string => {
   return process + (++number).toString(16).padStart(12, "0")
 }
 
+/**
+ * The results of FOREACH may have this many bytes. Without this limit, a rule that repeats a part of the payload in each
+ * result would need the square of the message's size.
+ */
+const proportionalBytes = (messageBytes: number, results: number, sqlLength: number): number =>
+  1024 * 1024 + 4 * messageBytes + results * (512 + sqlLength)
+
+const originOf = (columns: Columns): Origin => ({
+  topic: textOf(columns.get("topic") ?? null),
+  clientId: textOf(columns.get("clientid") ?? null)
+})
+
+/** A rule as the settings have it. */
+export interface RuleDefinition {
+  readonly settings: MessageRuleSettings
+  readonly rule: ParsedRule
+  readonly sink: SinkSettings | undefined
+}
+
 export class RunningRule {
   settings: MessageRuleSettings
   rule: ParsedRule
-  isAbout: (message: Message) => boolean
+  isAbout: (message: Message) => boolean = () => true
+  /** The mistakes of the rule, one line each. */
+  warnings: ReadonlyArray<string> = []
+  readonly notices: RuleNotices
   readonly tally: RuleTally = {
     matched: 0,
     written: 0,
@@ -54,51 +80,71 @@ export class RunningRule {
   }
   /** By topic: the last result, and when it came. */
   private last = new Map<string, { readonly at: number; readonly json: string }>()
+  /** The fields of a result whose parts the templates read, as `${payload.temp}` does. */
+  private opened: ReadonlyArray<string> = []
 
-  constructor(settings: MessageRuleSettings, rule: ParsedRule) {
-    this.settings = settings
-    this.rule = rule
-    this.isAbout = sourceTest(rule.sources)
+  constructor(definition: RuleDefinition, notices: RuleNotices) {
+    this.settings = definition.settings
+    this.rule = definition.rule
+    this.notices = notices
+    this.change(definition)
   }
 
-  change(settings: MessageRuleSettings, rule: ParsedRule): void {
+  change({ rule, settings, sink }: RuleDefinition): void {
     this.settings = settings
     this.rule = rule
     this.isAbout = sourceTest(rule.sources)
+    this.warnings = ruleWarnings(settings, rule, sink)
+    const paths = templatesOf(settings, sink).flatMap(([, template]) => template.paths)
+    this.opened = [...new Set(paths.flatMap((path) => path.length > 1 ? [String(path[0])] : []))]
     this.last = new Map()
   }
 
   /** Returns the results as the rule's session keeps them. `now` is a time in ms. */
   resultsOf(columns: Columns, hops: number, now: number, json?: JsonMemo): ReadonlyArray<Message> {
+    const scope = this.rule.scopeFor(columns, json)
     try {
-      const results = this.rule.run(columns, json, this.settings.maxElements)
-      if (results.length > 0) return this.seal(results, columns, hops, now)
+      const results = this.rule.run(scope, this.settings.maxElements)
+      if (results.length > 0) return this.seal(results, scope, hops, now)
       this.tally.withoutResult++
     } catch (error) {
-      if (!(error instanceof RangeError)) throw error
+      // The runtime throws RangeError for a text or a list that is too long for it.
+      if (!(error instanceof RuleLimit || error instanceof RangeError)) throw error
       this.tally.matched++
       this.tally.tooLarge++
+      this.notices.tooLarge(error.message, originOf(columns))
+    } finally {
+      if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, originOf(columns))
     }
     return []
   }
 
-  /** Throws RangeError if the results are too large. */
-  private seal(results: ReadonlyArray<ValueMap>, columns: Columns, hops: number, now: number): ReadonlyArray<Message> {
-    const [topic = "", clientId = "", id = ""] = ["topic", "clientid", "id"].map((name) =>
-      textOf(columns.get(name) ?? null)
-    )
+  /** Throws RuleLimit if the results are too large. */
+  private seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): ReadonlyArray<Message> {
+    const { maxAgeMillis, maxResultBytes, sql } = this.settings
+    const origin = originOf(scope.columns)
+    const id = textOf(scope.get("id"))
+    const isSingle = results.length === 1
+    const topic = isSingle ? origin.topic : labelOf(origin.topic)
+    const clientId = labelOf(origin.clientId)
+    const proportional = isSingle
+      ? Infinity
+      : proportionalBytes(messageSize(scope.columns), results.length, sql.length + topic.length + clientId.length)
     let bytes = 0
     const messages = results.map((selected, index) => {
-      const own = results.length === 1 ? id : `${id}-${index + 1}`
+      const own = isSingle ? id : `${id}-${index + 1}`
       // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
       const fields = own !== id && selected["id"] === id ? { ...selected, id: own } : selected
-      const message = sealed({ id: own, clientId, topic, hops, fields }, now, this.settings.maxAgeMillis)
+      const message = sealed({ id: own, clientId, topic, hops, fields }, now, maxAgeMillis)
       bytes += message.payloadLength
-      if (bytes > this.settings.maxResultBytes) throw new RangeError("the results are too large")
+      if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
+      if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")
+      // The templates are filled later, when nobody knows the message any more.
+      for (const name of this.opened) scope.opened(selected[name])
       return message
     })
     // Events about connections have no topic.
-    const isWanted = this.isWanted(topic === "" ? clientId : topic, results, now)
+    const isWanted = this.isWanted(origin.topic === "" ? origin.clientId : origin.topic, results, now)
     this.tally[isWanted ? "matched" : "leftOut"] += results.length
     return isWanted ? messages : []
   }

@@ -4,7 +4,7 @@
 import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
-import { type Envelope, envelopeOf } from "./Envelope.ts"
+import { type Envelope, envelopeOf, storedForm } from "./Envelope.ts"
 import { isMap, jsonOf, parseOwnJson, textOf } from "./sql/Value.ts"
 
 export const setAsideKind = "set aside"
@@ -38,7 +38,7 @@ export class SetAside {
   /** Returns the number of older results that were dropped to make room. */
   add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
     const { at, reason, result } = refused
-    const value = Buffer.from(jsonOf({ at, reason, result: { ...result } }))
+    const value = Buffer.from(jsonOf({ at, reason, result: storedForm(result) }))
     this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
     this.keep(rule, refused, value.length)
     const before = this.count(rule)

@@ -5,6 +5,7 @@ import type { MessageRuleSettings, Settings } from "../config/Settings.ts"
 import { eventFault } from "./eventSources.ts"
 import { openSink } from "./openSink.ts"
 import { templateFault } from "./republishTemplate.ts"
+import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
 import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
 import { bridgeFault } from "./topicSources.ts"
@@ -36,3 +37,13 @@ export const checkRules = (settings: Settings, host: SinkHost): Effect.Effect<Re
       )),
     (faults) => faults.flat()
   )
+
+/** One line for each mistake that does not keep its rule from starting. */
+export const checkMistakes = (settings: Settings): ReadonlyArray<string> =>
+  settings.message_rules.flatMap((one) => {
+    const rule = readRule(one, settings)
+    const sink = settings.sinks.find(({ name }) => name === one.sink)
+    return typeof rule === "string"
+      ? []
+      : ruleWarnings(one, rule, sink).map((line) => `message_rules.${one.name}.${line}`)
+  })

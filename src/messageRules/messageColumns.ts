@@ -2,8 +2,9 @@
 // rule reads it. The other rules reuse it.
 import { shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
+import type { UserProperties } from "../mqtt/Packet.ts"
 import type { Columns } from "./sql/Scope.ts"
-import { newMap, textOfBytes, type Value } from "./sql/Value.ts"
+import { newMap, textOrBytes, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface MessageFacts {
   /** All rules see the same id for a message. No other message has this id. */
@@ -13,6 +14,7 @@ export interface MessageFacts {
   readonly timestamp: number
 }
 
+/** The fields that `*` selects. */
 const names: ReadonlyArray<string> = [
   "id",
   "clientid",
@@ -31,6 +33,15 @@ const names: ReadonlyArray<string> = [
 /** DUP in the first byte of a PUBLISH. */
 const dupFlag = 8
 
+const isDuplicate = ({ buffer, start }: Message): boolean => (buffer.readUInt8(start) & dupFlag) !== 0
+
+/** The map has the last value of a repeated name, and the pairs have all. */
+export const userPropertyFields = (pairs: UserProperties | undefined): ValueMap =>
+  pairs === undefined || pairs.length === 0 ? {} : {
+    "User-Property": newMap(Object.fromEntries(pairs)),
+    "User-Property-Pairs": pairs.map(([key, value]) => ({ key, value }))
+  }
+
 const propertiesOf = ({ properties }: Message): Value => {
   if (properties === null) return newMap()
   const { contentType, correlationData, messageExpiryInterval, payloadFormatIndicator, responseTopic, userProperties } =
@@ -40,8 +51,8 @@ const propertiesOf = ({ properties }: Message): Value => {
     "Message-Expiry-Interval": messageExpiryInterval,
     "Content-Type": contentType,
     "Response-Topic": responseTopic,
-    "Correlation-Data": correlationData,
-    "User-Property": userProperties === undefined ? undefined : newMap(Object.fromEntries(userProperties))
+    "Correlation-Data": correlationData === undefined ? undefined : textOrBytes(correlationData),
+    ...userPropertyFields(userProperties)
   }
   return newMap(
     Object.fromEntries(Object.entries(found).flatMap(([name, value]) => value === undefined ? [] : [[name, value]]))
@@ -56,20 +67,25 @@ const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | u
       return shownId(message.publisher)
     case "username":
       return message.userName ?? null
-    case "payload": {
-      const bytes = message.payload
-      return textOfBytes(bytes) ?? Uint8Array.from(bytes)
-    }
+    case "payload":
+      return textOrBytes(message.payload)
     case "topic":
       return message.topic
     case "qos":
       return message.qos
     case "flags":
-      return newMap({ retain: message.retain, dup: (message.buffer.readUInt8(message.start) & dupFlag) !== 0 })
+      return newMap({ retain: message.retain, dup: isDuplicate(message) })
+    case "retain":
+      return message.retain
+    case "dup":
+      return isDuplicate(message)
+    case "event":
+      return "message.publish"
     case "peerhost":
       return message.address ?? null
     case "timestamp":
     case "publish_received_at":
+    case "message_received_at":
       return facts.timestamp
     case "pub_props":
       return propertiesOf(message)
@@ -84,6 +100,7 @@ export const messageColumns = (message: Message, facts: MessageFacts): Columns =
   const known = new Map<string, Value | undefined>()
   return {
     names,
+    size: message.end - message.start + message.publisher.length,
     get: (name) => {
       if (!known.has(name)) known.set(name, fieldOf(message, facts, name))
       return known.get(name)

@@ -8,11 +8,13 @@ import { excessOf, type MessageLimits } from "../publish/messageLimits.ts"
 import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import type { PublishQueue } from "../publish/PublishQueue.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
+import { hasBytes } from "./bytesIn.ts"
 import { type Envelope, templateFields } from "./Envelope.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
-import { jsonOf, textOf, type Value } from "./sql/Value.ts"
+import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 import { republishTemplates } from "./republishTemplate.ts"
-import { filled, filledText } from "./template.ts"
+import type { RuleNotices } from "./RuleNotices.ts"
+import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"
 
 /** Limit of rules that may publish a message one after the other. */
 export const mostHops = 8
@@ -23,12 +25,28 @@ export interface RepublishParts extends AcknowledgedParts {
   readonly limits: () => MessageLimits
   /** Remembers how many rules a message has passed, until it was routed. */
   readonly hops: WeakMap<Message, number>
+  readonly notices: RuleNotices
 }
 
 const inTopic = (value: Value): string => {
   if (value === null) throw new ProtocolError(0x90, "", "a part of its topic is missing")
+  if (value instanceof Uint8Array) throw new ProtocolError(0x90, "", "a part of its topic is not UTF-8")
   return textOf(value)
 }
+
+/** JSON can hold half of a surrogate pair, as in "\ud800". UTF-8 cannot. */
+const hasBrokenText = (template: Template, fields: ValueMap): boolean =>
+  template.paths.some((path) => {
+    const value = valueAt(fields, path)
+    return typeof value === "string" && !value.isWellFormed()
+  })
+
+/** True if the payload has bytes within JSON. */
+const encodesBytes = (template: Template | undefined, fields: ValueMap): boolean =>
+  template === undefined || template.paths.some((path) => {
+    const value = valueAt(fields, path)
+    return hasBytes(value) && (isJsonTemplate(template) || !(value instanceof Uint8Array))
+  })
 
 /** Returns an error text if the settings have a fault. */
 export const republishing = (settings: MessageRuleSettings, parts: RepublishParts): Writer | string => {
@@ -41,10 +59,16 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
     const { hops } = result
     const fields = templateFields(result)
     if (hops >= mostHops) return `${mostHops} rules have published it already`
+    if (hasBrokenText(topic, fields) || (!isJsonTemplate(payload) && hasBrokenText(payload, fields))) {
+      return "a text has half of a surrogate pair, which UTF-8 cannot hold"
+    }
+    if (result.hasBytes === true && encodesBytes(template === "" ? undefined : payload, fields)) {
+      parts.notices.encoded(`JSON cannot hold bytes. A template such as "\${payload}" keeps them`)
+    }
     try {
       const made = Message.make({
         topic: filled(topic, fields, inTopic),
-        payload: Buffer.from(template === "" ? jsonOf(fields) : filledText(payload, fields)),
+        payload: template === "" ? bytesOf(jsonOf(fields)) : filledBytes(payload, fields),
         qos,
         retain,
         publisher: `rule:${name}`,

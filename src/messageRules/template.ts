@@ -1,7 +1,6 @@
 // Templates of message rules, such as "INSERT INTO t VALUES (${temp})": text with placeholders for parts of a result. The
 // sinks decide how a value is written, because a statement, a line and a URL need different forms. Pure.
-import { JsonMemo } from "./sql/Scope.ts"
-import { jsonOf, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { bytesOf, jsonOf, parseJson, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Template {
   /** The texts before, between and after the placeholders. There is one text more than there are paths. */
@@ -12,13 +11,18 @@ export interface Template {
 /** `${.}` is the whole result. */
 const placeholder = /\$\{([^{}]*)\}/g
 
+/** A key, in quotes or not, and the indexes after it. */
+const step = /\s*(?:"([^"]*)"|'([^']*)'|([^[\].]+))((?:\[-?\d+\])*)\s*(?:\.(?!$)|$)/y
+
+/** As in EMQX, a path may begin with a dot. */
 const stepsOf = (path: string): ReadonlyArray<Step> | undefined => {
   if (path === "." || path === "") return path === "." ? [] : undefined
   const steps: Array<Step> = []
-  for (const part of path.split(".")) {
-    const found = /^([^[\]]+)((?:\[-?\d+\])*)$/.exec(part.trim())
+  for (step.lastIndex = path.startsWith(".") ? 1 : 0; step.lastIndex < path.length;) {
+    const found = step.exec(path)
     if (found === null) return undefined
-    steps.push(found[1] ?? "", ...[...(found[2] ?? "").matchAll(/-?\d+/g)].map(([number]) => Number(number)))
+    const [, double, single, bare = "", indexes = ""] = found
+    steps.push(double ?? single ?? bare.trim(), ...[...indexes.matchAll(/-?\d+/g)].map(([number]) => Number(number)))
   }
   return steps
 }
@@ -39,11 +43,30 @@ export const parseTemplate = (text: string): Template | string => {
   return { texts, paths }
 }
 
-const json = new JsonMemo()
+/** The last texts that were read as JSON, the newest first. A template often reads several parts of one text. */
+const recent: Array<{ readonly text: string; readonly value: Value | undefined }> = []
+const mostRecent = 4
+
+const read = (text: string): Value | undefined => {
+  const known = recent.find((one) => one.text === text)
+  if (known !== undefined) return known.value
+  const value = /^\s*[[{"]/.test(text) ? parseJson(text) : undefined
+  // The texts are forgotten after this turn, so a large payload does not stay in memory.
+  if (recent.length === 0) queueMicrotask(() => recent.length = 0)
+  recent.unshift({ text, value })
+  recent.length = Math.min(recent.length, mostRecent)
+  return value
+}
 
 /** Null if the result has no such part. A text along the path, such as the payload, is read as JSON. */
-export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value =>
-  path.reduce<Value>((value, step) => partOf(typeof value === "string" ? json.read(value) : value, step), result)
+export const valueAt = (result: ValueMap, path: ReadonlyArray<Step>): Value => {
+  let found: Value | undefined = result
+  for (const one of path) {
+    while (typeof found === "string") found = read(found)
+    found = partOf(found, one)
+  }
+  return found ?? null
+}
 
 /** Each value is written by `write`, which has to escape it for its context. `index` counts the placeholders from 0. */
 export const filled = (
@@ -71,4 +94,14 @@ export const filledText = (template: Template, result: ValueMap): string => {
     quotes += quotesIn(template.texts[index] ?? "")
     return quotes % 2 === 0 ? jsonOf(value) : JSON.stringify(textOf(value)).slice(1, -1)
   })
+}
+
+/** Like `filledText`, but bytes stay as they are. Only JSON has them in base64, because it cannot hold bytes. */
+export const filledBytes = (template: Template, result: ValueMap): Buffer => {
+  if (isJsonTemplate(template)) return Buffer.from(filledText(template, result))
+  const { paths, texts } = template
+  return Buffer.concat(texts.flatMap((text, index) => {
+    const path = paths[index]
+    return path === undefined ? [bytesOf(text)] : [bytesOf(text), bytesOf(valueAt(result, path))]
+  }))
 }

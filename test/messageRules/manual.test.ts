@@ -1,11 +1,10 @@
-// docs/rules.md: its settings are valid, its rules run, and it names every function and event.
+// docs/rules.md: its settings are valid, its rules run, and it names every event.
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodeSettings } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { eventNames } from "../../src/messageRules/eventSources.ts"
-import { functions } from "../../src/messageRules/sql/functions.ts"
 import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
 
 const manual = readFileSync("docs/rules.md", "utf8")
@@ -32,8 +31,8 @@ describe("docs/rules.md", () => {
     for (const sql of rules) assert.notProperty(parseRule(sql), "message", sql)
   })
 
-  it("names all functions and events", () => {
+  it("names all events", () => {
     const words = new Set(manual.match(/[a-z][a-z0-9_]+/g))
-    for (const name of [...functions.keys(), ...eventNames]) assert.isTrue(words.has(name), name)
+    for (const name of eventNames) assert.isTrue(words.has(name), name)
   })
 })

@@ -1,5 +1,7 @@
 // Combines what the nodes of a cluster, or the workers of a node, know about message rules. Each node runs the rules on
 // the messages of its own publishers, so the sums over all nodes are right. Pure.
+import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { forStringify } from "../../platform/json/writeJson.ts"
 import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
 import type { All } from "./combine.ts"
 
@@ -16,8 +18,12 @@ const added = (
 const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessageRule => {
   const worse = trouble[other.state] > trouble[one.state] ? other : one
   const oldest = Math.max(one.oldest_seconds ?? -1, other.oldest_seconds ?? -1)
+  const last = (other.last_unreadable?.at ?? 0) > (one.last_unreadable?.at ?? 0) ? other : one
   return {
     ...worse,
+    warnings: [...new Set([...one.warnings ?? [], ...other.warnings ?? []])],
+    unreadable: (one.unreadable ?? 0) + (other.unreadable ?? 0),
+    ...(last.last_unreadable === undefined ? {} : { last_unreadable: last.last_unreadable }),
     matched: one.matched + other.matched,
     written: one.written + other.written,
     retried: one.retried + other.retried,
@@ -43,8 +49,14 @@ export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesLi
   return { node: all[0].node, rules: [...byName.values()] }
 }
 
+/** The numbers of `result` may have been rounded when the answer of its node was read. */
+const exact = (refused: SetAsideList["results"][number]): SetAsideList["results"][number] => {
+  const result = refused.result_json === undefined ? undefined : readJson(refused.result_json)
+  return result === undefined || result instanceof JsonFault ? refused : { ...refused, result: forStringify(result) }
+}
+
 export const combinedSetAside = (all: All<SetAsideList>): SetAsideList => ({
-  results: all.flatMap(({ results }) => results),
+  results: all.flatMap(({ results }) => results.map(exact)),
   total: all.reduce((sum, { total }) => sum + total, 0)
 })
 

@@ -2,8 +2,10 @@
 import { Effect } from "effect"
 import type { AdminMessageRules } from "../../admin/AdminMessageRules.ts"
 import type { ListedMessageRule } from "../../admin/messageRulesApi.ts"
+import type { UnreadableExample } from "../../messageRules/RuleNotices.ts"
 import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { forStringify, isOrdinary, writeJson } from "../../platform/json/writeJson.ts"
 import type { RunningMessageRules } from "../startMessageRules.ts"
 import { logChange } from "./logChange.ts"
 
@@ -39,7 +41,8 @@ export const adminMessageRules = ({ log, messageRules }: Parts): AdminMessageRul
           reason,
           topic: result.topic,
           client_id: result.clientId,
-          result: result.fields
+          result: forStringify(result.fields),
+          ...(isOrdinary(result.fields) ? {} : { result_json: writeJson(result.fields) })
         }))
       }
     },
@@ -58,10 +61,14 @@ export const adminMessageRules = ({ log, messageRules }: Parts): AdminMessageRul
   }
 }
 
+const exampleOf = ({ clientId, ...example }: UnreadableExample) => ({ ...example, client_id: clientId })
+
 const rowOf = (rule: RuleStatus): ListedMessageRule => ({
   name: rule.name,
   state: rule.state,
   reason: rule.reason,
+  ...(rule.sinkAnswer === undefined ? {} : { sink_answer: rule.sinkAnswer }),
+  warnings: rule.warnings,
   sink: rule.sink,
   matched: rule.matched,
   written: rule.written,
@@ -69,6 +76,8 @@ const rowOf = (rule: RuleStatus): ListedMessageRule => ({
   set_aside: rule.setAside,
   without_result: rule.withoutResult,
   left_out: rule.leftOut,
+  unreadable: rule.unreadable,
+  ...(rule.lastUnreadable === undefined ? {} : { last_unreadable: exampleOf(rule.lastUnreadable) }),
   dropped: rule.dropped,
   stored: rule.stored,
   stored_bytes: rule.storedBytes,

@@ -31,6 +31,11 @@ export const messageRuleFamilies = (rules: ReadonlyArray<RuleStatus>): ReadonlyA
         Object.entries({ ...noDrops, ...dropped }).map(([reason, count]) => [{ rule, reason }, count] as const)
       )
     ),
+    counter(
+      "message_rule_unreadable_total",
+      "Messages whose payload the rule could not read as JSON.",
+      each(({ unreadable }) => unreadable)
+    ),
     gauge("message_rule_set_aside", "Results that the sink refuses for good.", each(({ setAside }) => setAside)),
     gauge("message_rule_stored", "Results that wait for the sink.", each(({ stored }) => stored)),
     gauge(

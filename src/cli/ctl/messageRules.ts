@@ -7,7 +7,8 @@ import { askEach, type Target } from "./askNode.ts"
 import { gathered, print, type Told } from "./questions.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "./render.ts"
 
-const stateText = ({ reason, state }: ListedMessageRule): string => reason === "" ? state : `${state}: ${plain(reason)}`
+const stateText = ({ reason, sink_answer: answer, state }: ListedMessageRule): string =>
+  [state, reason, answer ?? ""].filter((part) => part !== "").map((part) => plain(part)).join(": ")
 
 const sinkText = ({ sink }: ListedMessageRule): string => sink === "" ? "(published again)" : plain(sink)
 
@@ -30,12 +31,22 @@ const listLines = ({ rules }: MessageRulesList): ReadonlyArray<string> =>
     ])
   ])
 
+const unreadableRows = ({ last_unreadable: last, unreadable = 0 }: ListedMessageRule): Array<Array<string>> => [
+  ["not JSON", `${unreadable} messages`],
+  ...last === undefined ? [] : [
+    ["last of them", `${timeText(last.at)} ${plain(last.topic)} from ${plain(last.client_id)}`],
+    ["", `${plain(last.reason)} at position ${last.position}`],
+    ...last.excerpt === undefined ? [] : [["", plain(last.excerpt)]]
+  ]
+]
+
 const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
   const dropped = Object.entries(rule.dropped)
   const oldest = rule.oldest_seconds === null ? "" : `, the oldest for ${spanText(rule.oldest_seconds)}`
   return aligned([
     ["rule", plain(rule.name)],
     ["state", stateText(rule)],
+    ...(rule.warnings ?? []).map((warning) => ["warning", plain(warning)]),
     ["sink", sinkText(rule)],
     ["matched", `${rule.matched} results`],
     ["written", String(rule.written)],
@@ -44,7 +55,8 @@ const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
     ["dropped", dropped.length === 0 ? "none" : dropped.map(([reason, count]) => `${count} ${reason}`).join(", ")],
     ["failed attempts", String(rule.retried)],
     ["without a result", `${rule.without_result} messages`],
-    ["left out", `${rule.left_out} results`]
+    ["left out", `${rule.left_out} results`],
+    ...unreadableRows(rule)
   ])
 }
 
@@ -71,9 +83,9 @@ export const ruleShow = (target: Target, name: string): Told =>
 
 const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =>
   results.length === 0 ? ["no refused results"] : [
-    ...results.flatMap(({ at, reason, result, topic }) => [
+    ...results.flatMap(({ at, reason, result, result_json, topic }) => [
       `${timeText(at)} ${plain(topic)}: ${plain(reason)}`,
-      `  ${plain(JSON.stringify(result))}`
+      `  ${plain(result_json ?? JSON.stringify(result))}`
     ]),
     ...(total > results.length ? [`and ${total - results.length} more`] : [])
   ]

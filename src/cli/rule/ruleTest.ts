@@ -1,12 +1,15 @@
 // Runs the SQL of a message rule on one message, without a broker.
 import { Console, Effect } from "effect"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { eventFault, isEventSource } from "../../messageRules/eventSources.ts"
+import { eventFault, eventOf, isEventSource } from "../../messageRules/eventSources.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
-import { parseRule } from "../../messageRules/sql/parseRule.ts"
+import { excerptOf } from "../../messageRules/RuleNotices.ts"
+import { RuleLimit } from "../../messageRules/sql/Budget.ts"
+import { type ParsedRule, parseRule, type RuleFault, type RuleMistake } from "../../messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../messageRules/sql/Scope.ts"
 import { isMap, jsonOf, parseJson, type ValueMap } from "../../messageRules/sql/Value.ts"
-import { filledText, parseTemplate } from "../../messageRules/template.ts"
+import { filledText, parseTemplate, type Template } from "../../messageRules/template.ts"
+import { templateMistakes } from "../../messageRules/templateMistakes.ts"
 import { bridgeOf } from "../../messageRules/topicSources.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
@@ -26,16 +29,14 @@ export interface RuleTest {
 
 const usageError = (message: string) => exitWith(ExitCode.Usage, [message])
 
-/** The line of the rule with the fault, and a sign below it. */
-const pointedOut = (sql: string, line: number, column: number): string =>
-  `${sql.split("\n")[line - 1] ?? ""}\n${" ".repeat(column - 1)}^`
+/** The fault, its line of the rule, and a sign below its place. */
+const pointedOut = (sql: string, { column, line, message }: RuleFault): string =>
+  `${line}:${column}: ${message}\n${sql.split("\n")[line - 1] ?? ""}\n${" ".repeat(column - 1)}^`
 
 /** A topic that the filter matches, such as "sensors/1/temp" for "sensors/+/temp". */
 const exampleOf = (source: string): string => source.replaceAll("+", "1").replace(/#$/, "1")
 
-const fieldsOf = (given: RuleTest, topic: string): ValueMap | undefined => {
-  const more = given.fields === undefined ? {} : parseJson(given.fields) ?? null
-  if (!isMap(more)) return undefined
+const messageOf = (given: RuleTest, topic: string): ValueMap => {
   const now = Date.now()
   return {
     id: newMessageId(),
@@ -49,39 +50,68 @@ const fieldsOf = (given: RuleTest, topic: string): ValueMap | undefined => {
     timestamp: now,
     publish_received_at: now,
     pub_props: {},
-    node: "emqttd@127.0.0.1",
-    ...more
+    node: "emqttd@127.0.0.1"
   }
 }
+
+/** The fields that the broker has, but `*` leaves out. */
+const unlistedFields = ({ sources: [first = ""] }: ParsedRule): ValueMap => ({
+  event: isEventSource(first) ? eventOf(first)?.replace("_", ".") ?? null : "message.publish",
+  retain: false,
+  dup: false,
+  message_received_at: Date.now()
+})
+
+const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: ValueMap, template: Template | undefined) {
+  const scope = rule.scopeFor({ ...columnsOf({ ...unlistedFields(rule), ...fields }), names: Object.keys(fields) })
+  const results = yield* Effect.sync(() => {
+    try {
+      return rule.run(scope)
+    } catch (error) {
+      if (error instanceof RuleLimit || error instanceof RangeError) return error
+      throw error
+    }
+  })
+  if (results instanceof Error) return yield* usageError(`The broker would drop this message: ${results.message}`)
+  if (results.length === 0) yield* Console.error("No result: WHERE, INCASE or an empty list left nothing.")
+  for (const result of results) {
+    yield* Console.log(jsonOf(result))
+    if (template === undefined) continue
+    for (const path of template.paths) if (path.length > 1) scope.opened(result[String(path[0])])
+    yield* Console.log(filledText(template, { id: fields["id"] ?? null, ...result }))
+  }
+  if (scope.unreadable === undefined) return
+  const { fault } = scope.unreadable
+  yield* Console.error(
+    `warning: this is not JSON, so its parts are null: ${fault.message}\n${excerptOf(scope.unreadable)}`
+  )
+})
 
 export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
   const sql = given.sql.startsWith("@")
     ? yield* Effect.catch(readTextFile(given.sql.slice(1)), ({ message }) => usageError(message))
     : given.sql
   const rule = parseRule(sql)
-  if ("message" in rule) {
-    const { column, line, message } = rule
-    return yield* usageError(`${line}:${column}: ${message}\n${pointedOut(sql, line, column)}`)
-  }
+  if ("message" in rule) return yield* usageError(pointedOut(sql, rule))
   const unknown = eventFault(rule.sources)
   if (unknown !== undefined) return yield* usageError(unknown)
   const template = given.template === undefined ? undefined : parseTemplate(given.template)
   if (typeof template === "string") return yield* usageError(`--template: ${template}`)
   const [first = ""] = rule.sources
   const topic = given.topic ?? exampleOf(first)
-  const fields = fieldsOf(given, topic)
-  if (fields === undefined) return yield* usageError(`--fields: expected an object in JSON, as in {"reason": "normal"}`)
-  if (
-    !rule.sources.some((source) => isEventSource(source) || bridgeOf(source) !== undefined || matches(source, topic))
-  ) {
-    return yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
-  }
-  const results = yield* Effect.try({ try: () => rule.run(columnsOf(fields)), catch: String }).pipe(
-    Effect.catch((reason) => usageError(`The broker would drop this message: ${reason}`))
-  )
-  if (results.length === 0) yield* Console.error("No result: WHERE, INCASE or an empty list left nothing.")
-  for (const result of results) {
-    yield* Console.log(jsonOf(result))
-    if (template !== undefined) yield* Console.log(filledText(template, { id: fields["id"] ?? null, ...result }))
-  }
+  const more = given.fields === undefined ? {} : parseJson(given.fields)
+  if (!isMap(more)) return yield* usageError(`--fields: expected an object in JSON, as in {"reason": "normal"}`)
+  if (rule.sources.some((one) => isEventSource(one) || bridgeOf(one) !== undefined || matches(one, topic))) {
+    yield* printResults(rule, { ...messageOf(given, topic), ...more }, template)
+  } else yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
+  // The message can settle what the rule alone leaves open.
+  const isWrong = ({ field, isCertain, key }: RuleMistake): boolean =>
+    (isCertain && !(field !== undefined && Object.hasOwn(more, field))) ||
+    (key !== undefined && given.payload.includes(`"${key}"`))
+  for (const one of rule.mistakes) if (!isWrong(one)) yield* Console.error(`warning: ${pointedOut(sql, one)}`)
+  const mistakes = [
+    ...rule.mistakes.filter(isWrong).map((one) => pointedOut(sql, one)),
+    ...(template === undefined ? [] : templateMistakes(template, rule.statement)).map((one) => `--template: ${one}`)
+  ]
+  if (mistakes.length > 0) return yield* exitWith(ExitCode.Usage, mistakes)
 })

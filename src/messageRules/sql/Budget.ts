@@ -7,8 +7,11 @@ export class RuleLimit extends Error {}
 /** A step is one character or byte that is read or made. An element of a list or a key of a map costs this many. */
 export const partSteps = 16
 
+/** The steps for each character that is read as JSON. */
+export const jsonSteps = 8
+
 export class Budget {
-  private readonly allowed: number
+  private allowed: number
   spent = 0
 
   constructor(allowed: number) {
@@ -17,6 +20,10 @@ export class Budget {
 
   get left(): number {
     return this.allowed - this.spent
+  }
+
+  allow(steps: number): void {
+    this.allowed += steps
   }
 
   /** Call this before the work. Throws RuleLimit. */

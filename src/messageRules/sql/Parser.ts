@@ -1,414 +1,343 @@
-// Reads the SQL of a message rule and makes plain functions of it, so that a rule is parsed once and runs fast. Pure.
-// Invariant: for any text it returns a statement or throws a RuleSyntaxError with a location. It never hangs.
-import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+// Reads the SQL of a message rule. Pure. Invariant: for any text it returns a statement or throws a RuleSyntaxError with
+// a location. It never hangs.
 import { nearest } from "../../config/suggest.ts"
-import { functions } from "./functions.ts"
-import type { RuleFunction } from "./RuleFunction.ts"
-import type { Scope } from "./Scope.ts"
-import { RuleSyntaxError, type Token, tokensOf } from "./tokens.ts"
-import { areEqual, compare, numberOf, partOf, type Step, textOf, type Value } from "./Value.ts"
-
-export type Evaluate = (scope: Scope) => Value
-
-export interface Selection {
-  /** Undefined: all fields, `*`. */
-  readonly evaluate: Evaluate | undefined
-  readonly path: ReadonlyArray<string>
-  /** True if AS gives the path. */
-  readonly isNamed: boolean
-}
-
-export interface Statement {
-  readonly selections: ReadonlyArray<Selection>
-  readonly where: Evaluate | undefined
-  readonly sources: ReadonlyArray<string>
-  /** Undefined for SELECT. The last selection of FOREACH is its list. */
-  readonly each:
-    | {
-      readonly name: string
-      readonly selections: ReadonlyArray<Selection>
-      readonly condition: Evaluate | undefined
-    }
-    | undefined
-}
-
-interface Expression {
-  readonly evaluate: Evaluate
-  /** Where the value comes from, if it is a field or a part of one. SELECT uses it as the name of the result. */
-  readonly path?: ReadonlyArray<string>
-  readonly constant?: Value
-}
+import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+import { isFieldName } from "./fields.ts"
+import { functions, whyMissing } from "./functions.ts"
+import { isNumeric, negated, numericOf } from "./numbers.ts"
+import {
+  type Arithmetic,
+  type Comparison,
+  constantOf,
+  type Each,
+  type Expression,
+  type Path,
+  pathOf,
+  type Selected,
+  type Selection,
+  type Statement
+} from "./Syntax.ts"
+import { isKeyword, RuleSyntaxError, Tokens } from "./tokens.ts"
+import type { Step, Value } from "./Value.ts"
 
 /** A deeper expression is refused, because the parser and the functions call themselves for each level. */
 const deepest = 100
 /** Limit of operators such as + and [1] in one rule. Their functions call each other too. */
 const mostOperators = 1_000
+const longestRange = 100_000
 
-const keywords: ReadonlySet<string> = new Set(
-  "select from where as and or not case when then else end div mod foreach do incase in is null true false".split(" ")
-)
+type Signs<Sign> = ReadonlyMap<string, Sign>
 
-const known: ReadonlyMap<string, RuleFunction> = functions
-
-const isTrue = (value: Value): boolean => value === true
-
-const comparisons: ReadonlyMap<string, (a: Value, b: Value) => boolean> = new Map([
-  ["=", areEqual],
-  ["==", areEqual],
-  ["<>", (a: Value, b: Value) => !areEqual(a, b)],
-  ["!=", (a: Value, b: Value) => !areEqual(a, b)],
-  ["<", (a: Value, b: Value) => (compare(a, b) ?? NaN) < 0],
-  ["<=", (a: Value, b: Value) => (compare(a, b) ?? NaN) <= 0],
-  [">", (a: Value, b: Value) => (compare(a, b) ?? NaN) > 0],
-  [">=", (a: Value, b: Value) => (compare(a, b) ?? NaN) >= 0],
-  ["=~", (a: Value, b: Value) => a !== null && b !== null && matches(textOf(b), textOf(a))]
+const comparisons: Signs<Comparison> = new Map<string, Comparison>([
+  ...(["=", "!=", "<", "<=", ">", ">=", "=~"] as const).map((sign) => [sign, sign] as const),
+  ["==", "="],
+  ["<>", "!="]
 ])
+const sums: Signs<Arithmetic> = new Map([["+", "+"], ["-", "-"]])
+const products: Signs<Arithmetic> = new Map([["*", "*"], ["/", "/"], ["div", "div"], ["mod", "mod"], ["%", "mod"]])
+const words: ReadonlyMap<string, Value> = new Map([["null", null], ["true", true], ["false", false]])
 
-const arithmetic: ReadonlyMap<string, (a: number, b: number) => number> = new Map([
-  ["+", (a: number, b: number) => a + b],
-  ["-", (a: number, b: number) => a - b],
-  ["*", (a: number, b: number) => a * b],
-  ["/", (a: number, b: number) => a / b],
-  ["div", (a: number, b: number) => Math.trunc(a / b)],
-  ["mod", (a: number, b: number) => a % b],
-  ["%", (a: number, b: number) => a % b]
-])
+const constant = (at: number, value: Value): Expression => ({ kind: "constant", at, value })
 
-/** `+` joins texts. A result without a value, such as that of a division by 0, is null. */
-const calculated = (sign: string): (a: Value, b: Value) => Value => {
-  const calculate = arithmetic.get(sign)
-  return (a, b) => {
-    if (a === null || b === null) return null
-    if (sign === "+" && (typeof a === "string" || typeof b === "string")) return textOf(a) + textOf(b)
-    const [left, right] = [numberOf(a), numberOf(b)]
-    const result = left === undefined || right === undefined ? undefined : calculate?.(left, right)
-    return result !== undefined && Number.isFinite(result) ? result : null
-  }
-}
+/** `NOT a IN (…)` is `a NOT IN (…)`, which does not match if `a` is missing. */
+const not = (at: number, operand: Expression): Expression =>
+  operand.kind === "in" ? { ...operand, isNegated: !operand.isNegated } : { kind: "not", at, operand }
 
 export class Parser {
-  private readonly tokens: ReadonlyArray<Token>
-  private next = 0
+  private readonly tokens: Tokens
+  /** The names that AS has given so far. */
+  private readonly names = new Set<string>()
   private depth = 0
   private operators = 0
 
   /** Throws RuleSyntaxError. */
   constructor(sql: string) {
-    this.tokens = tokensOf(sql)
+    this.tokens = new Tokens(sql)
   }
 
   // --- the statement -----------------------------------------------------------------------------------------------
 
   statement(): Statement {
-    const isEach = this.skipWord("foreach")
-    if (!isEach) this.expectWord("select")
-    const selections = this.selections()
-    const last = selections.at(-1)
-    const each = isEach ? this.each(last) : undefined
-    this.expectWord("from")
-    const sources = [this.source()]
-    while (this.skipSymbol(",")) sources.push(this.source())
-    const where = this.skipWord("where") ? this.expression().evaluate : undefined
-    if (this.token.kind !== "end") throw this.unexpected("the end of the rule")
+    const { tokens } = this
+    const isEach = tokens.skip("foreach")
+    if (!isEach) tokens.expect("select")
+    const selections = this.separated(() => this.selection(isEach))
+    const each = isEach ? this.each(selections.pop()) : undefined
+    tokens.expect("from")
+    const sources = this.separated(() => this.source())
+    const where = tokens.skip("where") ? this.expression() : undefined
+    if (tokens.peek().kind !== "end") throw tokens.unexpected("the end of the rule")
     return { selections, where, sources, each }
   }
 
-  private each(list: Selection | undefined): NonNullable<Statement["each"]> {
-    if (list?.evaluate === undefined) throw this.unexpected("a list after FOREACH")
-    const selections = this.skipWord("do") ? this.selections() : []
-    const condition = this.skipWord("incase") ? this.expression().evaluate : undefined
-    return { name: list.isNamed ? list.path.at(-1) ?? "item" : "item", selections, condition }
+  private each(list: Selection | undefined): Each {
+    if (list === undefined || list === "*") throw this.tokens.unexpected("a list after FOREACH")
+    const name = list.naming === "none" ? "item" : String(list.path.at(-1))
+    this.names.add(name)
+    const selections = this.tokens.skip("do") ? this.separated(() => this.selection(false)) : []
+    const condition = this.tokens.skip("incase") ? this.expression() : undefined
+    return { list: list.expression, name, selections, condition }
   }
 
-  private selections(): ReadonlyArray<Selection> {
-    const found = [this.selection()]
-    while (this.skipSymbol(",")) found.push(this.selection())
-    return found
+  /** The list of FOREACH needs no name. */
+  private selection(mayBeList: boolean): Selection {
+    const { tokens } = this
+    if (tokens.skip("*")) return "*"
+    const { at } = tokens.peek()
+    const expression = this.expression()
+    if (tokens.skip("as")) return this.named(expression, "as")
+    const next = tokens.peek()
+    if (next.kind === "name" || (next.kind === "word" && !isKeyword(next))) return this.named(expression, "bare")
+    const path = pathOf(expression.kind === "range" ? expression.from : expression)
+    if (path !== undefined) return { expression, path, naming: "none" }
+    if (mayBeList && !tokens.is(",")) return { expression, path: ["item"], naming: "none" }
+    throw new RuleSyntaxError(at, "a calculated value needs a name: write AS and a name after it")
   }
 
-  private selection(): Selection {
-    if (this.skipSymbol("*")) return { evaluate: undefined, path: [], isNamed: false }
-    const { at } = this.token
-    const { evaluate, path } = this.expression()
-    if (this.skipWord("as")) return { evaluate, path: this.alias(), isNamed: true }
-    if (path === undefined) {
-      throw new RuleSyntaxError(at, "a calculated value needs a name: write AS and a name after it")
+  private named(expression: Expression, naming: Selected["naming"]): Selected {
+    const { tokens } = this
+    const name = this.key()
+    const steps: Array<Step> = []
+    for (;;) {
+      if (tokens.skip(".")) steps.push(this.key())
+      else if (tokens.skip("[")) {
+        steps.push(this.integer())
+        tokens.expect("]")
+      } else break
     }
-    return { evaluate, path, isNamed: false }
-  }
-
-  private alias(): ReadonlyArray<string> {
-    const path = [this.key()]
-    while (this.skipSymbol(".")) path.push(this.key())
-    return path
+    this.names.add(name)
+    return { expression, path: [name, ...steps] satisfies Path, naming }
   }
 
   private key(): string {
-    const { kind, text } = this.token
-    if (kind !== "word" && kind !== "name" && kind !== "text") throw this.unexpected("a name")
-    this.next++
-    return text
+    const { kind } = this.tokens.peek()
+    if (kind !== "word" && kind !== "name" && kind !== "text") throw this.tokens.unexpected("a name")
+    return this.tokens.take().text
   }
 
-  private source(): string {
-    const { at, kind, text } = this.token
-    if (kind !== "name" && kind !== "text") throw this.unexpected(`a topic filter in quotes, as in "sensors/#"`)
-    this.next++
+  private integer(): number {
+    const { tokens } = this
+    const sign = tokens.skip("-") ? -1 : 1
+    if (sign === 1) tokens.skip("+")
+    const { kind, text } = tokens.peek()
+    if (kind !== "number" || !/^\d{1,15}$/.test(text)) throw tokens.unexpected("an integer")
+    return sign * Number(tokens.take().text)
+  }
+
+  private source(): Statement["sources"][number] {
+    const { at, kind, text } = this.tokens.peek()
+    if (kind !== "name" && kind !== "text") throw this.tokens.unexpected(`a topic filter in quotes, as in "sensors/#"`)
+    this.tokens.take()
     if (!validateTopicFilter(text) || parseSharedFilter(text)?.group !== undefined) {
       throw new RuleSyntaxError(at, `${JSON.stringify(text)} is not a topic filter`)
     }
-    return text
+    return { at, text }
+  }
+
+  private separated<A>(one: () => A): Array<A> {
+    const all = [one()]
+    while (this.tokens.skip(",")) all.push(one())
+    return all
   }
 
   // --- expressions, from the loosest binding to the closest ---------------------------------------------------------
 
   private expression(): Expression {
-    if (++this.depth > deepest) throw new RuleSyntaxError(this.token.at, "the rule is nested too deeply")
-    const found = this.joined("or", () => this.joined("and", () => this.negated()))
+    if (++this.depth > deepest) throw new RuleSyntaxError(this.tokens.peek().at, "the rule is nested too deeply")
+    const found = this.joined("or", () => this.joined("and", () => this.negation()))
     this.depth--
     return found
   }
 
-  private joined(word: "and" | "or", operand: () => Expression): Expression {
+  private joined(kind: "and" | "or", operand: () => Expression): Expression {
     const first = operand()
-    if (!this.isWord(word)) return first
-    const all = [first.evaluate]
-    while (this.skipWord(word)) all.push(operand().evaluate)
-    return {
-      evaluate: word === "and"
-        ? (scope) => all.every((one) => isTrue(one(scope)))
-        : (scope) => all.some((one) => isTrue(one(scope)))
-    }
+    const operands = [first]
+    while (this.tokens.skip(kind)) operands.push(operand())
+    return operands.length === 1 ? first : { kind, at: first.at, operands }
   }
 
-  private negated(): Expression {
+  private negation(): Expression {
+    const { at } = this.tokens.peek()
     let negations = 0
-    while (this.skipWord("not")) negations++
-    const { evaluate, ...more } = this.comparison()
-    return negations % 2 === 0 ? { evaluate, ...more } : { evaluate: (scope) => !isTrue(evaluate(scope)) }
+    while (this.tokens.skip("not")) negations++
+    const operand = this.comparison()
+    return negations % 2 === 0 ? operand : not(at, operand)
   }
 
   private comparison(): Expression {
+    const { tokens } = this
     const left = this.sum()
-    const compared = comparisons.get(this.token.kind === "symbol" ? this.token.text : "")
-    if (compared !== undefined) {
-      this.next++
-      const right = this.sum().evaluate
-      return { evaluate: (scope) => compared(left.evaluate(scope), right(scope)) }
+    const { at } = tokens.peek()
+    const sign = this.sign(comparisons)
+    if (sign !== undefined) return { kind: "comparison", at, sign, left, right: this.compared(left) }
+    if (tokens.skip("is")) {
+      const isNot = tokens.skip("not")
+      tokens.expect("null")
+      const test: Expression = { kind: "is null", at, operand: left }
+      return isNot ? not(at, test) : test
     }
-    if (this.skipWord("is")) {
-      const isNot = this.skipWord("not")
-      this.expectWord("null")
-      return { evaluate: (scope) => (left.evaluate(scope) === null) !== isNot }
-    }
-    if (this.skipWord("in")) {
-      const list = this.listOf("(", ")")
-      return {
-        evaluate: (scope) => {
-          const value = left.evaluate(scope)
-          return list.some((one) => areEqual(one.evaluate(scope), value))
-        }
-      }
-    }
-    return left
+    const isNegated = tokens.is("in", 1) && tokens.skip("not")
+    if (!tokens.skip("in")) return left
+    return { kind: "in", at, operand: left, list: this.listOf("(", ")", () => this.compared(left, true)), isNegated }
+  }
+
+  /** A word in double quotes is a text here, even if it is the name of a field, as in `payload.kind = "event"`. */
+  private compared(left: Expression, isInList = false): Expression {
+    const { at, kind, text } = this.tokens.peek()
+    const right = isInList ? this.expression() : this.sum()
+    const isText = kind === "name" && right.kind === "name" && left.kind !== "constant"
+    return isText ? { kind: "constant", at, value: text, hasDoubleQuotes: true } : right
+  }
+
+  private sign<Sign>(signs: Signs<Sign>): Sign | undefined {
+    const { kind, text } = this.tokens.peek()
+    const sign = kind === "symbol" || kind === "word" ? signs.get(text.toLowerCase()) : undefined
+    if (sign !== undefined) this.tokens.take()
+    return sign
   }
 
   private sum(): Expression {
-    return this.chain(["+", "-"], () => this.chain(["*", "/", "%", "div", "mod"], () => this.signed()))
+    return this.chain(sums, () => this.chain(products, () => this.signed()))
   }
 
-  private chain(signs: ReadonlyArray<string>, operand: () => Expression): Expression {
+  private chain(signs: Signs<Arithmetic>, operand: () => Expression): Expression {
     let left = operand()
     for (;;) {
-      const { kind, text } = this.token
-      const sign = text.toLowerCase()
-      if ((kind !== "symbol" && kind !== "word") || !signs.includes(sign)) return left
-      this.next++
+      const { at } = this.tokens.peek()
+      const sign = this.sign(signs)
+      if (sign === undefined) return left
       this.countLink()
-      const calculate = calculated(sign)
-      const first = left.evaluate
-      const second = operand().evaluate
-      left = { evaluate: (scope) => calculate(first(scope), second(scope)) }
+      left = { kind: "arithmetic", at, sign, left, right: operand() }
     }
   }
 
   private signed(): Expression {
+    const { at } = this.tokens.peek()
     let isNegative = false
-    while (this.token.kind === "symbol" && (this.token.text === "-" || this.token.text === "+")) {
-      if (this.token.text === "-") isNegative = !isNegative
-      this.next++
+    for (let sign = this.sign(sums); sign !== undefined; sign = this.sign(sums)) {
+      isNegative = isNegative !== (sign === "-")
     }
     const operand = this.withSteps()
     if (!isNegative) return operand
-    const { evaluate } = operand
-    return {
-      evaluate: (scope) => {
-        const number = numberOf(evaluate(scope))
-        return number === undefined ? null : -number
-      }
-    }
+    const value = constantOf(operand)
+    return isNumeric(value) ? constant(at, negated(value)) : { kind: "negative", at, operand }
   }
 
-  /** Reads a value with a path into it, such as `payload.list[1].id`. A text along the path is parsed as JSON. */
+  /** Reads a value with a path into it, such as `payload.list[1].id`. */
   private withSteps(): Expression {
-    let found = this.primary()
+    const { tokens } = this
+    let from = this.primary()
     for (;;) {
-      const step = this.skipSymbol(".") ? this.key() : this.skipSymbol("[") ? this.index() : undefined
-      if (step === undefined) return found
+      const { at } = from
+      if (tokens.skip(".")) from = { kind: "part", at, from, step: constant(tokens.peek().at, this.key()) }
+      else if (this.isRange()) from = { kind: "range", at, from, ...this.range() }
+      else if (tokens.skip("[")) {
+        from = { kind: "part", at, from, step: this.expression() }
+        tokens.expect("]")
+      } else return from
       this.countLink()
-      const { evaluate: from, path } = found
-      const evaluate: Evaluate = typeof step === "object"
-        ? (scope) => {
-          const at = step.evaluate(scope)
-          return typeof at === "number" || typeof at === "string" ? part(scope, from(scope), at) : null
-        }
-        : (scope) => part(scope, from(scope), step)
-      found = path !== undefined && typeof step === "string" ? { evaluate, path: [...path, step] } : { evaluate }
     }
   }
 
   private countLink(): void {
-    if (++this.operators > mostOperators) throw new RuleSyntaxError(this.token.at, "the rule is too long")
+    if (++this.operators > mostOperators) throw new RuleSyntaxError(this.tokens.peek().at, "the rule is too long")
   }
 
-  private index(): Expression {
-    const found = this.expression()
-    this.expectSymbol("]")
-    return found
+  private isRange(): boolean {
+    return this.tokens.is("[") && this.tokens.is("..", this.tokens.peek(1).kind === "number" ? 2 : 3)
+  }
+
+  private range(): { readonly first: number; readonly last: number } {
+    this.tokens.expect("[")
+    const first = this.integer()
+    this.tokens.expect("..")
+    const last = this.integer()
+    this.tokens.expect("]")
+    return { first, last }
   }
 
   private primary(): Expression {
-    const { at, kind, text } = this.token
-    if (kind === "number") {
-      this.next++
-      return constantOf(Number(text))
+    const { tokens } = this
+    const token = tokens.peek()
+    const { at, kind, text } = token
+    if (kind === "number") return constant(at, numericOf(tokens.take().text) ?? null)
+    if (kind === "text") return constant(at, tokens.take().text)
+    if (kind === "name") {
+      tokens.take()
+      const isName = this.names.has(text) || isFieldName(text)
+      return isName ? { kind: "name", at, name: text } : { kind: "constant", at, value: text, hasDoubleQuotes: true }
     }
-    if (kind === "text" || kind === "name") {
-      this.next++
-      return constantOf(text)
+    if (tokens.skip("(")) {
+      const inner = this.expression()
+      tokens.expect(")")
+      return inner
     }
-    if (this.skipSymbol("(")) {
-      const { evaluate } = this.expression()
-      this.expectSymbol(")")
-      return { evaluate }
-    }
-    if (this.isSymbol("[")) {
-      const list = this.listOf("[", "]")
-      return { evaluate: (scope) => list.map((one) => one.evaluate(scope)) }
-    }
-    if (kind !== "word") throw this.unexpected("a value")
+    if (tokens.is("[")) return this.list(at)
+    if (tokens.skip("case")) return this.choice(at)
     const word = text.toLowerCase()
-    if (word === "case") return this.choice()
-    if (word === "null" || word === "true" || word === "false") {
-      this.next++
-      return constantOf(word === "null" ? null : word === "true")
+    const isCall = tokens.is("(", 1) && (!isKeyword(token) || functions.has(word))
+    if (kind !== "word" || (isKeyword(token) && !words.has(word) && !isCall)) throw tokens.unexpected("a value")
+    tokens.take()
+    if (isCall) return this.call(at, word)
+    return words.has(word) ? constant(at, words.get(word) ?? null) : { kind: "name", at, name: text }
+  }
+
+  /** `[1, 'a', qos]` and `[1..5]`. */
+  private list(at: number): Expression {
+    if (this.isRange()) {
+      const { first, last } = this.range()
+      const length = last - first + 1
+      if (length < 0 || length > longestRange) {
+        throw new RuleSyntaxError(at, `a range counts upwards, and has at most ${longestRange} numbers`)
+      }
+      return constant(at, Array.from({ length }, (_, index) => first + index))
     }
-    if (keywords.has(word)) throw this.unexpected("a value")
-    this.next++
-    if (this.isSymbol("(")) return this.call(at, word)
-    return { evaluate: (scope) => scope.get(text), path: [text] }
+    const operands = this.listOf("[", "]")
+    const values = operands.map(constantOf).filter((value) => value !== undefined)
+    return values.length === operands.length ? constant(at, values) : { kind: "list", at, operands }
   }
 
   private call(at: number, name: string): Expression {
-    const found: RuleFunction | undefined = known.get(name)
-    const given = this.listOf("(", ")")
-    if (found === undefined) {
-      const near = nearest(name, [...functions.keys()])
+    const called = functions.get(name)
+    const operands = this.listOf("(", ")")
+    if (called === undefined) {
+      const near = nearest(name, functions.keys())
       throw new RuleSyntaxError(
         at,
-        `there is no function ${name}${near === undefined ? "" : `, did you mean ${near}?`}`
+        whyMissing(name) ?? `there is no function ${name}${near === undefined ? "" : `, did you mean ${near}?`}`
       )
     }
-    const { fewest, most } = found
-    if (given.length < fewest || given.length > most) {
+    const { fewest, most } = called
+    if (operands.length < fewest || operands.length > most) {
       const wanted = fewest === most ? String(fewest) : `${fewest} to ${most}`
-      throw new RuleSyntaxError(at, `${name} takes ${wanted} values, not ${given.length}`)
+      throw new RuleSyntaxError(at, `${name} takes ${wanted} values, not ${operands.length}`)
     }
-    const fault = found.fault?.(given.map(({ constant }) => constant))
+    const fault = called.fault?.(operands.map(constantOf))
     if (fault !== undefined) throw new RuleSyntaxError(at, `${name}: ${fault}`)
-    const values = given.map(({ evaluate }) => evaluate)
-    const call = "call" in found ? found.call : found.callExactly
-    return { evaluate: (scope) => call(values.map((one) => one(scope)), scope) ?? null }
+    return { kind: "call", at, name, called, operands }
   }
 
   /** `CASE WHEN a THEN b ELSE c END`, and `CASE x WHEN 1 THEN b END`. */
-  private choice(): Expression {
-    this.next++
-    const subject = this.isWord("when") ? undefined : this.expression().evaluate
-    const branches: Array<readonly [Evaluate, Evaluate]> = []
-    while (this.skipWord("when")) {
-      const condition = this.expression().evaluate
-      this.expectWord("then")
-      branches.push([condition, this.expression().evaluate])
+  private choice(at: number): Expression {
+    const { tokens } = this
+    const subject = tokens.is("when") ? undefined : this.expression()
+    const branches: Array<readonly [Expression, Expression]> = []
+    while (tokens.skip("when")) {
+      const condition = subject === undefined ? this.expression() : this.compared(subject, true)
+      tokens.expect("then")
+      branches.push([condition, this.expression()])
     }
-    if (branches.length === 0) throw this.unexpected("WHEN")
-    const otherwise = this.skipWord("else") ? this.expression().evaluate : () => null
-    this.expectWord("end")
-    return {
-      evaluate: (scope) => {
-        const value = subject?.(scope)
-        const branch = branches.find(([condition]) =>
-          value === undefined ? isTrue(condition(scope)) : areEqual(value, condition(scope))
-        )
-        return (branch?.[1] ?? otherwise)(scope)
-      }
-    }
+    if (branches.length === 0) throw tokens.unexpected("WHEN")
+    const otherwise = tokens.skip("else") ? this.expression() : undefined
+    tokens.expect("end")
+    return { kind: "case", at, subject, branches, otherwise }
   }
 
-  private listOf(opening: string, closing: string): ReadonlyArray<Expression> {
-    this.expectSymbol(opening)
-    const list: Array<Expression> = []
-    if (this.skipSymbol(closing)) return list
-    do list.push(this.expression())
-    while (this.skipSymbol(","))
-    this.expectSymbol(closing)
+  private listOf(opening: string, closing: string, one = () => this.expression()): ReadonlyArray<Expression> {
+    this.tokens.expect(opening)
+    if (this.tokens.skip(closing)) return []
+    const list = this.separated(one)
+    this.tokens.expect(closing)
     return list
   }
-
-  // --- tokens ------------------------------------------------------------------------------------------------------
-
-  private get token(): Token {
-    return this.tokens[Math.min(this.next, this.tokens.length - 1)] as Token
-  }
-
-  private isWord(word: string): boolean {
-    return this.token.kind === "word" && this.token.text.toLowerCase() === word
-  }
-
-  private isSymbol(symbol: string): boolean {
-    return this.token.kind === "symbol" && this.token.text === symbol
-  }
-
-  private skipWord(word: string): boolean {
-    if (!this.isWord(word)) return false
-    this.next++
-    return true
-  }
-
-  private skipSymbol(symbol: string): boolean {
-    if (!this.isSymbol(symbol)) return false
-    this.next++
-    return true
-  }
-
-  private expectWord(word: string): void {
-    if (!this.skipWord(word)) throw this.unexpected(word.toUpperCase())
-  }
-
-  private expectSymbol(symbol: string): void {
-    if (!this.skipSymbol(symbol)) throw this.unexpected(symbol)
-  }
-
-  private unexpected(wanted: string): RuleSyntaxError {
-    const { at, kind, text } = this.token
-    return new RuleSyntaxError(
-      at,
-      `expected ${wanted}, got ${kind === "end" ? "the end of the rule" : JSON.stringify(text)}`
-    )
-  }
 }
-
-const constantOf = (constant: Value): Expression => ({ evaluate: () => constant, constant })
-
-const part = (scope: Scope, value: Value, step: Step): Value =>
-  partOf(typeof value === "string" ? scope.json.read(value) : value, step)

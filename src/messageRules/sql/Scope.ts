@@ -1,68 +1,88 @@
-// The values that the expressions of a rule can read. These are the fields of the message or event, the names that
-// SELECT has defined so far, and the current element of FOREACH.
+// The state of one rule while it runs on one message or event: the fields, the names that AS has given, and the work
+// that is left.
+import { JsonFault } from "../../platform/json/readJson.ts"
 import { Budget } from "./Budget.ts"
-import { newMap, parseJson, setPart, type Value, type ValueMap } from "./Value.ts"
+import { JsonMemo } from "./JsonMemo.ts"
+import { isSequence, sizeOf, type Value, type ValueMap } from "./Value.ts"
 
 /** The fields of a message or an event. All rules share one object for a message, so its payload is decoded once. */
 export interface Columns {
   /** Undefined: there is no such field. */
   readonly get: (name: string) => Value | undefined
+  /** The fields that `*` selects. */
   readonly names: ReadonlyArray<string>
-}
-
-/** Remembers the last text that was read as JSON, because rules read several parts of one payload. */
-export class JsonMemo {
-  private text = ""
-  private value: Value = null
-
-  read(text: string): Value {
-    if (text !== this.text) {
-      this.value = parseJson(text) ?? null
-      this.text = text
-    }
-    return this.value
-  }
-}
-
-/** An element of a list, under the name that FOREACH gives it. */
-export interface Element {
-  readonly name: string
-  readonly value: Value
-}
-
-export class Scope {
-  readonly columns: Columns
-  readonly json: JsonMemo
-  readonly budget = new Budget(64 * 1024 * 1024)
-  private readonly selected = newMap()
-  private readonly element: Element | undefined
-
-  constructor(columns: Columns, json: JsonMemo, element?: Element) {
-    this.columns = columns
-    this.json = json
-    this.element = element
-  }
-
-  /** For a place that needs a list or a map: reads a text as JSON. Null if it is not JSON. Other values stay. */
-  structured(value: Value): Value {
-    return typeof value === "string" ? this.json.read(value) : value
-  }
-
-  /** For AS. A name such as `payload.a` changes one part of a field, and the others stay. */
-  name(path: ReadonlyArray<string>, value: Value): void {
-    const [field] = path
-    if (field !== undefined && path.length > 1) this.selected[field] = this.get(field)
-    setPart(this.selected, path, value)
-  }
-
-  /** A name that SELECT has defined hides a field of the same name. Null if there is none. */
-  get(name: string): Value {
-    if (this.element?.name === name) return this.element.value
-    return (Object.hasOwn(this.selected, name) ? this.selected[name] : this.columns.get(name)) ?? null
-  }
+  /** The size of the message in bytes. Undefined: it is the sum of the fields. */
+  readonly size?: number
 }
 
 export const columnsOf = (fields: ValueMap): Columns => ({
   get: (name) => Object.hasOwn(fields, name) ? fields[name] : undefined,
   names: Object.keys(fields)
 })
+
+export const messageSize = ({ get, names, size }: Columns): number =>
+  size ?? names.reduce((sum, name) => sum + sizeOf(get(name)), 0)
+
+/** A text or bytes that the rule has tried to read as JSON. */
+export interface Unreadable {
+  readonly source: string | Uint8Array
+  readonly fault: JsonFault
+}
+
+/** Even the smallest message may take this much work, for example to unpack its payload. */
+const baseSteps = 8 * 1024 * 1024
+
+const looksStructured = (text: string): boolean => /^\s{0,64}[[{]/.test(text)
+
+export class Scope {
+  readonly columns: Columns
+  /** The values of names and of expressions that FOREACH calculates once. compile.ts gives each its place. */
+  readonly slots: Array<Value | undefined> = []
+  /** The first text that was not JSON. */
+  unreadable: Unreadable | undefined = undefined
+  private readonly memo: JsonMemo
+  private readonly stepsPerByte: number
+  private made: Budget | undefined = undefined
+
+  constructor(columns: Columns, memo = new JsonMemo(), stepsPerByte = 32) {
+    this.columns = columns
+    this.memo = memo
+    this.stepsPerByte = stepsPerByte
+  }
+
+  get budget(): Budget {
+    return this.made ??= new Budget(baseSteps + messageSize(this.columns) * this.stepsPerByte)
+  }
+
+  /** Returns a field of the message. Null if there is none. */
+  get(name: string): Value {
+    return this.columns.get(name) ?? null
+  }
+
+  /** For a place that needs a list or a map: reads a text as JSON. Null if it is not JSON. Other values stay. */
+  structured(value: Value): Value {
+    return isSequence(value) ? this.read(value) ?? null : value
+  }
+
+  /** Undefined: the value is not JSON. An ordinary word within the payload does not count as unreadable. */
+  read(source: string | Uint8Array): Value | undefined {
+    const isPayload = source === this.columns.get("payload")
+    const value = isPayload
+      ? this.memo.payload(source)
+      : typeof source === "string"
+      ? this.memo.text(source, this.budget)
+      : undefined
+    if (!(value instanceof JsonFault)) return value
+    if (isPayload || (typeof source === "string" && looksStructured(source))) {
+      this.unreadable ??= { source, fault: value }
+    }
+    return undefined
+  }
+
+  /** For a step into a value. As in EMQX, JSON that was encoded twice is read twice. */
+  opened(value: Value | undefined): Value | undefined {
+    let found = value
+    while (isSequence(found)) found = this.read(found)
+    return found
+  }
+}

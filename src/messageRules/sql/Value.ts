@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer"
 import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
 import { bytesAsText, writeJson } from "../../platform/json/writeJson.ts"
-import { type Budget, partSteps, RuleLimit } from "./Budget.ts"
+import { type Budget, jsonSteps, partSteps, RuleLimit } from "./Budget.ts"
 import { compareNumbers, Decimal, isNumeric, type Numeric, numericOf } from "./numbers.ts"
 
 /** Bytes that are UTF-8 are a text, because `Buffer.from` gives the same bytes back. See `textOrBytes`. */
@@ -20,8 +20,10 @@ export const isMap = (value: Value | undefined): value is ValueMap =>
   !(value instanceof Decimal)
 
 /** A map without a prototype, so "__proto__" is a name like any other. */
-export const newMap = (from: ValueMap = {}): { [name: string]: Value } =>
-  Object.assign(Object.create(null) as { [name: string]: Value }, from)
+export const newMap = (from?: ValueMap): { [name: string]: Value } => {
+  const map = Object.create(null) as { [name: string]: Value }
+  return from === undefined ? map : Object.assign(map, from)
+}
 
 /** Undefined: the text is not JSON, or it is nested more than `deepest` levels. */
 export const parseJson = (text: string, deepest = deepestJson): Value | undefined => {
@@ -61,53 +63,102 @@ export const numberOf = (value: Value): number | undefined => {
   return Number.isFinite(number) ? number : undefined
 }
 
+/** The work to read a value that has no parts, in steps of a Budget. */
+export const sizeOf = (value: Value | undefined): number =>
+  typeof value === "string" || value instanceof Uint8Array
+    ? value.length
+    : value instanceof Decimal
+    ? value.text.length
+    : typeof value === "bigint"
+    ? 4 * partSteps
+    : 1
+
 /** Steps from one value into a part of it. A number counts from 1, or from the end if it is negative. */
 export type Step = string | number
 
-/** Null if there is no such part. */
-export const partOf = (value: Value, step: Step): Value => {
-  if (typeof step === "string") return isMap(value) && Object.hasOwn(value, step) ? value[step] ?? null : null
-  if (!isList(value)) return null
-  return value.at(step > 0 ? step - 1 : step) ?? null
+/** Undefined: there is no such part. */
+export const partOf = (value: Value | undefined, step: Step): Value | undefined => {
+  if (typeof step === "string") return isMap(value) && Object.hasOwn(value, step) ? value[step] : undefined
+  return isList(value) && step !== 0 && Number.isInteger(step) ? value.at(step > 0 ? step - 1 : step) : undefined
+}
+
+/** As in EMQX, the index 0 puts a new element before the list, and -0 puts one after it. */
+const withElement = (list: ReadonlyArray<Value>, index: number, element: Value): Value => {
+  if (index === 0) return Object.is(index, -0) ? [...list, element] : [element, ...list]
+  return partOf(list, index) === undefined ? list : list.with(index > 0 ? index - 1 : index, element)
+}
+
+/** Returns a copy of `whole` with this part. A text along the path is read as JSON. Throws RuleLimit. */
+export const withPart = (whole: Value | undefined, path: ReadonlyArray<Step>, part: Value, budget?: Budget): Value => {
+  const [step] = path
+  if (step === undefined) return part
+  if (path.length > deepestJson) throw new RuleLimit(`a path has more than ${deepestJson} names`)
+  if (typeof whole === "string") budget?.spend(whole.length * jsonSteps)
+  const known = typeof whole === "string" ? parseJson(whole) : whole
+  const inner = withPart(partOf(known, step), path.slice(1), part, budget)
+  if (typeof step === "number") {
+    budget?.spend(isList(known) ? known.length : 1)
+    return isList(known) ? withElement(known, step, inner) : [inner]
+  }
+  budget?.spend(isMap(known) ? Object.keys(known).length * partSteps : 1)
+  const copy = newMap(isMap(known) ? known : undefined)
+  copy[step] = inner
+  return copy
 }
 
 /** Sets a part of a map that the caller owns. Maps along the path are copied. Throws RuleLimit. */
 export const setPart = (
   target: { [name: string]: Value },
-  path: ReadonlyArray<string>,
+  path: ReadonlyArray<Step>,
   value: Value,
   budget?: Budget
 ): void => {
-  if (path.length > deepestJson) throw new RuleLimit(`a path has more than ${deepestJson} names`)
-  const [name, ...rest] = path
-  if (name === undefined) return
-  if (rest.length === 0) {
-    target[name] = value
-    return
-  }
-  const present = Object.hasOwn(target, name) ? target[name] ?? null : null
-  if (typeof present === "string") budget?.spend(present.length)
-  const known = typeof present === "string" ? parseJson(present) ?? null : present
-  const inner = newMap(isMap(known) ? known : {})
-  budget?.spend(Object.keys(inner).length * partSteps)
-  setPart(inner, rest, value, budget)
-  target[name] = inner
+  const name = String(path[0])
+  target[name] = path.length === 1 ? value : withPart(partOf(target, name), path.slice(1), value, budget)
 }
 
-/** True if both are the same. A number equals its text, and true equals "true". */
-export const areEqual = (a: Value, b: Value, budget?: Budget): boolean => {
-  budget?.spend(partSteps)
+/** True if both have the same type and the same content. The order of keys does not count. */
+const areSame = (a: Value | undefined, b: Value | undefined, budget: Budget | undefined): boolean => {
+  budget?.spend(partSteps + Math.min(sizeOf(a), sizeOf(b)))
   if (a === b) return true
-  if (a === null || b === null) return false
-  if (isNumeric(a) || isNumeric(b)) return compare(a, b) === 0
-  if (typeof a === "boolean" || typeof b === "boolean") return String(textOf(a)) === String(textOf(b))
-  if (typeof a === "object" && typeof b === "object") return jsonOf(a) === jsonOf(b)
-  return textOf(a) === textOf(b)
+  if (isNumeric(a)) return isNumeric(b) && compare(a, b, budget) === 0
+  if (a instanceof Uint8Array || b instanceof Uint8Array) {
+    return isSequence(a) && isSequence(b) && compare(a, b, budget) === 0
+  }
+  if (isList(a)) return isList(b) && a.length === b.length && a.every((one, index) => areSame(one, b[index], budget))
+  if (!isMap(a) || !isMap(b)) return false
+  const [names, others] = [Object.keys(a), Object.keys(b)]
+  budget?.spend((names.length + others.length) * partSteps)
+  return names.length === others.length && names.every((name) => areSame(a[name], partOf(b, name), budget))
 }
+
+export const isSequence = (value: Value | undefined): value is string | Uint8Array =>
+  typeof value === "string" || value instanceof Uint8Array
+
+/** True if both are the same. A number equals its text, and so do true, false and null. */
+export const areEqual = (a: Value, b: Value, budget?: Budget): boolean =>
+  (typeof a === "string") === (typeof b === "string") ? areSame(a, b, budget) : compare(a, b, budget) === 0
+
+/** The order of their bytes in UTF-8. It differs from that of JavaScript for characters above U+FFFF. */
+const compareTexts = (a: string, b: string): number => {
+  let at = 0
+  while (at < a.length && a.charCodeAt(at) === b.charCodeAt(at)) at++
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1)
+}
+
+const wordOf = (value: Value): string | undefined =>
+  typeof value === "string" ? value : typeof value === "boolean" ? String(value) : undefined
 
 /** Below 0, 0 or above 0. Undefined: the two have no order. */
-export const compare = (a: Value, b: Value): number | undefined => {
-  if (typeof a === "string" && typeof b === "string") return a < b ? -1 : a > b ? 1 : 0
+export const compare = (a: Value, b: Value, budget?: Budget): number | undefined => {
+  if (a === null || b === null) return a === "null" || b === "null" ? 0 : undefined
+  const [first, second] = [wordOf(a), wordOf(b)]
+  if (first !== undefined && second !== undefined) {
+    budget?.spend(Math.min(first.length, second.length))
+    return compareTexts(first, second)
+  }
+  budget?.spend(sizeOf(a) + sizeOf(b))
+  if (isSequence(a) && isSequence(b)) return Buffer.compare(bytesOf(a), bytesOf(b))
   const [left, right] = [numericOf(a), numericOf(b)]
   return left === undefined || right === undefined ? undefined : compareNumbers(left, right)
 }

@@ -70,3 +70,8 @@ export const compareNumbers = (a: Numeric, b: Numeric): number => {
   if (typeof a === "bigint" && typeof b === "bigint") return a < b ? -1 : a > b ? 1 : 0
   return isFraction(a) || isFraction(b) ? Number(a.toString()) - Number(b.toString()) : compareExactly(a, b)
 }
+
+export const negated = (value: Numeric): Numeric => {
+  if (!(value instanceof Decimal)) return -value
+  return new Decimal(value.text.startsWith("-") ? value.text.slice(1) : `-${value.text}`)
+}

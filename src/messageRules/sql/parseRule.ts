@@ -1,81 +1,125 @@
 // The SQL of a message rule as a function: it gets the fields of a message and returns the results. `emqttd rule test`
 // and the rules of the broker use it.
 import { messageRuleDefaults } from "../../config/sections/messageRules.ts"
-import { type Columns, JsonMemo, Scope } from "./Scope.ts"
-import { Parser, type Selection, type Statement } from "./Parser.ts"
+import { RuleLimit } from "./Budget.ts"
+import { Compiler, type Select } from "./compile.ts"
+import { findMistakes, type Mistake } from "./findMistakes.ts"
+import type { JsonMemo } from "./JsonMemo.ts"
+import { Parser } from "./Parser.ts"
+import { type Columns, Scope } from "./Scope.ts"
+import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
 import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
-import { isList, isMap, newMap, partOf, setPart, type Value, type ValueMap } from "./Value.ts"
+import { isList, isMap, newMap, type ValueMap } from "./Value.ts"
 
 export type { RuleFault } from "./tokens.ts"
 
+export type RuleMistake = RuleFault & Omit<Mistake, "at">
+
 export interface ParsedRule {
+  readonly statement: Statement
   /** Topic filters and `$events/…`. */
   readonly sources: ReadonlyArray<string>
-  /**
-   * SELECT gives one result or none, FOREACH one for each element. `json` may be shared by the rules of a message. Throws
-   * RangeError if the message makes a list or a text too long.
-   */
-  readonly run: (columns: Columns, json?: JsonMemo, maxElements?: number) => ReadonlyArray<ValueMap>
+  /** The parts that cannot do what their writer meant. The rule runs all the same. */
+  readonly mistakes: ReadonlyArray<RuleMistake>
+  /** `json` may be shared by the rules of a message. */
+  readonly scopeFor: (columns: Columns, json?: JsonMemo) => Scope
+  /** SELECT gives one result or none, FOREACH one for each element. Throws RuleLimit. */
+  readonly run: (message: Columns | Scope, maxElements?: number) => ReadonlyArray<ValueMap>
 }
 
 const longestRule = 64 * 1024
+
+/** The budget of a rule for each byte of a message. A rule with more functions reads the message more often. */
+const stepsPerByte = { base: 32, perCall: 4 }
+/** FOREACH adds this to the budget for each element, and each expression after DO and INCASE. */
+const stepsPerExpression = 64
 
 export const parseRule = (sql: string): ParsedRule | RuleFault => {
   if (sql.length > longestRule) {
     return { line: 1, column: 1, message: `the rule is longer than ${longestRule} characters` }
   }
   try {
-    const statement = new Parser(sql).statement()
-    return {
-      sources: statement.sources,
-      run: (columns, json = new JsonMemo(), maxElements = messageRuleDefaults.maxElements) =>
-        run(statement, columns, json, maxElements)
-    }
+    return ruleOf(new Parser(sql).statement(), sql)
   } catch (error) {
     if (error instanceof RuleSyntaxError) return faultAt(sql, error.at, error.message)
     throw error
   }
 }
 
-/**
- * A later selection can use the names of the earlier ones. Selecting one part, such as `payload.a`, does not hide the
- * rest of that field from later selections.
- */
-const select = (selections: ReadonlyArray<Selection>, scope: Scope): ValueMap => {
-  const result = newMap()
-  for (const { evaluate, isNamed, path } of selections) {
-    if (evaluate === undefined) {
-      for (const name of scope.columns.names) result[name] = scope.get(name)
-      continue
-    }
-    const value = evaluate(scope)
-    setPart(result, path, value)
-    if (isNamed) scope.name(path, value)
+const withinLoop = (each: Each | undefined) =>
+  [...expressionsOf(each?.selections ?? []), each?.condition].flatMap((one) => allWithin(one))
+
+const ruleOf = (statement: Statement, sql: string): ParsedRule => {
+  const { each, selections, sources, where } = statement
+  const outside = [...expressionsOf(selections), where, each?.list].flatMap((one) => allWithin(one))
+  const calls = [...outside, ...withinLoop(each)].filter(({ kind }) => kind === "call" || kind === "arithmetic").length
+  const scopeFor: ParsedRule["scopeFor"] = (columns, json) =>
+    new Scope(columns, json, stepsPerByte.base + calls * stepsPerByte.perCall)
+  const run = compiled(statement)
+  return {
+    statement,
+    sources: sources.map(({ text }) => text),
+    mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...faultAt(sql, at, one.message) })),
+    scopeFor,
+    run: (message, maxElements = messageRuleDefaults.maxElements) =>
+      run(message instanceof Scope ? message : scopeFor(message), maxElements)
   }
+}
+
+type Run = (scope: Scope, maxElements: number) => ReadonlyArray<ValueMap>
+
+const none: ReadonlyArray<ValueMap> = []
+
+const selected = (selections: ReadonlyArray<Select>, scope: Scope, result = newMap()) => {
+  for (const select of selections) select(scope, result)
   return result
 }
 
-const run = (
-  { each, selections, where }: Statement,
-  columns: Columns,
-  json: JsonMemo,
-  maxElements: number
-): ReadonlyArray<ValueMap> => {
-  const scope = new Scope(columns, json)
-  const selected = select(selections, scope)
-  if (where !== undefined && where(scope) !== true) return []
-  if (each === undefined) return [selected]
-  // The last selection is the list.
-  const list = selections.at(-1)?.path.reduce<Value>(partOf, selected) ?? null
-  const elements: ReadonlyArray<Value> = isList(list) ? list : []
-  if (elements.length > maxElements) throw new RangeError(`FOREACH takes at most ${maxElements} elements`)
-  // DO and INCASE can use the names that FOREACH has given.
-  const within: Columns = { names: columns.names, get: (name) => scope.get(name) }
-  return elements.flatMap((value) => {
-    const element = { name: each.name, value }
-    const inner = new Scope(within, json, element)
-    if (each.condition !== undefined && each.condition(inner) !== true) return []
-    if (each.selections.length > 0) return [select(each.selections, inner)]
-    return [isMap(value) ? value : newMap({ [each.name]: value })]
-  })
+/** WHERE runs as soon as it has its names. So a message that it leaves out costs little, and is not read as JSON. */
+const compiled = ({ each, selections, where }: Statement): Run => {
+  const used = new Set(allWithin(where).flatMap((one) => one.kind === "name" ? [one.name] : []))
+  // WHERE knows the list under the name of its elements, as in EMQX.
+  const list = each === undefined || !used.has(each.name)
+    ? []
+    : [{ expression: each.list, path: [each.name], naming: "as" } as const]
+  const all = [...selections, ...list]
+  const needed = all.findLastIndex((one) => one !== "*" && one.naming !== "none" && used.has(one.path[0])) + 1
+  const compiler = new Compiler()
+  const before = all.slice(0, needed).map((one) => compiler.selection(one))
+  const condition = where === undefined ? undefined : compiler.expression(where)
+  const after = all.slice(needed).map((one) => compiler.selection(one))
+  const loop = each === undefined
+    ? undefined
+    : looping(list.length === 0 ? each : { ...each, list: { kind: "name", at: 0, name: each.name } }, compiler)
+  return (scope, maxElements) => {
+    const begun = needed === 0 ? undefined : selected(before, scope)
+    if (condition !== undefined && condition(scope) !== true) return none
+    const result = selected(after, scope, begun)
+    return loop === undefined ? [result] : loop(scope, maxElements)
+  }
+}
+
+const looping = (each: Each, compiler: Compiler): Run => {
+  const list = compiler.expression(each.list)
+  const slot = compiler.enterLoop(each.name)
+  const condition = each.condition === undefined ? undefined : compiler.expression(each.condition)
+  const selections = each.selections.map((one) => compiler.selection(one))
+  const stepsPerElement = withinLoop(each).length * stepsPerExpression
+  return (scope, maxElements) => {
+    const elements = scope.opened(list(scope))
+    if (!isList(elements)) return none
+    if (elements.length > maxElements) {
+      throw new RuleLimit(`the list of FOREACH has ${elements.length} elements, and max_elements is ${maxElements}`)
+    }
+    scope.budget.allow(elements.length * stepsPerElement)
+    const results: Array<ValueMap> = []
+    for (const element of elements) {
+      scope.slots[slot] = element
+      if (condition !== undefined && condition(scope) !== true) continue
+      for (const varying of compiler.varyingSlots) scope.slots[varying] = undefined
+      if (selections.length > 0) results.push(selected(selections, scope))
+      else results.push(isMap(element) ? element : newMap({ [each.name]: element }))
+    }
+    return results
+  }
 }

@@ -7,7 +7,7 @@ export const bytesAsText = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(isUtf8(bytes) ? "utf8" : "base64")
 
 /** True if JSON.stringify writes the value correctly. */
-const isOrdinary = (value: unknown): boolean => {
+export const isOrdinary = (value: unknown): boolean => {
   if (typeof value !== "object" || value === null) return typeof value !== "bigint"
   if (Array.isArray(value)) return value.every(isOrdinary)
   if (value instanceof Decimal || value instanceof Uint8Array) return false
@@ -31,3 +31,16 @@ const exactly = (value: unknown): string => {
 /** `value` is plain data: the values of `Json`, and bytes. Fields that are undefined are left out. */
 export const writeJson = (value: unknown): string =>
   isOrdinary(value) ? JSON.stringify(value) ?? "null" : exactly(value)
+
+const hasRawJson = (json: JSON): json is JSON & { rawJSON(text: string): unknown } => "rawJSON" in json
+
+/** Returns a copy that JSON.stringify writes as `writeJson` does. It is for libraries that write JSON themselves. */
+export const forStringify = (value: unknown): unknown => {
+  if (isOrdinary(value)) return value
+  if (typeof value === "bigint" || value instanceof Decimal) {
+    return hasRawJson(JSON) ? JSON.rawJSON(value.toString()) : value.toString()
+  }
+  if (value instanceof Uint8Array) return bytesAsText(value)
+  if (Array.isArray(value)) return value.map(forStringify)
+  return Object.fromEntries(Object.entries(value as object).map(([name, part]) => [name, forStringify(part)]))
+}

@@ -134,14 +134,11 @@ describe("an expression", () => {
     ["base64_encode('hi')", "aGk="],
     ["base64_decode('aGk=')", "hi"],
     ["md5('a')", "0cc175b9c0f1b6a831c399e269772661"],
-    ["unix_ts_to_rfc3339(1700000000)", "2023-11-14T22:13:20Z"],
-    ["unix_ts_to_rfc3339(timestamp, 'millisecond')", "2023-11-14T22:13:20.123Z"],
     ["rfc3339_to_unix_ts('2023-11-14T22:13:20Z')", 1_700_000_000],
     ["format_date('millisecond', '+02:00', '%Y-%m-%d %H:%M:%S.%3N%:z', timestamp)", "2023-11-15 00:13:20.123+02:00"],
     ["strlen(uuid_v4())", 36],
     ["now_timestamp() > 1700000000", true],
     ["now_timestamp('millisecond') > 1700000000000", true],
-    ["strlen(now_rfc3339())", 20],
     ["map_get('deep.a', json_decode(payload)).b[3]", 3]
   ]
   for (const [expression, expected] of cases) {

@@ -2,6 +2,7 @@
 // Invariant: the answer has at most five concerns of each kind.
 import { Effect } from "effect"
 import type { AdminNode } from "../../../admin/AdminNode.ts"
+import type { ListedMessageRule } from "../../../admin/messageRulesApi.ts"
 import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
 import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
@@ -67,6 +68,21 @@ function* ofNode({ broker, node }: ConcernParts): Iterable<Found> {
   }
 }
 
+const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
+  const { last_unreadable: last, reason, set_aside, state, unreadable = 0, warnings: [mistake] = [] } = rule
+  if (state === "troubled" || state === "faulty") return [reason]
+  const tooLarge = rule.dropped["too_large"] ?? 0
+  return [
+    set_aside > 0 && `Its sink has refused ${counted(set_aside, "result")}.`,
+    last !== undefined && Date.now() - last.at < dayMillis &&
+    `It could not read ${
+      counted(unreadable, "payload")
+    } as JSON. The last one: ${last.reason} at position ${last.position}.`,
+    tooLarge > 0 && `It has dropped the results of ${counted(tooLarge, "message")} at a limit, which the log names.`,
+    mistake !== undefined && state !== "disabled" && `It has a mistake: ${mistake}`
+  ].filter((trouble) => trouble !== false)
+}
+
 const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plugins }: ConcernParts["node"]) {
   const found: Array<Found> = []
   for (const { last_failure, name: subject, nearly_full, since, state } of yield* bridges.list) {
@@ -74,11 +90,9 @@ const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plu
       found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
     } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })
   }
-  for (const { name: subject, reason, set_aside, state } of yield* messageRules.list) {
-    if (state === "troubled" || state === "faulty") found.push({ kind: "message_rule", subject, message: reason })
-    else if (set_aside > 0) {
-      found.push({ kind: "message_rule", subject, message: `Its sink has refused ${counted(set_aside, "result")}.` })
-    }
+  for (const rule of yield* messageRules.list) {
+    const message = troublesOf(rule).join(" ")
+    if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }
   for (const { name: subject, reason, state } of plugins.list()) {
     if (state === "off" || state === "faulty") found.push({ kind: "plugin", subject, message: reason })

@@ -1,0 +1,75 @@
+// Tells the operator about messages that a rule could not handle as they came: in the log, and in the status of the rule.
+// Invariant: no log line has a part of a payload.
+import type { EventLog } from "../metrics/EventLog.ts"
+import type { Unreadable } from "./sql/Scope.ts"
+
+export interface UnreadableExample {
+  /** In ms since 1970. */
+  readonly at: number
+  readonly topic: string
+  readonly clientId: string
+  /** Says what is wrong, without quoting the payload. */
+  readonly reason: string
+  /** Counted from 1: characters of a text, bytes otherwise. */
+  readonly position: number
+  /** The part of the payload around the position. */
+  readonly excerpt: string
+}
+
+/** The message that a notice is about. */
+export interface Origin {
+  readonly topic: string
+  readonly clientId: string
+}
+
+const around = 100
+
+const escaped = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`
+
+/** Control characters and bytes above 127 are written as \x00, because they are often the fault. */
+export const excerptOf = ({ fault: { at }, source }: Unreadable): string => {
+  const [from, to] = [Math.max(0, at - around), at + around]
+  const part = typeof source === "string"
+    ? source.slice(from, to).toWellFormed().replace(/\p{Cc}/gu, escaped)
+    : Buffer.from(source.subarray(from, to)).toString("latin1").replace(/[^ -~]/g, escaped)
+  return `${from > 0 ? "…" : ""}${part}${to < source.length ? "…" : ""}`
+}
+
+export class RuleNotices {
+  /** The number of messages that the rule could not read as JSON. */
+  unreadable = 0
+  lastUnreadable: UnreadableExample | undefined
+  private readonly rule: string
+  private readonly log: Pick<EventLog, "about">
+  private hasEncoded = false
+
+  constructor(rule: string, log: Pick<EventLog, "about">) {
+    this.rule = rule
+    this.log = log
+  }
+
+  notJson(unreadable: Unreadable, origin: Origin): void {
+    const { at, reason } = unreadable.fault
+    this.unreadable++
+    this.lastUnreadable = { ...origin, at: Date.now(), reason, position: at + 1, excerpt: excerptOf(unreadable) }
+    this.warn("message rule: a payload is not JSON, so its parts are null", origin, { reason, position: at + 1 })
+  }
+
+  tooLarge(reason: string, origin: Origin): void {
+    this.warn("message rule: a message has reached a limit, its results are dropped", origin, { reason })
+  }
+
+  /** Logs only the first time. */
+  encoded(advice: string): void {
+    if (this.hasEncoded) return
+    this.hasEncoded = true
+    this.log.about(this.rule, "warning", "message rule: bytes that are not UTF-8 are written in base64", {
+      rule: this.rule,
+      advice
+    })
+  }
+
+  private warn(message: string, { clientId, topic }: Origin, fields: Readonly<Record<string, string | number>>): void {
+    this.log.about(this.rule, "warning", message, { rule: this.rule, client_id: clientId, topic, ...fields })
+  }
+}

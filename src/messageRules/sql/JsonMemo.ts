@@ -1,0 +1,43 @@
+// Reads the texts of one message as JSON, each only once. All rules of the message share it. Pure.
+import { ExactReader } from "../../platform/json/ExactReader.ts"
+import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { type Budget, jsonSteps } from "./Budget.ts"
+import type { Value } from "./Value.ts"
+
+/** V8 gives longer texts of equal length the same hash, so a Map would compare a new one with all others. */
+const longestHashed = 16_000
+
+/** Its position counts bytes. */
+const faultOfBytes = (bytes: Uint8Array): JsonFault => {
+  const repaired = Buffer.from(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8"))
+  let at = 0
+  while (at < bytes.length && bytes[at] === repaired[at]) at++
+  return new JsonFault(at, "a byte is not UTF-8")
+}
+
+export class JsonMemo {
+  private ofPayload: Value | JsonFault | undefined
+  private ofTexts: Map<string, Value | JsonFault> | undefined
+  private longTexts = 0
+
+  payload(payload: string | Uint8Array): Value | JsonFault {
+    if (this.ofPayload === undefined) {
+      this.ofPayload = typeof payload === "string" ? readJson(payload) : faultOfBytes(payload)
+    }
+    return this.ofPayload
+  }
+
+  /** For a text within the payload, or one that the rule has made. */
+  text(text: string, budget: Budget): Value | JsonFault {
+    budget.spend((text.length >> 5) * (text.length > longestHashed ? 1 + this.longTexts : 1))
+    const known = this.ofTexts?.get(text)
+    if (known !== undefined) return known
+    budget.spend(text.length * jsonSteps)
+    if (text.length > longestHashed) this.longTexts++
+    // A message can have thousands of bad texts, and the exception of JSON.parse would take long for each.
+    const value = new ExactReader(text, text.startsWith("\ufeff") ? 1 : 0, deepestJson).read()
+    this.ofTexts ??= new Map()
+    this.ofTexts.set(text, value)
+    return value
+  }
+}

@@ -1,0 +1,53 @@
+// Finds the placeholders of a rule that are null for every message, because its SQL never gives their value. Pure.
+import { nearest } from "../config/suggest.ts"
+import { fieldsOf } from "./sql/fields.ts"
+import type { Path, Statement } from "./sql/Syntax.ts"
+import type { Step } from "./sql/Value.ts"
+import type { Template } from "./template.ts"
+
+const shown = (path: ReadonlyArray<Step>): string =>
+  path.map((step, index) => typeof step === "number" ? `[${step}]` : index === 0 ? step : `.${step}`).join("")
+
+/** Undefined: the results are the elements of FOREACH, which can have any keys. */
+const givenPaths = ({ each, selections, sources }: Statement): ReadonlyArray<Path> | undefined => {
+  if (each?.selections.length === 0) return undefined
+  const names = [
+    ...fieldsOf(sources.map(({ text }) => text)).keys(),
+    ...selections.flatMap((one) => one === "*" || one.naming === "none" ? [] : [one.path[0]]),
+    ...each === undefined ? [] : [each.name]
+  ]
+  return (each?.selections ?? selections).flatMap((one) => one === "*" ? names.map((name): Path => [name]) : [one.path])
+}
+
+/** True if one path begins with the other. An index can move when a result is made, so it fits every index. */
+const overlap = (a: ReadonlyArray<Step>, b: ReadonlyArray<Step>): boolean =>
+  a.every((step, index) =>
+    index >= b.length || step === b[index] || (typeof step === "number" && typeof b[index] === "number")
+  )
+
+const mistakeOf = (path: ReadonlyArray<Step>, statement: Statement): string | undefined => {
+  const [name] = path
+  if (path.includes(0)) return "lists count from 1"
+  if (name === undefined || (name === "id" && path.length === 1)) return undefined
+  const given = givenPaths(statement)
+  if (given === undefined) {
+    const isOfMessage = ["clientid", "payload", "peerhost", "pub_props"].includes(String(name))
+    return isOfMessage || (name === statement.each?.name && typeof path[1] === "string")
+      ? `without DO a result has only the keys of its element. Write DO ${name}`
+      : undefined
+  }
+  if (given.some((one) => overlap(one, path))) return undefined
+  const all = [...new Set(given.map(shown))]
+  const near = all.find((one) => one.endsWith(`.${shown(path)}`) || one === path.at(-1)) ?? nearest(shown(path), all)
+  const advice = near === undefined ? "" : `. Did you mean \${${near}}?`
+  return `${statement.each === undefined ? "SELECT" : "DO"} does not give it${advice}`
+}
+
+/** One line for each mistake. */
+export const templateMistakes = ({ paths, texts }: Template, statement: Statement): ReadonlyArray<string> => [
+  ...new Set(paths.flatMap((path) => {
+    const mistake = mistakeOf(path, statement)
+    return mistake === undefined ? [] : [`\${${shown(path)}} is always null: ${mistake}`]
+  })),
+  ...texts.some((text) => text.includes("${")) ? ["a ${ has no closing }, so it is no placeholder"] : []
+]
