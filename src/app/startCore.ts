@@ -16,6 +16,7 @@ import { Arena } from "../session/outgoing/Outlet.ts"
 import { QueuedMemory } from "../session/outgoing/QueuedMemory.ts"
 import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
 import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
+import { PendingEnds } from "../session/PendingEnds.ts"
 import { Sessions } from "../session/Sessions.ts"
 import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
@@ -177,7 +178,8 @@ const makeServices = (
     log,
     zoneDrops: new ZoneDrops(),
     drops: undefined,
-    cluster: { reconciler: null, pendingEnds: null },
+    cluster: { reconciler: null },
+    pendingEnds: new PendingEnds(scheduler, made.wheel),
     clientHooks: { connecting: null, subscribing: null },
     presence: sys.presence
       ? new ClientPresence({

@@ -163,7 +163,7 @@ const goneEarly = "the client or the network closed the connection before the br
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
 const disconnected = (connection: Followed, { because, reason, reasonCode }: Ending): void => {
-  const { clientId, peer, services: { cluster, counters, log, presence }, sessionId } = connection
+  const { clientId, peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
   log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode })
   if (reason !== undefined && because !== stopping) {
@@ -177,7 +177,7 @@ const disconnected = (connection: Followed, { because, reason, reasonCode }: End
   counters.follower?.disconnected(followedClient(connection), because)
   const isWanted = presence?.isWanted === true
   if (isWanted) presence.disconnected(presentClient(connection), because)
-  if (isWanted || counters.follower !== null) cluster.pendingEnds?.add(sessionId)
+  if (isWanted || counters.follower !== null) pendingEnds.add(sessionId)
 }
 
 /** `wasIn`: the connection had a session. */

@@ -160,6 +160,9 @@ export class MessageRules {
         if (event !== undefined) byEvent.set(event, [...byEvent.get(event) ?? [], active])
       }
     }
+    const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))
+    const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
+    this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
     counters.follower = byEvent.size === 0 ? null : new RuleEvents({
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,

@@ -70,7 +70,8 @@ export class RuleSession extends Session {
     super.deliver(result, route)
   }
 
-  override awaitEvents(written: () => void): boolean {
+  /** Returns true if results of events may wait here. `written` is then called when the sink has them. */
+  awaitEvents(written: () => void): boolean {
     // If an earlier mark is still there, the sink is far behind or takes nothing.
     if (!this.hasEvents || this.mark !== null) return false
     this.hasEvents = false

@@ -12,6 +12,7 @@ export class RuleSessions {
   /** Call this before sessions are restored. */
   constructor(sessions: Sessions) {
     this.sessions = sessions
+    sessions.services.pendingEnds.rules = () => this.all().map((session) => (done) => session.awaitEvents(done))
     sessions.makers.set("rule", (clientId, services, owner) => {
       const session = new RuleSession(clientId, services, owner, (own, message) => this.resultsOf(own, message))
       this.made.set(clientId, session)

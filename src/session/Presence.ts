@@ -25,12 +25,3 @@ export interface Presence {
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
   disconnected(client: PresentClient, reason: string): void
 }
-
-/** The ends of connections whose reports may not have arrived everywhere yet. The cluster implements it. */
-export interface PendingEnds {
-  /** `$SYS` or the message rules have just been told that a connection of this session has ended. */
-  add(sessionId: string): void
-  has(sessionId: string): boolean
-  /** Calls `run` when the reports have arrived, or at once if there are none. */
-  after(sessionId: string, run: () => void): void
-}

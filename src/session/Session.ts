@@ -165,14 +165,6 @@ export class Session extends Actor
     return false
   }
 
-  /**
-   * Returns true if results of events wait in this session, which only happens to message rules. `written` is then called
-   * in a later turn, when the sink has them.
-   */
-  awaitEvents(_written: () => void): boolean {
-    return false
-  }
-
   get awaitingPubrel(): AwaitingPubrel {
     return this.lazyAwaitingPubrel ??= new AwaitingPubrel(
       this.services.settings.session.maxAwaitingPubrel,
@@ -491,6 +483,10 @@ export class Session extends Actor
   }
 
   private give({ event, connection, replays, undo }: HeldAnswer): void {
+    const { pendingEnds } = this.services
+    if (event._tag === "Attached" && pendingEnds.areRulesSplit) {
+      return pendingEnds.after(this.clientId, () => connection.post(event))
+    }
     connection.post(event)
     if (undo !== undefined) return this.command(undo)
     if (replays.length === 0 || (this.connection !== connection && !(connection instanceof AdministratorRequest))) {

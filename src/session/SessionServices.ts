@@ -18,7 +18,7 @@ import type { StoreReads } from "../store/StoreReads.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
 import type { Reconciler } from "./move/Reconciler.ts"
-import type { PendingEnds } from "./Presence.ts"
+import type { PendingEnds } from "./PendingEnds.ts"
 
 export interface SessionServices {
   /** The zone whose limits are in `settings`; "" means the limits of the node. */
@@ -44,8 +44,9 @@ export interface SessionServices {
   /** Counts the bytes of all messages that wait in sessions. */
   readonly memory: QueuedMemory
   readonly log: EventLog
-  /** The cluster puts its parts here before the broker listens. */
-  readonly cluster: { reconciler: Reconciler | null; pendingEnds: PendingEnds | null }
+  /** The cluster puts its part here before the broker listens. */
+  readonly cluster: { reconciler: Reconciler | null }
+  readonly pendingEnds: PendingEnds
   /** Counts the messages that the sessions of bridges have dropped. */
   readonly zoneDrops: ZoneDrops
   /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */

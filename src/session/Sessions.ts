@@ -104,7 +104,7 @@ const mayTakeOver = ({ userName }: Session, connection: ClientConnection): boole
 
 export class Sessions extends MailboxActor<SessionsMessage> implements SessionOwner {
   readonly bridges: BridgeRegister
-  private readonly services: SessionServices
+  readonly services: SessionServices
   private readonly supervisor: Supervisor
   private serial = 0
   /** The connection whose CONNECT is being handled. After a crash it gets a refusal instead of waiting for ever. */
@@ -189,11 +189,6 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
 
   *ofClients(): Iterable<Session> {
     for (const session of this.byClientId.values()) if (session.isOfClient) yield session
-  }
-
-  /** The sessions of bridges and message rules. */
-  ofBroker(): ReadonlyArray<Session> {
-    return [...this.ownIds].flatMap((id) => this.byClientId.get(id) ?? [])
   }
 
   /** The ids of connected clients whose sessions outlive their connections. */
@@ -497,9 +492,9 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
   /** An open claim may have got the client id already, so the end of an older session must not release it. */
   private releaseIfUnused(clientId: string): void {
     if (this.byClientId.has(clientId) || this.claiming.has(clientId)) return
-    const { pendingEnds } = this.services.cluster
+    const { pendingEnds } = this.services
     // As long as this node holds the client id, another node has to ask here before it accepts the client.
-    if (pendingEnds?.has(clientId) === true) {
+    if (pendingEnds.has(clientId)) {
       pendingEnds.after(clientId, () => this.cast({ _tag: "Reported", clientId }))
     } else this.remote?.ended(clientId)
   }

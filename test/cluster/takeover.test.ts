@@ -53,7 +53,6 @@ class Nodes {
       const now = () => this.network.now
       const moves = new Takeover(
         {
-          enqueue: (task) => task(),
           bus,
           members: members(name),
           sessions,

@@ -29,6 +29,15 @@ const toSink = (url: string) => (settings: Settings): Settings => ({
   message_rules: [{ ...rule, sink: "web" }]
 })
 
+/** A service that notes each event when it answers. It needs longer for the ends. */
+const slowWithEnds = (written: Array<string>): Parameters<typeof withService>[0] => ({ body }, response) => {
+  const isEnd = body.includes("disconnected")
+  setTimeout(() => {
+    written.push(isEnd ? "disconnected" : "connected")
+    response.end()
+  }, isEnd ? 50 : 0)
+}
+
 const alternating = (connections: number) =>
   Array.from({ length: 2 * connections - 1 }, (_, at) => at % 2 === 0 ? "connected" : "disconnected")
 
@@ -106,13 +115,7 @@ describe.each([true, false])("a client that connects again, with clean session %
 
   it("is accepted by another node only when a slow sink has the end", () => {
     const written: Array<string> = []
-    return withService(({ body }, response) => {
-      const isEnd = body.includes("disconnected")
-      setTimeout(() => {
-        written.push(isEnd ? "disconnected" : "connected")
-        response.end()
-      }, isEnd ? 50 : 0)
-    }, async (url) => {
+    return withService(slowWithEnds(written), async (url) => {
       const cluster = new BrokerCluster(toSink(url))
       try {
         const nodes = await cluster.start("a", "b")
@@ -127,6 +130,29 @@ describe.each([true, false])("a client that connects again, with clean session %
         await cluster.stop()
       }
     })
+  })
+})
+
+it("keeps the order if one rule writes the starts and a slower one the ends", () => {
+  const written: Array<string> = []
+  return withService(slowWithEnds(written), async (url) => {
+    const at = await startInnerBrokerWithoutStore((settings) => ({
+      ...toSink(url)(settings),
+      message_rules: ["connected", "disconnected"].map((name) => (
+        { ...rule, name, sql: `SELECT event FROM "$events/client_${name}"`, sink: "web" }
+      ))
+    }))
+    try {
+      let old: TestClient | undefined
+      for (const [count, leave] of [...leavings, ...leavings].entries()) {
+        leave(old)
+        old = await at.connect(4, { clientId: "plug", clean: count < 3 })
+        await until("the results", () => written.length === 2 * count + 1)
+      }
+      expect(written).toEqual(alternating(6))
+    } finally {
+      await at.stop()
+    }
   })
 })
 

@@ -56,7 +56,6 @@ export const startTakeover = (
       now,
       moveMillis: takeoverTimeoutMillis,
       post: (task) => cluster.post(task),
-      enqueue: (run) => scheduler.enqueue({ run }),
       isFull: () => sessions.clientCount >= settings.session.maxSessions
     },
     (onYield) => {
@@ -92,7 +91,7 @@ export const startTakeover = (
   takeover.begin()
   prepareStopping(clusteredNode, takeover, sessions, services)
   sessions.remote = takeover
-  services.cluster.pendingEnds = takeover.endReports
+  services.pendingEnds.peers = (done) => takeover.roundTrips.begin(done)
   later.takeover = takeover
   return takeover
 }

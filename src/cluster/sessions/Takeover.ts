@@ -18,8 +18,8 @@ import { Departures } from "./Departures.ts"
 import type { Directory } from "./Directory.ts"
 import { readNames, writeNames, type Yield } from "./directoryFrames.ts"
 import { Wanted } from "./DirectoryTable.ts"
-import { EndReports } from "./EndReports.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
+import { PeerRoundTrips } from "./PeerRoundTrips.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import type { Move, MoveEvent, Phase } from "./step.ts"
 import { UnlistedSessions } from "./UnlistedSessions.ts"
@@ -34,8 +34,6 @@ import type { Granted } from "./Claims.ts"
 const movedRemembered = 10_000
 /** How often one CONNECT follows a session that other claims take away. */
 const mostSearches = 4
-/** How long the report of a connection's end may take in the rules, and then between the nodes, in ms. */
-const reportMillis = 1_000
 /** No session has this id. A fence with it only asks whether the peer has handled the messages before it. */
 const noSessionId = ""
 const nowhere: SetVersion = { epoch: 0, version: 0 }
@@ -52,8 +50,6 @@ export interface TakeoverOptions {
   readonly moveMillis: number
   /** Runs the task in a turn of the cluster. Returns false if the mailbox is full. */
   readonly post: (task: () => void) => boolean
-  /** Runs the task after those that the scheduler has queued now. */
-  readonly enqueue: (task: () => void) => void
   /**
    * Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then.
    */
@@ -91,7 +87,7 @@ export class Takeover implements BusPart, RemoteSessions {
   ]
   readonly departures: Departures
   readonly directory: Directory
-  readonly endReports: EndReports
+  readonly roundTrips: PeerRoundTrips
   /** Peers that are about to stop and accept no clients. */
   readonly closing = new Set<string>()
   /** Gets each step of a move. The simulator counts them. */
@@ -122,17 +118,14 @@ export class Takeover implements BusPart, RemoteSessions {
       const session = sessions.get(clientId)
       if (session !== undefined) directory.keeps(clientId, session.rank)
     }
-    this.endReports = new EndReports({
-      ...options,
-      patienceMillis: Math.min(reportMillis, options.moveMillis / 8),
-      later: (task) => options.enqueue(() => post(task)),
-      askPeer: (peer, round) =>
+    this.roundTrips = new PeerRoundTrips(bus, (peer, number) =>
+      post(() =>
         options.afterMessages(peer, () => {
-          if (!this.say(peer, FrameKind.Fence, noSessionId, round, bus.self.name)) {
-            this.endReports.confirmed(peer, round)
+          if (!this.say(peer, FrameKind.Fence, noSessionId, number, bus.self.name)) {
+            this.roundTrips.answered(peer, number)
           }
         })
-    })
+      ))
     this.arrivals = new Arrivals({
       ...shared,
       fence: (move, merges) => this.fence(move, merges),
@@ -185,7 +178,11 @@ export class Takeover implements BusPart, RemoteSessions {
         return directory.raise(clientId) > 0
       },
       detach: (clientId, ends, reply) =>
-        sessions.yieldTo(clientId, ends, (departure) => this.endReports.after(clientId, () => reply(departure))),
+        sessions.yieldTo(
+          clientId,
+          ends,
+          (departure) => sessions.services.pendingEnds.after(clientId, () => reply(departure))
+        ),
       ask: (member, { clientId, peer, token }, { epoch, version }) => {
         const body = this.body.reset().uint64(token).text(clientId).text(peer).uint64(epoch).uint64(version).written()
         bus.send(member, FrameKind.AskFence, body)
@@ -381,7 +378,7 @@ export class Takeover implements BusPart, RemoteSessions {
     this.closing.delete(peer.name)
     this.departures.linkDown(peer.name)
     this.arrivals.linkDown(peer.name)
-    this.endReports.stopAwaiting(peer.name)
+    this.roundTrips.stopAwaiting(peer.name)
   }
 
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
@@ -445,7 +442,7 @@ export class Takeover implements BusPart, RemoteSessions {
   }
 
   private fencePassed(peer: string, clientId: string, token: number, from: string): void {
-    if (clientId === noSessionId) return this.endReports.confirmed(peer, token)
+    if (clientId === noSessionId) return this.roundTrips.answered(peer, token)
     if (from === this.options.bus.self.name) return this.departures.fencePassed(peer, clientId, token)
     this.arrivals.fencePassed(peer, { clientId, token, peer: from })
   }
@@ -458,7 +455,6 @@ export class Takeover implements BusPart, RemoteSessions {
     this.takeWaiting()
     this.departures.tick(now)
     this.arrivals.tick(now)
-    this.endReports.tick(now)
     this.confirmations.look()
     this.leaving?.tick(now)
     this.unlisted.tick(now)

@@ -1,0 +1,74 @@
+// Clients that call themselves like a bridge or a message rule, in a cluster.
+import { Effect } from "effect"
+import { describe, expect, it } from "vitest"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import { shownId } from "../../src/config/sessionIds.ts"
+import type { Settings } from "../../src/config/Settings.ts"
+import { bridgeSettings } from "../support/bridgedBrokers.ts"
+import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+
+/** The bridge and the rule keep the messages of "plant/#", because their targets do not answer. */
+const withQueues = (settings: Settings): Settings => ({
+  ...settings,
+  bridges: [bridgeSettings("cloud", "mqtt://127.0.0.1:1", [{ filter: "plant/#", qos: 1 }])],
+  sinks: [{ ...sinkDefaults, name: "web", type: "http", url: "http://127.0.0.1:1/" }],
+  message_rules: [{ ...messageRuleDefaults, name: "history", sql: `SELECT payload FROM "plant/#"`, sink: "web" }]
+})
+
+const withNodes = async (
+  change: (settings: Settings) => Settings,
+  run: (a: ClusteredBroker, b: ClusteredBroker, cluster: BrokerCluster) => Promise<void>
+) => {
+  const cluster = new BrokerCluster(change)
+  try {
+    const [a, b] = await cluster.start("a", "b")
+    if (a === undefined || b === undefined) throw new Error("a node is missing")
+    await run(a, b, cluster)
+  } finally {
+    await cluster.stop()
+  }
+}
+
+const leave = ({ broker }: ClusteredBroker) => Effect.runPromise(broker.clusteredNode?.leave([]) ?? Effect.void)
+
+describe("a client with the name of a bridge or a rule", () => {
+  it("takes only its own session from node to node", () =>
+    withNodes(withQueues, async (a, b, cluster) => {
+      const sessionsOf = (id: string) => [a, b].flatMap(({ broker }) => broker.sessions.get(id) ?? [])
+      const owed = () => ["bridge:cloud", "rule:history:a"].map((id) => sessionsOf(id).map((one) => one.owed))
+      await until("the bridge runs", () => sessionsOf("bridge:cloud").some((one) => one.subscriptions !== null))
+      await cluster.settled()
+      const meter = await a.connect(5, { clientId: "meter" })
+      await meter.publish("plant/a", "reading", { qos: 1 })
+      for (const clientId of ["bridge:cloud", "rule:history:a"]) {
+        for (const node of [b, a]) await node.connect(5, { clientId, clean: true })
+        const client = await a.durable(clientId)
+        await client.subscribe(clientId, 1)
+        await client.disconnect()
+        await meter.publish(clientId, "mail", { qos: 1 })
+        await (await b.durable(clientId)).receive("publish", { topic: clientId })
+      }
+      await until("each queue has its message", () => JSON.stringify(owed()) === "[[1],[1]]")
+    }))
+
+  it("keeps its messages when a node of an earlier version hands its session over", () =>
+    withNodes((same) => same, async (old, next, cluster) => {
+      // Such a node keeps the session under the plain client id.
+      const { sessions } = old.broker
+      const request = sessions.request.bind(sessions)
+      sessions.request = (open) => request({ ...open, clientId: shownId(open.clientId) })
+      sessions.makers.clear()
+      const client = await old.durable("bridge:x")
+      await client.subscribe("mail", 1)
+      await client.disconnect()
+      await cluster.settled()
+      const meter = await next.connect(5, { clientId: "meter" })
+      await meter.publish("mail", "before", { qos: 1 })
+      await leave(old)
+      await meter.publish("mail", "after", { qos: 1 })
+      const received = await (await next.durable("bridge:x")).receivePublishes(2)
+      expect(received.map(({ payload }) => String(payload))).toEqual(["before", "after"])
+      expect(next.broker.sessions.get("bridge:x")).toBeUndefined()
+    }))
+})
