@@ -1,5 +1,5 @@
-// Changes the topics of messages between the broker and the peer of one connection, and drops messages that the peer
-// cannot take.
+// Changes the topics of messages between the broker and the peer of one connection, and drops messages that the other
+// side cannot take. The peer is not disconnected for a message, because it would send it again on the next connection.
 // Invariant: each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
@@ -10,7 +10,8 @@ import type { Scheduler } from "../otp/Scheduler.ts"
 import { renamedMessage } from "../session/mountpoint.ts"
 import type { Translation } from "../session/Translation.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import type { PeerLimits } from "../config/peerLimits.ts"
+import { type PeerLimits, sizeFault } from "../config/peerLimits.ts"
+import { isStandIn } from "./OversizedPackets.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -22,6 +23,8 @@ export interface TranslationParts {
   readonly limits: PeerLimits
   /** False: messages go to the peer without RETAIN. */
   readonly sendsRetain: boolean
+  /** False: messages of the peer enter without RETAIN. */
+  readonly takesRetain: boolean
   /** How many bridges a message may cross. */
   readonly maxHops: number
   readonly version: ProtocolVersion
@@ -42,7 +45,7 @@ export class BridgeTranslation implements Translation {
   constructor(parts: TranslationParts) {
     this.parts = parts
     this.maximumQoS = parts.limits.maximumQoS
-    this.sendsRetain = parts.sendsRetain && parts.limits.retainAvailable
+    this.sendsRetain = parts.sendsRetain
   }
 
   /** The peer has named its limits. */
@@ -63,13 +66,13 @@ export class BridgeTranslation implements Translation {
       tally.drop("too_old", topic, "it has waited longer than max_age allows")
       return undefined
     }
-    if (message.payloadLength > limits.maxPayloadBytes) {
-      const bytes = `${message.payloadLength} bytes, and ${limits.service} takes ${limits.maxPayloadBytes}`
-      tally.drop("too_large", topic, `its payload has ${bytes}`)
+    const oversize = sizeFault(limits, message, version === 5, this.sendsRetain)
+    if (oversize !== undefined) {
+      tally.drop("too_large", topic, oversize)
       return undefined
     }
     if (mapped.fault !== undefined) {
-      tally.drop("refused", topic, `its topic ${mapped.topic} has ${mapped.fault}, which ${limits.service} refuses`)
+      tally.drop("refused", topic, `its topic ${mapped.topic} ${mapped.fault}`)
       return undefined
     }
     if (!loops.goes(message, mapped.entry, scheduler.now)) {
@@ -86,16 +89,23 @@ export class BridgeTranslation implements Translation {
 
   toBroker(message: Message): Message | undefined {
     const { loops, mappings, scheduler, tally, topics } = this.parts
+    if (isStandIn(message)) return undefined
     const { topic } = message
     const mapped = mappings.toBroker(topic)
     if (mapped === undefined) {
       tally.drop("no_mapping", topic, "the peer sent it, but no topic of the bridge's settings matches it")
       return undefined
     }
+    if (mapped.fault !== undefined) {
+      tally.drop("refused", topic, `the peer sent it, but its topic here ${mapped.fault}`)
+      return undefined
+    }
     if (this.isTooFar(message)) return undefined
     if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
     tally.messagesIn++
-    return mapped.topic === topic ? message : renamedMessage(message, mapped.topic, topics)
+    const retain = message.retain && this.parts.takesRetain
+    if (mapped.topic === topic && retain === message.retain) return message
+    return renamedMessage(message, mapped.topic, topics, retain)
   }
 
   /** Counts and drops a message that crosses more bridges than the settings allow. */

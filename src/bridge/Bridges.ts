@@ -14,9 +14,10 @@ import { formatDuration } from "../config/Quantity.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Judgement } from "../publish/MessageHooks.ts"
-import type { PublishResult } from "../publish/publish.ts"
+import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { Bridge } from "./Bridge.ts"
@@ -46,11 +47,17 @@ const noFilters = new Map<string, never>()
 const keptMillis = 7 * 24 * 3_600_000
 const storePatienceMillis = 1_000
 
-/** Counts a duplicate for the bridge that has received it. */
-const countingCopies = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
+/** Counts the messages of the peer that `publish` drops. Incoming counts those that the access rules deny. */
+const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
   const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
     const result = services.publish(message, source, judgement)
-    if (result.isRepeated) tally.count("duplicate")
+    const { denied, isRepeated, reasonCode } = result
+    if (isRepeated) tally.count("duplicate")
+    if (reasonCode < 0x80 || result === later || denied !== undefined) return result
+    // While the store takes nothing, the peer keeps its messages.
+    const { failing, isOverQuota } = services.journal
+    if (reasonCode === ReasonCode.QuotaExceeded && (failing !== null || isOverQuota)) return result
+    tally.drop("refused", message.topic, `the peer sent it, but this broker refuses it: ${reasonName(reasonCode)}`)
     return result
   }
   return { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) }
@@ -263,11 +270,11 @@ export class Bridges {
   }
 
   private laneParts({ loops, settings: one, tally }: Bridge, index: number): LaneParts {
-    const { onState, run, services, sessions, supervisor } = this.parts
-    const mappings = new TopicMappings(one.topics, peerLimits(one.peer))
+    const { identity, onState, run, services, sessions, supervisor } = this.parts
+    const mappings = new TopicMappings(one.topics, peerLimits(one.peer), services.publishLimits)
     const clientIdAtPeer = () => index === 0 ? this.clientIdOf(one) : `${this.clientIdOf(one)}-${index + 1}`
     return {
-      services: countingCopies(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
+      services: countingDrops(zonedConnectionServices(services, this.settings, bridgeZone(one.name)), tally),
       sessions,
       clientId: bridgeClientId(one.name, index),
       userName: one.user,
@@ -276,6 +283,7 @@ export class Bridges {
       get peerClientId() {
         return clientIdAtPeer()
       },
+      identity,
       mappings,
       loops,
       filters: index === 0 ? mappings.remoteFilters : noFilters,

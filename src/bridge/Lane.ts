@@ -27,7 +27,8 @@ import { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type PeerAccess, peerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 import { PeerConnection, type PeerEnding, type PeerOwner } from "./PeerConnection.ts"
-import { loginOf, statusPayload, waysTo } from "./peerLogin.ts"
+import { PeerHabits } from "./PeerHabits.ts"
+import { loginOf, sendsRetain, statusPayload, waysTo } from "./peerLogin.ts"
 import type { FiltersAtPeer } from "./PeerSubscriptions.ts"
 import { RetryPause } from "./RetryPause.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
@@ -47,6 +48,8 @@ export interface LaneParts extends ConsumerParts {
   readonly settings: BridgeSettings
   /** The client id at the peer. */
   readonly peerClientId: string
+  /** Returns the name of this broker in marks. */
+  readonly identity: () => string
   readonly mappings: TopicMappings
   readonly loops: LoopWatch
   /**
@@ -124,6 +127,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private tls: PeerAccess["tls"] | undefined
   /** The subscriptions at each peer, by its address. */
   private readonly filtersAtPeers = new Map<string, FiltersAtPeer>()
+  private readonly habitsOfPeers = new Map<string, PeerHabits>()
   private barren = 0
   private strikes = 0
   private readonly refusedTopics = new Set<string>()
@@ -163,6 +167,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.ways = waysTo(parts.settings)
     this.way = 0
     this.accepted.clear()
+    this.habitsOfPeers.clear()
     this.retryAt = 0
     this.stopAttempt()
     this.connection?.disconnect("the settings of the bridge have changed")
@@ -239,6 +244,12 @@ export class Lane extends Actor implements PeerOwner, Timed {
 
   private get addressInUse(): string {
     return this.parts.settings.addresses[this.address] ?? ""
+  }
+
+  private get habits(): PeerHabits {
+    const habits = this.habitsOfPeers.get(this.addressInUse) ?? new PeerHabits()
+    this.habitsOfPeers.set(this.addressInUse, habits)
+    return habits
   }
 
   private get isLazy(): boolean {
@@ -361,22 +372,26 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   private connectionParts(access: PeerAccess) {
-    const { filters, loops, mappings, peerClientId, settings, tally, ...consumer } = this.parts
-    const { scheduler, topics } = this.services
+    const { filters, identity, loops, mappings, peerClientId, settings, tally, ...consumer } = this.parts
+    const { habits, services: { scheduler, settings: { connection }, topics } } = this
     const limits = peerLimits(settings.peer)
-    const login = loginOf(settings, this.ways[this.way], peerClientId, access)
+    const login = habits.fitted(
+      loginOf(settings, this.ways[this.way], { ...access, clientId: peerClientId, brokerName: identity(), connection })
+    )
     const atPeer: FiltersAtPeer = this.filtersAtPeers.get(this.addressInUse) ?? new Map()
     this.filtersAtPeers.set(this.addressInUse, atPeer)
     return {
       ...consumer,
       login,
+      habits,
       translation: new BridgeTranslation({
         mappings,
         tally,
         topics,
         scheduler,
         limits,
-        sendsRetain: settings.outgoingRetain,
+        sendsRetain: sendsRetain(settings),
+        takesRetain: connection.retainAvailable,
         maxHops: settings.maxHops,
         version: login.version,
         loops
@@ -401,6 +416,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   connectionReady(connection: PeerConnection): void {
     this.tried = 0
     this.usedAt = this.scheduler.now
+    this.habits.mayHaveNewSession = false
     if (this.isGuess) {
       this.way = 0
       this.isGuess = false
@@ -422,6 +438,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
     if (this.connection !== connection) return
     this.connection = null
     this.judgeBarren(connection, ending)
+    if (ending.step === "connack" && ending.reasonCode !== undefined) this.habits.refused(ending.reasonCode)
+    else if (ending.step !== "connected") this.habits.mayHaveNewSession = true
     if (!ending.isByPeer) {
       this.enter("connecting", ending.reason)
       return this.wake()

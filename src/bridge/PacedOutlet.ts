@@ -1,18 +1,23 @@
-// The output to a peer that accepts a limited number of PUBLISH packets a second. Above that, the session keeps its
-// messages as if the socket were full.
-// Invariant: the peer never gets more than its rate, measured over a tenth of a second.
+// The output to a peer that accepts a limited number of PUBLISH packets and bytes a second. Above that, the session
+// keeps its messages as if the socket were full.
+// Invariant: the peer never gets more than its rate, measured over a tenth of a second. After a large packet, the
+// pause is as long as its bytes need.
 import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { PeerLimits } from "../config/peerLimits.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 
 const sliceMillis = 100
 
 export class PacedOutlet extends Outlet {
   private readonly perSlice: number
+  private readonly bytesPerMilli: number
   private readonly clock: { readonly now: number }
   private readonly pausing: (until: number) => void
   private sliceEndsAt = 0
   private left: number
+  /** The time that the bytes of this slice need, in ms. */
+  private usedMillis = 0
 
   /**
    * `pausing` gets the time at which the next message may be sent. The owner of the outlet calls `goOn` at that time.
@@ -21,11 +26,12 @@ export class PacedOutlet extends Outlet {
     socket: OutletSocket,
     { counters, memory, scheduler, settings }: ConnectionServices,
     arena: Arena,
-    packetsPerSecond: number,
+    { maxByteRate, maxPublishRate }: PeerLimits,
     pausing: (until: number) => void
   ) {
     super(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)
-    this.perSlice = Math.max(1, Math.floor(packetsPerSecond * sliceMillis / 1000))
+    this.perSlice = Math.max(1, Math.floor(maxPublishRate * sliceMillis / 1000))
+    this.bytesPerMilli = maxByteRate / 1000
     this.left = this.perSlice
     this.clock = scheduler
     this.pausing = pausing
@@ -38,8 +44,13 @@ export class PacedOutlet extends Outlet {
     if (now >= this.sliceEndsAt) {
       this.sliceEndsAt = now + sliceMillis
       this.left = this.perSlice
+      this.usedMillis = 0
     }
-    if (--this.left > 0) return
+    this.usedMillis += (end - start) / this.bytesPerMilli
+    if (--this.left > 0 && this.usedMillis < sliceMillis) return
+    this.left = 0
+    this.sliceEndsAt += Math.max(0, this.usedMillis - sliceMillis)
+    this.usedMillis = Math.min(this.usedMillis, sliceMillis)
     this.congested = true
     this.pausing(this.sliceEndsAt)
   }
@@ -49,7 +60,7 @@ export class PacedOutlet extends Outlet {
     if (this.isPaused) this.congested = true
   }
 
-  private get isPaused(): boolean {
+  get isPaused(): boolean {
     return this.left <= 0 && this.clock.now < this.sliceEndsAt
   }
 

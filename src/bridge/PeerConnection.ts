@@ -9,23 +9,25 @@ import type { OtherAnswer } from "../connection/RuleAsking.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
-import { encodeConnect, encodeDisconnect, pingreq } from "../mqtt/encodeClient.ts"
+import { encodeDisconnect, pingreq } from "../mqtt/encodeClient.ts"
 import { publishSize, writePublish } from "../mqtt/encodePublish.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import { Message } from "../mqtt/Message.ts"
-import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
-import { Property } from "../mqtt/Properties.ts"
-import type { PropertyList } from "../mqtt/propertyList.ts"
+import { PacketType } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Timed, Timer } from "../otp/TimerWheel.ts"
 import { hostPort } from "../platform/hostPort.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
+import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
-import { type PeerLogin, statusPayload } from "./peerLogin.ts"
+import { OversizedPackets } from "./OversizedPackets.ts"
+import type { PeerHabits } from "./PeerHabits.ts"
+import { connectPacket, type PeerLogin, statusPayload } from "./peerLogin.ts"
+import { blamingReasons, disconnectReason, passingReasons, receiptReason } from "./peerReasons.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { PeerSubscriptions, type WantedSubscriptions } from "./PeerSubscriptions.ts"
 
@@ -33,6 +35,7 @@ export interface PeerParts extends ConsumerParts, WantedSubscriptions {
   readonly login: PeerLogin
   readonly translation: BridgeTranslation
   readonly tally: BridgeTally
+  readonly habits: PeerHabits
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The peer gets one message at a time, because one of them may end the connection. */
@@ -45,7 +48,7 @@ export interface PeerEnding {
   readonly reason: string
   /** The peer's reason code, if it gave one. */
   readonly reasonCode: number | undefined
-  /** True if the peer or the network ended the connection, and not this broker. */
+  /** True if the peer or the network has caused the end. The next attempt then comes after a pause. */
   readonly isByPeer: boolean
   /** True if a message may have caused the end. False after a time-out. */
   readonly mayBlameMessage: boolean
@@ -64,7 +67,6 @@ type Phase = (typeof Phase)[keyof typeof Phase]
 const statusHop = {
   qos: 0,
   dup: false,
-  retain: true,
   packetIdentifier: 0,
   subscriptionIdentifiers: undefined,
   remainingExpiry: 0,
@@ -75,35 +77,6 @@ const framesPerTurn = 512
 const stepsPerFrame = 8
 /** A peer that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
-
-/** A DISCONNECT with one of these reasons may be about a message. */
-const blaming: ReadonlySet<number> = new Set([
-  ReasonCode.UnspecifiedError,
-  ReasonCode.MalformedPacket,
-  ReasonCode.ProtocolError,
-  ReasonCode.ImplementationSpecificError,
-  ReasonCode.NotAuthorized,
-  ReasonCode.TopicNameInvalid,
-  ReasonCode.PacketTooLarge,
-  ReasonCode.PayloadFormatInvalid,
-  ReasonCode.RetainNotSupported,
-  ReasonCode.QoSNotSupported
-])
-
-/** These reasons are temporary, so the message is sent again on a later connection. */
-const passing: ReadonlySet<number> = new Set([
-  ReasonCode.QuotaExceeded,
-  ReasonCode.ServerBusy,
-  ReasonCode.ServerUnavailable,
-  ReasonCode.MessageRateTooHigh
-])
-
-const connectProperties = (login: PeerLogin, topicAliasMaximum: number, receiveMaximum: number): PropertyList =>
-  login.version !== 5 ? [] : [
-    [Property.SessionExpiryInterval, login.sessionExpirySeconds],
-    [Property.ReceiveMaximum, receiveMaximum],
-    ...(topicAliasMaximum === 0 ? [] : [[Property.TopicAliasMaximum, topicAliasMaximum] as const])
-  ]
 
 /** [MQTT-7.0.0-1] The broker is a client of the peer. */
 export class PeerConnection extends SessionClient implements Publisher, Timed {
@@ -117,8 +90,13 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   protected override readonly parts: PeerParts
   private readonly socket: TcpSocket
   private readonly owner: PeerOwner
-  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly reader: FrameReader
   private readonly chunks: ChunkMailbox
+  private readonly packets: OversizedPackets
+  /** The peer has sent a message above the Maximum Packet Size. The connection ends after its acknowledgement. */
+  private breach: string | undefined = undefined
+  /** The store takes no messages. Those of the peer get no answer, so it sends them again on the next connection. */
+  private isDeferring = false
   private phase: Phase = Phase.AwaitingConnack
   private incoming: Incoming | null = null
   private timer: Timer<Timed> | undefined
@@ -135,10 +113,10 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   private readonly subscriptions: PeerSubscriptions
 
   constructor(socket: TcpSocket, parts: PeerParts, owner: PeerOwner) {
-    const { peerLimits: { maxPublishRate }, services: all } = parts
-    const paced = maxPublishRate === Infinity
+    const { peerLimits, services: all } = parts
+    const paced = peerLimits.maxPublishRate === Infinity
       ? undefined
-      : new PacedOutlet(socket, all, all.arena, maxPublishRate, (until) => this.pauseUntil(until))
+      : new PacedOutlet(socket, all, all.arena, peerLimits, (until) => this.pauseUntil(until))
     super("bridge connection", paced ?? outletFor(socket, all), parts)
     this.paced = paced
     const { login, services } = this.parts = parts
@@ -148,10 +126,14 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.subscriptions = new PeerSubscriptions(parts, login.version)
     this.translation = parts.translation
     this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
+    this.reader = new FrameReader(login.maximumPacketSize)
+    this.packets = new OversizedPackets({
+      ...login,
+      take: () => this.takeChunk(),
+      onSkipped: (topic, bytes) => this.onOversized(topic, bytes)
+    })
     this.begunAt = services.scheduler.refresh()
-    const { receiveMaximum } = services.settings.connection
-    const properties = connectProperties(login, services.publishLimits.maximumTopicAlias, receiveMaximum)
-    this.outlet.appendBytes(encodeConnect({ ...login, properties }))
+    this.outlet.appendBytes(connectPacket(login))
     this.setTimer(this.begunAt + parts.connectTimeoutMillis)
   }
 
@@ -205,15 +187,21 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     let isAllRead: boolean
     try {
       this.takeEvents()
-      if (this.incoming?.release() === false) return this.disconnect("the store of this broker takes no changes")
+      if (!this.isDeferring && this.incoming?.release() === false) this.defer()
       isAllRead = this.takeChunks()
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
-      return this.disconnect(`the peer sent a packet that is not valid: ${error.message}`, error.reasonCode)
+      return this.reject(`the peer sent a packet that is not valid: ${error.message}`, error.reasonCode)
     }
     // `takeEvents` and `takeChunks` may have ended the connection.
     if (this.isOver) return
     if (this.socketGone && isAllRead && !this.isBusy) return this.endedByPeer("the peer closed the connection")
+    if (this.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
+      return this.reject(this.breach, ReasonCode.PacketTooLarge)
+    }
+    if (this.isDeferring && this.incoming?.isStoreClosed !== true) {
+      return this.disconnect("the store takes messages again")
+    }
     if (this.timer?.active === false) this.onDeadline(this.scheduler.now)
   }
 
@@ -226,14 +214,16 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     return this.phase === Phase.Opening || this.phase === Phase.Waiting
   }
 
+  /** True while the bridge reads nothing from the peer. */
   private get isHeld(): boolean {
-    return this.incoming?.isFull === true || this.session?.isBehind === true
+    if (this.outlet.congested && this.paced?.isPaused !== true) return true
+    return (!this.isDeferring && this.incoming?.isFull === true) || this.session?.isBehind === true
   }
 
   /** Returns false if the turn ended before all packets were handled. */
   private takeChunks(): boolean {
     let budget = framesPerTurn
-    while (!this.isOver && !this.isBusy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
+    while (!this.isOver && !this.isBusy && (this.socketGone || !this.isHeld)) {
       if (!this.nextFrame()) return true
       this.onFrame()
       if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
@@ -246,16 +236,41 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   /** Part of `FrameSource`. */
   nextFrame(): boolean {
     while (!this.reader.next()) {
-      const chunk = this.chunks.take()
-      if (chunk === undefined) {
-        this.chunks.workedOff()
-        return false
-      }
-      this.services.counters.bytes_received_total += chunk.length
+      const chunk = this.breach === undefined ? this.packets.take() : undefined
+      if (chunk === undefined) return false
       this.reader.push(chunk)
     }
     this.services.counters.packetReceived(this.reader.header >> 4)
     return true
+  }
+
+  private takeChunk(): Buffer | undefined {
+    const chunk = this.chunks.take()
+    if (chunk === undefined) this.chunks.workedOff()
+    else this.services.counters.bytes_received_total += chunk.length
+    return chunk
+  }
+
+  /**
+   * Section 3.1.2.11.4 of MQTT 5 demands DISCONNECT. The bridge sends it only once, because each new subscription may
+   * bring the same retained message.
+   */
+  private onOversized(topic: string, bytes: number): void {
+    const { habits, login, tally } = this.parts
+    const fault =
+      `the peer sent a packet of ${bytes} bytes, and connection.max_packet_size is ${login.maximumPacketSize}`
+    tally.drop("too_large", topic, fault)
+    if (this.version !== 5 || habits.ignoresPacketSize) return
+    habits.ignoresPacketSize = true
+    this.breach = fault
+  }
+
+  /** A refusal would make the peer drop its message. The connection stays, so that the queue for the peer can shrink. */
+  private defer(): void {
+    this.isDeferring = true
+    this.services.log.warning("bridge: the store takes no messages, so those of the peer wait there", {
+      client_id: this.clientId
+    })
   }
 
   /** Part of `FrameSource`. */
@@ -263,11 +278,13 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     const type = this.reader.header >> 4
     if (this.phase === Phase.AwaitingConnack) {
       if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.reader, this.version))
-      return this.disconnect("the peer answered CONNECT with another packet", ReasonCode.ProtocolError)
+      return this.reject("the peer answered CONNECT with another packet", ReasonCode.ProtocolError)
     }
     switch (type) {
       case PacketType.Publish:
-        return this.publishing.onPublish(this.reader)
+        if (!this.isDeferring) this.publishing.onPublish(this.reader)
+        else if ((this.reader.header & 6) === 0) this.parts.tally.count("refused")
+        return
       case PacketType.Puback:
       case PacketType.Pubrec:
       case PacketType.Pubcomp:
@@ -275,7 +292,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       case PacketType.Pubrel:
         return this.publishing.onPubrel(decodeAcknowledgement(this.reader, this.version))
       case PacketType.Suback:
-        return this.onSuback()
+        return this.warnOf(this.subscriptions.onSuback(this.reader))
       case PacketType.Unsuback:
         return this.subscriptions.onUnsuback(this.reader)
       case PacketType.Pingresp:
@@ -288,13 +305,19 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
         const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
         return this.endedByPeer(`the peer ended the connection: ${reasonName(code)}`, code)
       }
+      default:
+        throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-2.1.2", `a packet of type ${type}`)
     }
   }
 
   private get publishing(): Incoming {
     const { session } = this
     if (session === null) throw new ProtocolError(ReasonCode.ProtocolError, "MQTT-3.3.1", "a PUBLISH too early")
-    return this.incoming ??= new Incoming(this.services, session, this, this.services.settings.limits)
+    if (this.incoming !== null) return this.incoming
+    // The translation checks the topics, and a peer that is too fast has to wait. So no message ends the connection.
+    const publishLimits = { maximumTopicAlias: this.parts.login.topicAliasMaximum, maximumTopicLevels: Infinity }
+    const limits = { ...this.services.settings.limits, whenExceeded: "slow" } as const
+    return this.incoming = new Incoming({ ...this.services, publishLimits }, session, this, limits)
   }
 
   /** Part of `FrameSource`. */
@@ -312,12 +335,17 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.parts.tally.count("denied")
   }
 
+  /** Part of `Publisher`. */
+  reasonAsClient(reasonCode: number): number {
+    return receiptReason(reasonCode, this.parts.peerLimits)
+  }
+
   /** The peer may refuse a message for good. The bridge drops it, so that it does not block the others. */
   private onAcknowledgement(type: number, packed: number): void {
     const reasonCode = packed >>> 16
     if (reasonCode >= 0x80 && type !== PacketType.Pubcomp) {
       const reason = `the peer refuses it: ${reasonName(reasonCode)}`
-      if (passing.has(reasonCode)) return this.endedByPeer(reason, reasonCode)
+      if (passingReasons.has(reasonCode)) return this.endedByPeer(reason, reasonCode)
       this.parts.tally.drop("refused", this.topicOf(packed & 0xffff), reason)
     }
     this.acknowledged++
@@ -355,6 +383,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     const { isCautious, peerLimits } = this.parts
     this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, peerLimits.maxUnacknowledged)
     this.maximumPacketSize = Math.min(connack.maximumPacketSize, peerLimits.maxPacketBytes)
+    // [MQTT5-3.2.2-5] A new session uses the packet identifiers of the old one again, and these are not duplicates.
+    if (!connack.sessionPresent) this.parts.sessions.get(this.clientId)?.awaitingPubrel.expire(Infinity)
     translation.limitTo(connack)
     this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.services.settings.connection)
     this.keepAliveSeconds = connack.serverKeepAlive ?? login.keepAliveSeconds
@@ -372,11 +402,14 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
         reason: reasonName(reasonCode)
       })
     }
-    if (this.phase !== Phase.Opening) return
+    const { limits: connack } = this
+    if (this.phase !== Phase.Opening || connack === undefined) return
     this.phase = Phase.Connected
-    for (const packet of this.subscriptions.requests(this.limits?.sessionPresent === true)) {
-      this.outlet.appendBytes(packet)
-    }
+    for (const packet of this.subscriptions.requests(connack)) this.outlet.appendBytes(packet)
+    this.warnOf(this.subscriptions.unsupported(connack))
+    const session = this.parts.sessions.get(clientId)
+    const isLost = !connack.sessionPresent || this.parts.habits.mayHaveNewSession
+    if (session instanceof BridgeSession) session.command({ _tag: "Step", run: () => session.resendRetained(isLost) })
     // A message that may have ended earlier connections is sent only after this connection has proved to work.
     // Otherwise the message would be blamed for a network failure.
     if (this.parts.isCautious) this.ping()
@@ -409,8 +442,11 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       properties: null,
       now: this.scheduler.now
     })
-    const hop = { ...statusHop, version: this.version }
-    output.reserve(publishSize(message, hop))
+    // [MQTT5-3.2.2-14] [MQTT5-3.2.2-15]
+    const hop = { ...statusHop, retain: this.translation.sendsRetain, version: this.version }
+    const size = publishSize(message, hop)
+    if (size > this.maximumPacketSize) return this.parts.tally.drop("too_large", will.topic, "its topic is too long")
+    output.reserve(size)
     const start = output.position
     writePublish(output, message, hop, this.scheduler.now)
     this.outlet.append(output.buffer, start, output.position)
@@ -420,12 +456,13 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.disconnect(reason)
   }
 
-  private onSuback(): void {
-    for (const { reasonCode, topicFilter } of this.subscriptions.onSuback(this.reader)) {
-      this.services.log.warning("bridge: the peer refuses a subscription", {
+  private warnOf(refused: ReadonlyArray<RefusedFilter>): void {
+    for (const { reasonCode, topicFilter } of refused) {
+      const what = reasonCode < 0x80 ? "grants a subscription with a lower QoS" : "refuses a subscription"
+      this.services.log.warning(`bridge: the peer ${what}`, {
         client_id: this.clientId,
         topic_filter: topicFilter,
-        reason: reasonName(reasonCode)
+        reason: reasonCode < 0x80 ? `QoS ${reasonCode}` : reasonName(reasonCode)
       })
     }
   }
@@ -488,13 +525,19 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   // --- the end -----------------------------------------------------------------------------------------------------
 
   /** The broker ends the connection. */
-  disconnect(reason: string, reasonCode: number = ReasonCode.NormalDisconnection): void {
+  disconnect(reason: string): void {
     const ending = { reason, reasonCode: undefined, isByPeer: false, mayBlameMessage: false, step: this.step }
-    this.finish(ending, reasonCode)
+    this.finish(ending, ReasonCode.NormalDisconnection)
+  }
+
+  /** The broker ends the connection because the peer has broken the protocol. */
+  private reject(reason: string, reasonCode: number): void {
+    const ending = { reason, reasonCode: undefined, isByPeer: true, mayBlameMessage: false, step: this.step }
+    this.finish(ending, disconnectReason(reasonCode))
   }
 
   private endedByPeer(reason: string, reasonCode?: number): void {
-    const mayBlameMessage = reasonCode === undefined ? this.socketGone : blaming.has(reasonCode)
+    const mayBlameMessage = reasonCode === undefined ? this.socketGone : blamingReasons.has(reasonCode)
     const ending = { reason, reasonCode, isByPeer: true, mayBlameMessage, step: this.step }
     this.finish(ending, ReasonCode.NormalDisconnection)
   }

@@ -1,14 +1,17 @@
 // Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the peer, and reads the answers.
 // Plain state of one PeerConnection.
-// Invariants: no packet has more topic filters than the peer accepts. A subscription counts only if the peer has
-// confirmed it, so the next connection repeats a request that was lost or refused.
+// Invariants: no packet has more than the peer accepts. A subscription counts only if the peer has confirmed it,
+// so the next connection repeats a request that was lost or refused.
 import type { PeerLimits } from "../config/peerLimits.ts"
 import type { RefusedFilter } from "../consumer/SessionClient.ts"
 import { ByteReader } from "../mqtt/ByteReader.ts"
+import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import { encodeSubscribe, encodeUnsubscribe, SubscriptionOption } from "../mqtt/encodeClient.ts"
 import type { FrameReader } from "../mqtt/FrameReader.ts"
 import type { ProtocolVersion, QoS } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { hasWildcard } from "../mqtt/Topic.ts"
+import { sharePrefix } from "./topics/TopicMappings.ts"
 
 /** The subscriptions in the session at a peer. "unsure": the peer may have this filter or not. */
 export type FiltersAtPeer = Map<string, QoS | "unsure">
@@ -23,7 +26,28 @@ export interface WantedSubscriptions {
 
 /** Limit of topic filters in one packet, if the peer has no lower limit. */
 const filtersAtATime = 100
-const options = SubscriptionOption.NoLocal | SubscriptionOption.RetainAsPublished | SubscriptionOption.NewRetained
+/** The bytes of a SUBSCRIBE without its filters, at most, and those that come with each filter. */
+const packetBytes = 8
+const filterBytes = 3
+
+/** The parts of CONNACK that concern subscriptions. */
+export type PeerOffer = Pick<
+  ReceivedConnack,
+  "maximumPacketSize" | "sessionPresent" | "sharedAvailable" | "wildcardAvailable"
+>
+
+/** [MQTT5-3.8.3-4] A shared subscription must not have No Local. */
+export const bridgeOptions = (topicFilter: string): number =>
+  SubscriptionOption.RetainAsPublished | (sharePrefix.test(topicFilter) ? 0 : SubscriptionOption.NoLocal)
+
+/** Returns why the peer would end the connection if it got this filter. Undefined: its CONNACK allows the filter. */
+export const unsupportedReason = (offer: PeerOffer, topicFilter: string): number | undefined => {
+  if (!offer.wildcardAvailable && hasWildcard(topicFilter)) return ReasonCode.WildcardSubscriptionsNotSupported
+  if (!offer.sharedAvailable && sharePrefix.test(topicFilter)) return ReasonCode.SharedSubscriptionsNotSupported
+  // [MQTT5-3.2.2-15]
+  const isTooLarge = packetBytes + filterBytes + Buffer.byteLength(topicFilter) > offer.maximumPacketSize
+  return isTooLarge ? ReasonCode.PacketTooLarge : undefined
+}
 
 export class PeerSubscriptions {
   private readonly wanted: WantedSubscriptions
@@ -47,24 +71,37 @@ export class PeerSubscriptions {
    * A peer that has kept the session only gets the changes. With MQTT 3, a repeated SUBSCRIBE would bring all retained
    * messages again.
    */
-  *requests(sessionPresent: boolean): Iterable<Uint8Array> {
+  *requests(offer: PeerOffer): Iterable<Uint8Array> {
+    const { sessionPresent } = offer
     const { before, version, wanted: { atPeer, filters } } = this
     if (!sessionPresent) atPeer.clear()
     for (const [filter, qos] of filters) {
       atPeer.set(filter, sessionPresent && before.get(filter) === qos ? qos : "unsure")
     }
-    for (const topicFilters of this.inPackets([...atPeer.keys()].filter((filter) => !filters.has(filter)))) {
+    for (const topicFilters of this.inPackets([...atPeer.keys()].filter((filter) => !filters.has(filter)), offer)) {
       yield encodeUnsubscribe(version, this.identifierFor(topicFilters), topicFilters, [])
     }
-    for (const qos of [0, 1, 2] as const) {
-      const missing = [...filters.keys()].filter((filter) => filters.get(filter) === qos && atPeer.get(filter) !== qos)
-      for (const topicFilters of this.inPackets(missing)) {
+    const missing = [...filters].filter(([filter, qos]) =>
+      atPeer.get(filter) !== qos && unsupportedReason(offer, filter) === undefined
+    )
+    for (const alike of Map.groupBy(missing, ([filter, qos]) => qos | bridgeOptions(filter)).values()) {
+      const [first = "", qos = 0] = alike[0] ?? []
+      const options = bridgeOptions(first) | SubscriptionOption.NewRetained
+      for (const topicFilters of this.inPackets(alike.map(([filter]) => filter), offer)) {
         yield encodeSubscribe(version, this.identifierFor(topicFilters), { topicFilters, qos, options, properties: [] })
       }
     }
   }
 
-  /** Returns the filters that the peer refuses. */
+  /** Returns the filters that `requests` leaves out. */
+  unsupported(offer: PeerOffer): ReadonlyArray<RefusedFilter> {
+    return [...this.wanted.filters.keys()].flatMap((topicFilter) => {
+      const reasonCode = unsupportedReason(offer, topicFilter)
+      return reasonCode === undefined ? [] : [{ topicFilter, reasonCode }]
+    })
+  }
+
+  /** Returns the filters that the peer refuses, or grants with a lower QoS. Then the reason code is this QoS. */
   onSuback({ bodyStart, buffer, end }: FrameReader): ReadonlyArray<RefusedFilter> {
     const { atPeer, filters } = this.wanted
     const bytes = new ByteReader(buffer, bodyStart, end)
@@ -74,8 +111,9 @@ export class PeerSubscriptions {
     const refused: Array<RefusedFilter> = []
     for (const [index, topicFilter] of topicFilters.entries()) {
       const reasonCode = codes[index] ?? ReasonCode.UnspecifiedError
-      if (reasonCode >= 0x80) refused.push({ topicFilter, reasonCode })
-      else atPeer.set(topicFilter, filters.get(topicFilter) ?? "unsure")
+      const qos = filters.get(topicFilter)
+      if (reasonCode >= 0x80 || reasonCode < (qos ?? 0)) refused.push({ topicFilter, reasonCode })
+      if (reasonCode < 0x80) atPeer.set(topicFilter, qos ?? "unsure")
     }
     return refused
   }
@@ -97,8 +135,23 @@ export class PeerSubscriptions {
     return topicFilters
   }
 
-  private *inPackets(filters: ReadonlyArray<string>): Iterable<ReadonlyArray<string>> {
+  private *inPackets(
+    filters: ReadonlyArray<string>,
+    { maximumPacketSize }: PeerOffer
+  ): Iterable<ReadonlyArray<string>> {
     const most = Math.min(this.wanted.peerLimits.maxFiltersPerSubscribe, filtersAtATime)
-    for (let from = 0; from < filters.length; from += most) yield filters.slice(from, from + most)
+    let packet: Array<string> = []
+    let size = packetBytes
+    for (const filter of filters) {
+      const bytes = filterBytes + Buffer.byteLength(filter)
+      if (packet.length === most || (packet.length > 0 && size + bytes > maximumPacketSize)) {
+        yield packet
+        packet = []
+        size = packetBytes
+      }
+      packet.push(filter)
+      size += bytes
+    }
+    if (packet.length > 0) yield packet
   }
 }

@@ -1,6 +1,10 @@
 // Makes the CONNECT for a peer from the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
-import type { BridgeSettings } from "../config/Settings.ts"
-import type { ClientWill } from "../mqtt/encodeClient.ts"
+import { Redacted } from "effect"
+import type { BridgeSettings, ConnectionSettings } from "../config/Settings.ts"
+import { markName } from "../mqtt/bridgeMark.ts"
+import { type ClientWill, encodeConnect } from "../mqtt/encodeClient.ts"
+import { noMaximumPacketSize } from "../mqtt/Packet.ts"
+import { Property } from "../mqtt/Properties.ts"
 import type { PeerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 
@@ -16,6 +20,18 @@ export interface PeerLogin {
   readonly keepAliveSeconds: number
   readonly sessionExpirySeconds: number
   readonly will: ClientWill | undefined
+  readonly receiveMaximum: number
+  readonly maximumPacketSize: number
+  readonly topicAliasMaximum: number
+  /** The name of this broker in marks. By it, the broker recognises a bridge that leads back to it. */
+  readonly brokerName: string | undefined
+}
+
+/** This broker as a client of the peer. */
+export interface LoginParts
+  extends Pick<PeerAccess, "password" | "username">, Pick<PeerLogin, "brokerName" | "clientId"> {
+  /** The limits of this broker. */
+  readonly connection: ConnectionSettings
 }
 
 export type PeerWay = Pick<PeerLogin, "version" | "asBridge">
@@ -27,11 +43,15 @@ const ways = [
   { version: 4, asBridge: false }
 ] as const
 
-export const waysTo = ({ peer, protocol }: BridgeSettings): ReadonlyArray<PeerWay> => {
+export const waysTo = (settings: BridgeSettings): ReadonlyArray<PeerWay> => {
+  const { bridgeBit, password, passwordCommand, peer, protocol, username } = settings
   const { knowsBridgeBit, speaksMqtt5 } = peerLimits(peer)
+  // [MQTT-3.1.2-22] MQTT 3.1.1 has no password without a user name.
+  const needs5 = protocol === "5" ||
+    (username === "" && (Redacted.value(password) !== "" || passwordCommand.length > 0))
   const usable = ways.filter(({ asBridge, version }) => {
     if (version === 5) return protocol !== "3.1.1" && speaksMqtt5
-    return protocol !== "5" && (!asBridge || knowsBridgeBit)
+    return !needs5 && (!asBridge || (knowsBridgeBit && bridgeBit))
   })
   return usable.length === 0 ? ways.slice(0, 1) : usable
 }
@@ -39,16 +59,15 @@ export const waysTo = ({ peer, protocol }: BridgeSettings): ReadonlyArray<PeerWa
 /** The payload of the status topics, as Mosquitto's bridges write it. */
 export const statusPayload = (isConnected: boolean): Buffer => Buffer.from(isConnected ? "1" : "0")
 
-/** True if the peer gets the status of the bridge. Some services take no wills. */
-export const hasStatus = ({ peer, remoteStatusTopic }: BridgeSettings): boolean =>
-  remoteStatusTopic !== "" && peerLimits(peer).willAvailable
+/** False if the settings or the service allow no RETAIN. */
+export const sendsRetain = ({ outgoingRetain, peer }: BridgeSettings): boolean =>
+  outgoingRetain && peerLimits(peer).retainAvailable
 
 /** Without a `way`, it uses the first version of MQTT that the bridge tries. */
 export const loginOf = (
   settings: BridgeSettings,
   way: PeerWay | undefined,
-  clientId: string,
-  { password, username }: Pick<PeerAccess, "password" | "username">
+  { brokerName, clientId, connection, password, username }: LoginParts
 ): PeerLogin => ({
   ...(way ?? ways[0]),
   clientId,
@@ -58,7 +77,31 @@ export const loginOf = (
   keepAliveSeconds: Math.round(settings.keepAliveMillis / 1000),
   sessionExpirySeconds: Math.min(Math.round(settings.sessionExpiryMillis / 1000), 0xffff_ffff),
   // The will tells subscribers at the peer that the bridge is disconnected, even after a crash.
-  will: hasStatus(settings)
-    ? { topic: settings.remoteStatusTopic, payload: statusPayload(false), qos: 1, retain: true, properties: [] }
-    : undefined
+  will: settings.remoteStatusTopic === "" ? undefined : {
+    topic: settings.remoteStatusTopic,
+    payload: statusPayload(false),
+    qos: 1,
+    retain: sendsRetain(settings),
+    properties: []
+  },
+  receiveMaximum: connection.receiveMaximum,
+  maximumPacketSize: connection.maxPacketSize,
+  topicAliasMaximum: connection.topicAliasMaximum,
+  // A cloud service is never this broker, and some take no user properties in CONNECT.
+  brokerName: settings.peer === "" ? brokerName : undefined
 })
+
+/** [MQTT5-3.1.2-24] An MQTT 5 peer sends no packet above the Maximum Packet Size. */
+export const connectPacket = (login: PeerLogin): Buffer => {
+  const { brokerName, maximumPacketSize, topicAliasMaximum } = login
+  return encodeConnect({
+    ...login,
+    properties: [
+      [Property.SessionExpiryInterval, login.sessionExpirySeconds],
+      [Property.ReceiveMaximum, login.receiveMaximum],
+      ...(maximumPacketSize >= noMaximumPacketSize ? [] : [[Property.MaximumPacketSize, maximumPacketSize] as const]),
+      ...(topicAliasMaximum === 0 ? [] : [[Property.TopicAliasMaximum, topicAliasMaximum] as const]),
+      ...(brokerName === undefined ? [] : [[Property.UserProperty, [markName, brokerName]] as const])
+    ]
+  })
+}

@@ -4,7 +4,7 @@ import { Redacted } from "effect"
 import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
 import { loopsBetween } from "./bridgeLoops.ts"
-import { azureDevice } from "./bridgePresets.ts"
+import { azureDevice, azureTopics } from "./bridgePresets.ts"
 import type { FaultAcross } from "./listenerFaults.ts"
 import { type PeerLimits, peerLimits, topicFault } from "./peerLimits.ts"
 import { formatDuration } from "./Quantity.ts"
@@ -208,8 +208,7 @@ const checkTopicOfService = (
   const fault = topicFault(limits, direction === "out" ? remote.replace(/\/#$/, "") : remote)
   if (fault !== undefined) report("filter", `${describeValue(remote)} has ${fault}, which ${service} refuses`)
   if (peer !== "azure-iot-hub" || clientId === "") return
-  const device = `devices/${clientId.replace("/", "/modules/")}`
-  const [from, to] = [`${device}/messages/devicebound/`, `${device}/messages/events/`]
+  const { commands: from, events: to } = azureTopics(clientId)
   const isFree = remote.startsWith("$iothub/")
   if (direction !== "in" && !isFree && !remote.startsWith(to)) {
     report("remote_prefix", `Azure IoT Hub only accepts messages to "${to}"`)

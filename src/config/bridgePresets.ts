@@ -7,7 +7,7 @@ import { type BridgePeer, bridgePeers } from "./sections/bridges.ts"
 import { isTree, mergeTrees, type Tree } from "./SettingsSource.ts"
 
 const hostNames: ReadonlyArray<readonly [sign: RegExp, peer: BridgePeer]> = [
-  [/\.iot\.[^.]+\.amazonaws\.com(?:\.cn)?$/i, "aws"],
+  [/\.iot(?:-fips)?\.[^.]+\.amazonaws\.com(?:\.cn)?$/i, "aws"],
   [/\.azure-devices\.(?:net|cn|us)$/i, "azure-iot-hub"],
   [/\.eventgrid\.azure\.(?:net|cn|us)$/i, "event-grid"],
   [/\.hivemq\.cloud$/i, "hivemq-cloud"]
@@ -19,6 +19,15 @@ export const peerOfHost = (host: string): BridgePeer => hostNames.find(([sign]) 
 /** The device, or device/module, in a user name such as "hub.example/plant-1/?api-version=2021-04-12". */
 export const azureDevice = (userName: string): string | undefined =>
   /^[^/]+\/([^/?]+(?:\/[^/?]+)?)\/?(?:\?.*)?$/.exec(userName)?.[1]
+
+/** The beginnings of the topics that Azure IoT Hub takes from a device or module, and of those that it sends there. */
+export const azureTopics = (clientId: string): { readonly events: string; readonly commands: string } => {
+  const device = `devices/${clientId.replace("/", "/modules/")}/`
+  return {
+    events: `${device}messages/events/`,
+    commands: clientId.includes("/") ? device : `${device}messages/devicebound/`
+  }
+}
 
 const azureUserName = (host: string, device: string): string => `${host}/${device}/?api-version=2021-04-12`
 

@@ -2,6 +2,7 @@
 // Invariant: flags take precedence over the environment, the environment over the file, and the file over the defaults,
 // for each key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
+import { bridgeWarnings } from "./bridgeWarnings.ts"
 import { decodeSettings, formatFault } from "./decodeSettings.ts"
 import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
@@ -70,7 +71,7 @@ export const loadSettings = Effect.fn("loadSettings")(function* (options: {
     file: file?.name,
     hasContent: parsed !== undefined && Object.keys(parsed.success.tree).length > 0,
     originOf: (path) => sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path),
-    warnings: doubtfulVariables(environment)
+    warnings: [...doubtfulVariables(environment), ...bridgeWarnings(decoded.success)]
   }
   return loaded
 })

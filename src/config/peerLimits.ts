@@ -1,6 +1,7 @@
 // The documented limits of the cloud services to which bridges connect. The broker refuses settings that can never work
 // with a service. The connection of a bridge respects all other limits. Plain data without I/O.
 // Invariant: if an MQTT 5 peer names a lower limit in CONNACK, the bridge follows that one.
+import type { Message } from "../mqtt/Message.ts"
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePeer } from "./sections/bridges.ts"
 
@@ -19,7 +20,11 @@ export interface PeerLimits {
   readonly alpnOfPort443: { readonly withCertificate: string; readonly withoutCertificate: string }
   readonly maximumQoS: 0 | 1 | 2
   readonly maxPayloadBytes: number
+  readonly maxRetainedPayloadBytes: number
   readonly maxPacketBytes: number
+  /** The limit for each of Response Topic, Correlation Data and Content Type, and the one for all User Properties. */
+  readonly maxPropertyBytes: number
+  readonly maxUserPropertyBytes: number
   readonly maxTopicBytes: number
   readonly maxTopicLevels: number
   /** A topic prefix whose levels do not count towards the limit of levels. */
@@ -32,12 +37,15 @@ export interface PeerLimits {
   readonly maxUnacknowledged: number
   /** PUBLISH packets a second on one connection. */
   readonly maxPublishRate: number
+  /** Bytes of these packets a second. */
+  readonly maxByteRate: number
   readonly maxKeepAliveSeconds: number
   /** Connections that one bridge can have at the same time. */
   readonly maxConnections: number
   /** False = the bridge has to send its messages without RETAIN. */
   readonly retainAvailable: boolean
-  readonly willAvailable: boolean
+  /** False = it closes the connection if PUBACK has an error. */
+  readonly takesRefusals: boolean
   /**
    * True if the bridge should try the bridge bit with MQTT 3.1.1. The peer then does not send the bridge its own
    * messages.
@@ -52,7 +60,10 @@ const noLimits: PeerLimits = {
   alpnOfPort443: { withCertificate: "", withoutCertificate: "" },
   maximumQoS: 2,
   maxPayloadBytes: Infinity,
+  maxRetainedPayloadBytes: Infinity,
   maxPacketBytes: Infinity,
+  maxPropertyBytes: Infinity,
+  maxUserPropertyBytes: Infinity,
   maxTopicBytes: 65_535,
   maxTopicLevels: Infinity,
   uncountedLevels: undefined,
@@ -61,10 +72,11 @@ const noLimits: PeerLimits = {
   maxFilters: Infinity,
   maxUnacknowledged: 65_535,
   maxPublishRate: Infinity,
+  maxByteRate: Infinity,
   maxKeepAliveSeconds: 65_535,
   maxConnections: Infinity,
   retainAvailable: true,
-  willAvailable: true,
+  takesRefusals: true,
   knowsBridgeBit: true
 }
 
@@ -87,6 +99,7 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
     maxFilters: 50,
     maxUnacknowledged: 100,
     maxPublishRate: 100,
+    maxByteRate: 512 * 1024,
     maxKeepAliveSeconds: 1200,
     knowsBridgeBit: false
   },
@@ -115,8 +128,11 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
     service: "Azure Event Grid",
     needsTls: true,
     maximumQoS: 1,
-    maxPayloadBytes: 1024 * 1024,
-    maxPacketBytes: 1024 * 1024,
+    maxPayloadBytes: 512 * 1024,
+    maxRetainedPayloadBytes: 64 * 1024,
+    maxPacketBytes: 512 * 1024,
+    maxPropertyBytes: 256,
+    maxUserPropertyBytes: 32 * 1024,
     maxTopicBytes: 256,
     maxTopicLevels: 15,
     maxClientIdBytes: 128,
@@ -124,7 +140,9 @@ const limits: { readonly [Peer in BridgePeer]: PeerLimits } = {
     maxFilters: 50,
     maxUnacknowledged: 1000,
     maxPublishRate: 1000,
+    maxByteRate: 1_000_000,
     maxKeepAliveSeconds: 1160,
+    takesRefusals: false,
     knowsBridgeBit: false
   },
   // https://docs.hivemq.com/hivemq-cloud/ and https://community.hivemq.com/t/frequently-asked-questions-hivemq-cloud/514
@@ -146,3 +164,28 @@ export const topicFault = (
   const counted = uncountedLevels === undefined ? topic : topic.replace(uncountedLevels, "")
   return levelsOf(counted) <= maxTopicLevels ? undefined : `more than ${maxTopicLevels} levels`
 }
+
+/** Returns what is too large for the peer, such as "its payload has 9 bytes, and AWS IoT Core takes 8". */
+export const sizeFault = (
+  limits: PeerLimits,
+  message: Message,
+  hasProperties: boolean,
+  sendsRetain: boolean
+): string | undefined => {
+  const { maxPayloadBytes, maxPropertyBytes, maxRetainedPayloadBytes, maxUserPropertyBytes } = limits
+  const { payloadLength } = message
+  if (payloadLength > maxPayloadBytes) return above("payload", payloadLength, maxPayloadBytes, limits)
+  if (payloadLength > maxRetainedPayloadBytes && sendsRetain && message.retain) {
+    return above("retained payload", payloadLength, maxRetainedPayloadBytes, limits)
+  }
+  const properties = hasProperties && maxPropertyBytes !== Infinity ? message.properties : null
+  if (properties === null) return undefined
+  const { contentType = "", correlationData = "", responseTopic = "", userProperties = [] } = properties
+  return above("Response Topic", Buffer.byteLength(responseTopic), maxPropertyBytes, limits) ??
+    above("Correlation Data", Buffer.byteLength(correlationData), maxPropertyBytes, limits) ??
+    above("Content Type", Buffer.byteLength(contentType), maxPropertyBytes, limits) ??
+    above("list of User Properties", Buffer.byteLength(userProperties.flat().join("")), maxUserPropertyBytes, limits)
+}
+
+const above = (part: string, bytes: number, most: number, { service }: PeerLimits): string | undefined =>
+  bytes > most ? `its ${part} has ${bytes} bytes, and ${service} takes ${most}` : undefined

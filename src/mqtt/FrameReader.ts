@@ -143,7 +143,7 @@ const tooLarge = (size: number, maximum: number): ProtocolError =>
 export const headerLength = (size: number): number => size <= 129 ? 2 : size <= 16_386 ? 3 : size <= 2_097_155 ? 4 : 5
 
 /** Size of the whole packet that begins at `start`, or 0 while its length is incomplete. */
-const measure = (bytes: Buffer, start: number, available: number): number => {
+export const measure = (bytes: Buffer, start: number, available: number): number => {
   let remaining = 0
   for (let i = 1; i < available; i++) {
     const byte = bytes[start + i] as number

@@ -9,7 +9,7 @@
 // "k3J9x0Qa0000000000b8 7f3a9c01 e5f6a7b8.5d41402a0123456789abcdef". The fixed lengths let the functions here read and
 // write four bytes at a time, because readInt32LE compiles to a plain load.
 //
-// Brokers of version 0.2.0 make no seals. They take a seal for a part of a name, keep it, and add their names after it.
+// Earlier releases make no seals. They take a seal for a part of a name, keep it, and add their names after it.
 import { Buffer } from "node:buffer"
 import { copyBytes } from "./copyBytes.ts"
 import { type Digest, hashPayload, type WithPayload } from "./hashPayload.ts"

@@ -3,6 +3,7 @@ import type { FrameReader } from "./FrameReader.ts"
 import { noMaximumPacketSize, type ProtocolVersion, type QoS } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { type PropertyValue, readPropertyList } from "./propertyList.ts"
+import { ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /** Decodes the CONNACK that this program gets as a client of another broker. */
@@ -16,6 +17,8 @@ export interface ReceivedConnack {
   readonly receiveMaximum: number
   readonly maximumQoS: QoS
   readonly retainAvailable: boolean
+  readonly wildcardAvailable: boolean
+  readonly sharedAvailable: boolean
   readonly maximumPacketSize: number
   readonly topicAliasMaximum: number
   /** Undefined: the client id from CONNECT applies. */
@@ -61,6 +64,11 @@ const connack = (
     const value = properties.get(identifier)
     return typeof value === "string" ? value : undefined
   }
+  // Sections 3.2.2.3.3 and 3.2.2.3.6. With such a limit the client could never send a message.
+  if (numberOf(Property.ReceiveMaximum) === 0 || numberOf(Property.MaximumPacketSize) === 0) {
+    const fault = "a CONNACK with 0 as Receive Maximum or Maximum Packet Size"
+    throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-3.2.2.3", fault)
+  }
   const maximumQoS = numberOf(Property.MaximumQoS)
   return {
     sessionPresent,
@@ -69,6 +77,8 @@ const connack = (
     receiveMaximum: numberOf(Property.ReceiveMaximum) ?? 65_535,
     maximumQoS: maximumQoS === 0 ? 0 : maximumQoS === 1 ? 1 : 2,
     retainAvailable: numberOf(Property.RetainAvailable) !== 0,
+    wildcardAvailable: numberOf(Property.WildcardSubscriptionAvailable) !== 0,
+    sharedAvailable: numberOf(Property.SharedSubscriptionAvailable) !== 0,
     maximumPacketSize: numberOf(Property.MaximumPacketSize) ?? noMaximumPacketSize,
     topicAliasMaximum: numberOf(Property.TopicAliasMaximum) ?? 0,
     assignedClientId: textOf(Property.AssignedClientIdentifier),

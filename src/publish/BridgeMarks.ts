@@ -98,6 +98,11 @@ export class BridgeMarks implements Marks {
     return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
   }
 
+  isOwnName(name: string): boolean {
+    const { current, former } = this.parts.names()
+    return name === current || former.includes(name)
+  }
+
   get batch(): number {
     return this.uncommitted.at(-1)?.batch ?? 0
   }
@@ -123,10 +128,8 @@ export class BridgeMarks implements Marks {
   private longerOf(way: MarkWay): MarkWay | null {
     const known = this.longer.get(way)
     if (known !== undefined) return known
-    const { current, former } = this.parts.names()
-    const crossed = way.path.split(" ")
-    const isHere = [current, ...former].some((name) => crossed.includes(name))
-    const longer = isHere ? null : new MarkWay(way.series, `${way.path} ${current}`)
+    const isHere = way.path.split(" ").some((name) => this.isOwnName(name))
+    const longer = isHere ? null : new MarkWay(way.series, `${way.path} ${this.parts.names().current}`)
     this.longer.set(way, longer)
     return longer
   }

@@ -57,6 +57,8 @@ export interface Marks {
    * get the same message over two bridges.
    */
   enterFromNode(message: Message): boolean
+  /** Whether this broker or cluster has this name in marks, or had it before. */
+  isOwnName(name: string): boolean
   /**
    * Whether bridges on other nodes may take the topic. Then this node marks the message, so that the copies sent over
    * two bridges have the same mark. Null: there are fewer than two bridges.
@@ -70,6 +72,7 @@ export const noMarks: Marks = {
   mark: () => {},
   enter: () => true,
   enterFromNode: () => true,
+  isOwnName: () => false,
   concernsOthers: null,
   batch: 0
 }

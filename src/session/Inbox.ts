@@ -67,6 +67,10 @@ export class Inbox {
     if (commands.length > 0) this.commands = [...commands, ...this.commands ?? []]
   }
 
+  get waitingMessages(): ReadonlyArray<Message | null> {
+    return this.messages.slice(0, this.messageCount)
+  }
+
   /** Also delivers the messages that are added meanwhile. */
   deliverTo(outgoing: Pick<Outgoing, "deliver">): void {
     const { messages, records, routes } = this

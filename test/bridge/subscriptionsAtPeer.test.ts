@@ -89,12 +89,13 @@ it("asks again only for the filter that the peer has refused", () => {
   const atPeer: FiltersAtPeer = new Map()
   const filters = new Map([["granted", 1], ["refused", 1]] as const)
   const wanted = { atPeer, filters, peerLimits: peerLimits(bridgeSettings("b", "", []).peer) }
+  const offer = { maximumPacketSize: 100, sharedAvailable: true, wildcardAvailable: true }
   const subscriptions = new PeerSubscriptions(wanted, 4)
-  expect([...subscriptions.requests(false)]).toHaveLength(1)
+  expect([...subscriptions.requests({ ...offer, sessionPresent: false })]).toHaveLength(1)
   const suback = new FrameReader(100)
   suback.push(bytes("90 04 ff ff 01 80"))
   suback.next()
   expect(subscriptions.onSuback(suback)).toEqual([{ topicFilter: "refused", reasonCode: 0x80 }])
-  const again = Buffer.concat([...new PeerSubscriptions(wanted, 4).requests(true)])
+  const again = Buffer.concat([...new PeerSubscriptions(wanted, 4).requests({ ...offer, sessionPresent: true })])
   expect([again.includes("granted"), again.includes("refused")]).toEqual([false, true])
 })

@@ -168,7 +168,7 @@ describe("BridgeMarks", () => {
     assert.isFalse(a.takes({ mark: textOf(changed[0] ?? message()), payload: "7 at noon" }))
   })
 
-  it("work with the marks of version 0.2.0, which have no seal or have names after it", () => {
+  it("work with the marks of earlier releases, which have no seal or have names after it", () => {
     const [a, b, c] = [new TestedBroker("a"), new TestedBroker("b"), new TestedBroker("c")]
     const old = "k3J9x0Qa0000000000b8 old"
     const atB = received({ mark: old })

@@ -2,14 +2,15 @@
 // its memory of the last answers. Invariant: if several mappings match a topic, the first one in the settings counts.
 import type { BridgeTopic } from "../../config/Settings.ts"
 import type { QoS, SubscriptionRequest } from "../../mqtt/Packet.ts"
-import { matches } from "../../mqtt/Topic.ts"
+import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
+import { levelsOf, matches } from "../../mqtt/Topic.ts"
 import { type PeerLimits, peerLimits, topicFault } from "../../config/peerLimits.ts"
 
 export interface Mapped {
   readonly topic: string
   /** A message that has waited longer than this is dropped. */
   readonly maxAgeMillis: number
-  /** Why the peer refuses this topic. Undefined: no known limit forbids it. */
+  /** Why the other side refuses this topic, in words that follow it. Undefined: no known limit forbids it. */
   readonly fault: string | undefined
   /** The entry of the settings. */
   readonly entry: BridgeTopic
@@ -17,6 +18,8 @@ export interface Mapped {
 
 interface Mapping {
   readonly entry: BridgeTopic
+  /** The filter of the subscription, and the same without `$share/NAME/`. */
+  readonly topicFilter: string
   readonly filter: string
   readonly from: string
   readonly to: string
@@ -55,24 +58,29 @@ class Direction {
 
   private mappedBy({ entry, from, isWhole, maxAgeMillis, suffix, to }: Mapping, name: string): Mapped {
     const topic = isWhole ? to : to + name.slice(from.length) + suffix
-    return { topic, maxAgeMillis, fault: this.faultOf(topic), entry }
+    // "a/#" also matches "a". Without its prefix, nothing is left of this topic.
+    return { topic, maxAgeMillis, fault: topic === "" ? "is empty" : this.faultOf(topic), entry }
   }
 }
 
 /** Each filter once, with the highest QoS that a mapping gives it. */
 const filtersOf = (mappings: ReadonlyArray<Mapping>): ReadonlyMap<string, QoS> => {
   const found = new Map<string, QoS>()
-  for (const { filter, qos } of mappings) {
+  for (const { qos, topicFilter: filter } of mappings) {
     const known = found.get(filter)
     if (known === undefined || known < qos) found.set(filter, qos)
   }
   return found
 }
 
+/** Bridges of several brokers may share a subscription at the peer. Its messages come without this prefix. */
+export const sharePrefix = /^\$share\/[^/]+\//
+
 const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
   entry: topic,
-  filter: from + topic.filter,
-  from,
+  topicFilter: from + topic.filter,
+  filter: from.replace(sharePrefix, "") + topic.filter,
+  from: from.replace(sharePrefix, ""),
   to,
   suffix: topic.remoteSuffix ?? "",
   isWhole: topic.filter === "",
@@ -80,17 +88,28 @@ const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
   maxAgeMillis: topic.maxAgeMillis
 })
 
+const faultAtPeer = (limits: PeerLimits, topic: string): string | undefined => {
+  const fault = topicFault(limits, topic)
+  return fault === undefined ? undefined : `has ${fault}, which ${limits.service || "MQTT"} refuses`
+}
+
+const faultHere = (limits: PublishLimits | undefined, topic: string): string | undefined => {
+  const { maximumTopicLength = 65_535, maximumTopicLevels = Infinity } = limits ?? {}
+  if (levelsOf(topic) > maximumTopicLevels) return "has more levels than connection.max_topic_levels"
+  return Buffer.byteLength(topic) > maximumTopicLength ? "is longer than connection.max_topic_length" : undefined
+}
+
 export class TopicMappings {
   private readonly out: Direction
   private readonly in: Direction
 
-  constructor(topics: ReadonlyArray<BridgeTopic>, limits: PeerLimits = peerLimits("")) {
+  constructor(topics: ReadonlyArray<BridgeTopic>, limits: PeerLimits = peerLimits(""), here?: PublishLimits) {
     const out = topics.filter(({ direction }) => direction !== "in")
       .map((one) => mappingOf(one, one.localPrefix, one.remotePrefix))
     const into = topics.filter(({ direction }) => direction !== "out")
       .map((one) => mappingOf(one, one.remotePrefix, one.localPrefix))
-    this.out = new Direction(out, (topic) => topicFault(limits, topic))
-    this.in = new Direction(into, () => undefined)
+    this.out = new Direction(out, (topic) => faultAtPeer(limits, topic))
+    this.in = new Direction(into, (topic) => faultHere(here, topic))
   }
 
   /** The topic at the peer. Undefined: no mapping sends the message there. */

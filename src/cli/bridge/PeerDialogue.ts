@@ -3,10 +3,12 @@
 // again.
 // Invariant: each question gets one answer or fails, at the latest after the time limit.
 import { Data, Effect, type Scope } from "effect"
+import type { PeerLogin } from "../../bridge/peerLogin.ts"
 import { encodeDisconnect } from "../../mqtt/encodeClient.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
-import { noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
-import { reasonName } from "../../mqtt/ReasonCode.ts"
+import { PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { dial, type DialFailure, type DialTarget, type DialWatch } from "../../platform/dial.ts"
 import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
 
@@ -16,7 +18,7 @@ export class PeerUnreached extends Data.TaggedError("PeerUnreached")<DialFailure
 /** The connection ended before the answer was there. */
 export class PeerSilent extends Data.TaggedError("PeerSilent")<{
   readonly reason: string
-  /** From the DISCONNECT of the peer. Undefined if it sent none. */
+  /** From the DISCONNECT of the peer, or for its packet that was too large. Otherwise undefined. */
   readonly reasonCode: number | undefined
 }> {}
 
@@ -32,26 +34,27 @@ const farewellMillis = 1_000
 export class PeerDialogue {
   private readonly socket: TcpSocket
   private readonly timeoutMillis: number
-  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly reader: FrameReader
   private question: Question | undefined
   private end: PeerSilent | undefined
   private onClosed: () => void = () => {}
 
-  private constructor(socket: TcpSocket, timeoutMillis: number) {
+  private constructor(socket: TcpSocket, timeoutMillis: number, maximumPacketSize: number) {
+    this.reader = new FrameReader(maximumPacketSize)
     this.socket = socket
     this.timeoutMillis = timeoutMillis
   }
 
-  /** The connection is open until the scope ends. `version` is for DISCONNECT. */
+  /** The connection is open until the scope ends. */
   static open(
     destination: DialTarget,
     watch: DialWatch,
-    version: ProtocolVersion
+    { maximumPacketSize, version }: PeerLogin
   ): Effect.Effect<PeerDialogue, PeerUnreached, Scope.Scope> {
     const opening = Effect.callback<PeerDialogue, PeerUnreached>((resume) => {
       const handlers: TcpHandlers<PeerDialogue> = {
         open: (socket) => {
-          const dialogue = new PeerDialogue(socket, destination.timeoutMillis)
+          const dialogue = new PeerDialogue(socket, destination.timeoutMillis, maximumPacketSize)
           resume(Effect.succeed(dialogue))
           return dialogue
         },
@@ -109,6 +112,9 @@ export class PeerDialogue {
       this.reader.push(chunk)
       while (this.reader.next()) this.onPacket()
     } catch (error) {
+      if (error instanceof ProtocolError && error.reasonCode === ReasonCode.PacketTooLarge) {
+        return this.close(`the peer sent ${error.message} (connection.max_packet_size)`, error.reasonCode)
+      }
       this.close(`the peer sent a packet that is not valid: ${error instanceof Error ? error.message : String(error)}`)
     }
   }

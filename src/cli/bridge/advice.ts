@@ -30,6 +30,7 @@ const connackAdvice = ({ code, reason }: StepFailed, table: string, { clientId, 
   if (code === reasonName(ReasonCode.ServerBusy) || code === reasonName(ReasonCode.ServerUnavailable)) {
     return "Try again later."
   }
+  if (code === reasonName(ReasonCode.UseAnotherServer)) return `Check ${table}.addresses.`
   const rights = code === ""
     ? "Check the port, and what the peer allows this client"
     : "Check what the peer allows this client"
@@ -41,6 +42,9 @@ const connackAdvice = ({ code, reason }: StepFailed, table: string, { clientId, 
 export const adviceFor = (failure: StepFailed, trial: Tried): string => {
   const { code, step } = failure
   const table = `bridges.${trial.settings.name}`
+  if (code === reasonName(ReasonCode.PacketTooLarge)) {
+    return "Raise the limit of the packet size on the side that refuses. The bridge drops larger messages."
+  }
   switch (step) {
     case "settings":
       return `Check the settings of ${table}, and run this command as the user of the broker.`

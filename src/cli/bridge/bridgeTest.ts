@@ -48,6 +48,8 @@ export const bridgeTest = Effect.fnUntraced(function* ({ settings }: LoadedSetti
       settings: bridge,
       address,
       clientId,
+      brokerName: identityIn(settings.node.dataDir),
+      connection: settings.connection,
       isBridgesOwn: asked.sameId,
       publish: asked.publish,
       onStep: (step) => {

@@ -4,8 +4,10 @@ import { Data, Effect } from "effect"
 import { lookup } from "node:dns"
 import { isIP } from "node:net"
 import type { PeerAccess } from "../../bridge/peerAccess.ts"
-import type { PeerLogin } from "../../bridge/peerLogin.ts"
-import { loginOf, waysTo } from "../../bridge/peerLogin.ts"
+import { PeerHabits } from "../../bridge/PeerHabits.ts"
+import type { LoginParts, PeerLogin } from "../../bridge/peerLogin.ts"
+import { connectPacket, loginOf, waysTo } from "../../bridge/peerLogin.ts"
+import { bridgeOptions, unsupportedReason } from "../../bridge/PeerSubscriptions.ts"
 import { TopicMappings } from "../../bridge/topics/TopicMappings.ts"
 import { peerLimits } from "../../config/peerLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
@@ -13,13 +15,12 @@ import { shownPath } from "../../config/shownAddress.ts"
 import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
-import { encodeConnect, encodeSubscribe, pingreq, SubscriptionOption } from "../../mqtt/encodeClient.ts"
+import { encodeSubscribe, pingreq, SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import { writePublish } from "../../mqtt/encodePublish.ts"
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { Output } from "../../mqtt/Output.ts"
 import { PacketType, type QoS } from "../../mqtt/Packet.ts"
-import { Property } from "../../mqtt/Properties.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import type { DialWatch, SeenCertificate } from "../../platform/dial.ts"
 import { type DialAddress, dialAddress } from "../../platform/dialAddress.ts"
@@ -36,7 +37,7 @@ export class StepFailed extends Data.TaggedError("StepFailed")<{
   readonly certificate?: SeenCertificate | undefined
 }> {}
 
-export interface PeerTrial {
+export interface PeerTrial extends Pick<LoginParts, "brokerName" | "connection"> {
   readonly settings: BridgeSettings
   readonly access: PeerAccess
   readonly address: string
@@ -53,11 +54,16 @@ export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
   if (typeof address === "string") return yield* new StepFailed({ step: "name", code: "", reason: address })
   yield* findName(trial, address)
   const ways = waysTo(trial.settings)
-  for (const [index, way] of ways.entries()) {
-    const login = loginOfTrial(trial, loginOf(trial.settings, way, trial.clientId, trial.access))
+  const habits = new PeerHabits()
+  for (let index = 0, isFirst = true; index < ways.length; isFirst = false) {
+    const wanted = loginOfTrial(trial, loginOf(trial.settings, ways[index], { ...trial, ...trial.access }))
     const isLast = index === ways.length - 1
+    const next = yield* Effect.scoped(
+      converse({ ...trial, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
+    )
+    if (next === "done") return
     // The bridge also tries the next version if the peer does not know this one, or if it closes the connection.
-    if (yield* Effect.scoped(converse({ ...trial, login, isFirst: index === 0, isLast }, address))) return
+    if (next === "another version") index++
   }
 })
 
@@ -89,12 +95,13 @@ const findName = ({ onStep, settings }: PeerTrial, { host }: DialAddress) =>
 
 interface Attempt extends PeerTrial {
   readonly login: PeerLogin
+  readonly habits: PeerHabits
   /** The steps before CONNACK are reported only once. */
   readonly isFirst: boolean
   readonly isLast: boolean
 }
 
-/** Returns false if the peer may accept another version of MQTT. */
+/** Says what to try next: the peer may accept another version of MQTT, or a CONNECT that asks for less. */
 const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAddress) {
   const { isFirst, isLast, login, onStep, settings } = attempt
   const dialogue = yield* connect(attempt, address)
@@ -107,13 +114,15 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
   )
   if (answered._tag === "Failure") {
     const { reason, reasonCode } = answered.failure
-    if (!isLast && reasonCode === undefined) return false
+    if (!isLast && reasonCode === undefined) return "another version"
     return yield* silentAt("connack", { reason, reasonCode })
   }
   const connack = answered.success
   const { reasonCode, reasonString } = connack
   if (reasonCode !== ReasonCode.Success) {
-    if (!isLast && reasonCode === ReasonCode.UnsupportedProtocolVersion) return false
+    if (!isLast && reasonCode === ReasonCode.UnsupportedProtocolVersion) return "another version"
+    attempt.habits.refused(reasonCode)
+    if (!connectPacket(attempt.habits.fitted(login)).equals(connectPacket(login))) return "less"
     const more = reasonString === "" ? "" : ` (${reasonString})`
     const reason = `the peer refuses the client ${login.clientId}: ${reasonName(reasonCode)}${more}`
     return yield* new StepFailed({ step: "connack", code: reasonName(reasonCode), reason })
@@ -126,9 +135,16 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
   })
   const filters = new TopicMappings(settings.topics, peerLimits(settings.peer)).remoteFilters
   let identifier = 1
-  for (const [topicFilter, qos] of filters) yield* subscribe(attempt, dialogue, identifier++, topicFilter, qos)
+  for (const [topicFilter, qos] of filters) {
+    const unsupported = unsupportedReason(connack, topicFilter)
+    if (unsupported !== undefined) {
+      const code = reasonName(unsupported)
+      return yield* new StepFailed({ step: "suback", code, reason: `the peer refuses ${topicFilter}: ${code}` })
+    }
+    yield* subscribe(attempt, dialogue, identifier++, topicFilter, qos)
+  }
   if (attempt.publish !== undefined) yield* publish(attempt, dialogue, identifier, attempt.publish, connack)
-  return true
+  return "done"
 })
 
 const connect = (
@@ -147,14 +163,11 @@ const connect = (
     }
   }
   const destination = { address, timeoutMillis: settings.connectTimeoutMillis, tls: access.tls }
-  return PeerDialogue.open(destination, watch, login.version).pipe(
+  return PeerDialogue.open(destination, watch, login).pipe(
     Effect.tap(() => Effect.sync(() => isFirst && isSecure && secured !== undefined && onStep(secured))),
     Effect.mapError(({ code, reason, step }) => new StepFailed({ step, code, reason, certificate }))
   )
 }
-
-const connectPacket = (login: PeerLogin): Buffer =>
-  encodeConnect({ ...login, properties: [[Property.SessionExpiryInterval, login.sessionExpirySeconds]] })
 
 const silentAt = (step: StepName, { reason, reasonCode }: Pick<PeerSilent, "reason" | "reasonCode">) =>
   new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason })
@@ -167,7 +180,7 @@ const subscribe = Effect.fnUntraced(function* (
   qos: QoS
 ) {
   // The test does not ask for retained messages, because it would drop them.
-  const options = SubscriptionOption.NoLocal | SubscriptionOption.RetainAsPublished | SubscriptionOption.NoRetained
+  const options = bridgeOptions(topicFilter) | SubscriptionOption.NoRetained
   const packet = encodeSubscribe(version, identifier, { topicFilters: [topicFilter], qos, options, properties: [] })
   const granted = yield* dialogue.ask(packet, (reader) => subackOf(reader, version === 5, identifier)).pipe(
     Effect.mapError(({ reason, reasonCode }) => silentAt("suback", { reason: `${topicFilter}: ${reason}`, reasonCode }))

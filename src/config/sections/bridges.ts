@@ -62,6 +62,8 @@ export interface BridgeSettings {
   readonly peer: BridgePeer
   /** "auto" = MQTT 5, and 3.1.1 if the peer refuses it. */
   readonly protocol: "auto" | "5" | "3.1.1"
+  /** False = with MQTT 3.1.1 the bridge connects as an ordinary client, so the peer sends it its own messages too. */
+  readonly bridgeBit: boolean
   /** "" = a name that stays the same for this cluster and bridge. */
   readonly clientId: string
   readonly username: string
@@ -127,6 +129,7 @@ export const bridgeDefaults: Omit<BridgeSettings, "name" | "addresses"> = {
   roundRobin: false,
   peer: "",
   protocol: "auto",
+  bridgeBit: true,
   clientId: "",
   username: "",
   password: noSecret,
@@ -187,6 +190,7 @@ export const bridge: Fields<Omit<BridgeSettings, "name">> = {
   roundRobin: ["round_robin", truth],
   peer: ["peer", choice(bridgePeers)],
   protocol: ["protocol", choice(["auto", "5", "3.1.1"])],
+  bridgeBit: ["bridge_bit", truth],
   clientId: ["client_id", mqttText],
   username: ["username", userName],
   password: ["password", secret],

@@ -10,6 +10,7 @@ import { levelsOf } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
 import type { Refusal } from "../Refusal.ts"
 import { expiryOfInterval } from "../sessionExpiry.ts"
+import { checkOwnBridge } from "./checkOwnBridge.ts"
 import type { ConnectAttempt } from "./ConnectAttempt.ts"
 import type { AuthToSend } from "./EnhancedAuth.ts"
 
@@ -30,6 +31,7 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkBans, // checks the client id and the address
   authenticate,
   checkGivenClientId,
+  checkOwnBridge,
   checkBans, // again: the names are now authenticated, and a ban may have come in the meantime
   askPlugins,
   chooseMountpoint,

@@ -39,6 +39,8 @@ export interface Publisher extends FrameSource {
   readonly asking: { readonly permissions: Permissions }
   /** Replaces `authorization.deny_action`. */
   onDenied?(): void
+  /** Only a bridge has this, because it is a client of the publisher. Returns the reason for an acknowledgement. */
+  reasonAsClient?(reasonCode: number): number
 }
 
 const aboveRate = refusedWith(ReasonCode.QuotaExceeded)
@@ -191,7 +193,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const qos = message.qos
     // [MQTT5-3.2.2-11] [MQTT5-3.2.2-14] [MQTT-3.3.5-2] If the broker does not accept a PUBLISH, it ends the connection
     // or gives the reason in the acknowledgement.
-    if (qos > 0 && qos > services.settings.connection.maximumQoS) {
+    if (qos > 0 && qos > services.settings.connection.maximumQoS && !this.isOfBridge) {
       throw new ProtocolError(ReasonCode.QoSNotSupported, "MQTT5-3.2.2-11", "QoS above connection.maximum_qos")
     }
     if (message.retain && !services.settings.connection.retainAvailable) {
@@ -234,6 +236,15 @@ export class Incoming implements PublishHandler, RateOwner {
     // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
     // leaves: otherwise the new message would count as a duplicate after a crash.
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
+  }
+
+  /** The peer of a bridge does not know the limits of this broker, and it drops a message that is refused. */
+  private get isOfBridge(): boolean {
+    return this.owner.reasonAsClient !== undefined
+  }
+
+  get holdsAnswers(): boolean {
+    return this.gate !== null
   }
 
   private get maxExchanges(): number {
@@ -382,7 +393,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   private refuseHeld(gate: AnswerGate): boolean {
-    if (this.version !== 5) return false
+    if (this.version !== 5 || this.isOfBridge) return false
     for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded)) {
       // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
       this.session.awaitingPubrel.release(packetIdentifier)
@@ -394,7 +405,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private acknowledge(message: Message, packetIdentifier: number, result: PublishResult, batch: number): void {
     const { forward, reasonCode, recorded } = result
     const type = message.qos === 1 ? PacketType.Puback : PacketType.Pubrec
-    if (reasonCode === ReasonCode.QuotaExceeded && this.version !== 5 && this.isStoreClosed) {
+    if (reasonCode === ReasonCode.QuotaExceeded && (this.version !== 5 || this.isOfBridge) && this.isStoreClosed) {
       this.refused = true
       return this.owner.wake()
     }
@@ -418,7 +429,7 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.gate === null && batch <= this.journal.committed
   }
 
-  private get isStoreClosed(): boolean {
+  get isStoreClosed(): boolean {
     return this.journal.failing !== null || this.journal.isOverQuota
   }
 
@@ -434,7 +445,8 @@ export class Incoming implements PublishHandler, RateOwner {
     const output = this.outlet.arena.output
     output.reserve(8)
     const start = output.position
-    writeAcknowledgement(output, type, packetIdentifier, reasonCode, this.version)
+    const reason = reasonCode === 0 ? 0 : this.owner.reasonAsClient?.(reasonCode) ?? reasonCode
+    writeAcknowledgement(output, type, packetIdentifier, reason, this.version)
     this.outlet.append(output.buffer, start, output.position)
   }
 }

@@ -121,11 +121,17 @@ export class BridgeRegister {
   /** Returns the number of the next range of packet identifiers for this client id. It cycles from 0 to `count` - 1. */
   nextRange(clientId: string, count: number): number {
     const range = (Number(this.entries.get(`range ${clientId}`) ?? -1) + 1) % count
-    // This runs within a turn of the session. The callbacks of `follow` do not need this change, so they are not
-    // called.
-    this.entries.set(`range ${clientId}`, String(range))
-    this.journal.putRecord(bridgeRecords, `range ${clientId}`, encoder.encode(String(range)))
+    this.setQuietly(`range ${clientId}`, String(range))
     return range
+  }
+
+  /** True from the time that the peer had no session until this connection has sent it all retained messages. */
+  owesRetained(clientId: string): boolean {
+    return this.entries.has(`retained ${clientId}`)
+  }
+
+  oweRetained(clientId: string, isOwed: boolean): void {
+    this.setQuietly(`retained ${clientId}`, isOwed ? "owed" : undefined)
   }
 
   // --- the name at the peers ---------------------------------------------------------------------------------------
@@ -156,6 +162,12 @@ export class BridgeRegister {
 
   private set(key: string, value: string | undefined): void {
     if (this.entries.get(key) === value) return
+    this.setQuietly(key, value)
+    for (const changed of this.followers) changed()
+  }
+
+  /** For changes within a turn of a session. The callbacks of `follow` do not need them. */
+  private setQuietly(key: string, value: string | undefined): void {
     if (value === undefined) {
       this.entries.delete(key)
       this.journal.deleteRecord(bridgeRecords, key)
@@ -163,6 +175,5 @@ export class BridgeRegister {
       this.entries.set(key, value)
       this.journal.putRecord(bridgeRecords, key, encoder.encode(value))
     }
-    for (const changed of this.followers) changed()
   }
 }

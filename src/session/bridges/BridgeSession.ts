@@ -2,7 +2,7 @@
 // this connection (BridgeSpread.ts).
 import type { Message } from "../../mqtt/Message.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
-import type { Route } from "../../router/Route.ts"
+import { Route } from "../../router/Route.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import { Session, type SessionOwner } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -22,6 +22,8 @@ export class BridgeSession extends Session {
   private readonly register: BridgeRegister
   /** How many messages have come since `mark`. */
   private taken = 0
+  /** The retained messages that go to the peer again. Null: none do. */
+  private resent: ReadonlyArray<RetainedReading> | null = null
 
   constructor(clientId: string, services: SessionServices, owner: SessionOwner, register: BridgeRegister) {
     super(clientId, services, owner)
@@ -66,13 +68,40 @@ export class BridgeSession extends Session {
     return this.owed + this.inbox.messageCount <= this.taken
   }
 
+  /**
+   * A peer without a session may have lost its retained messages too, so it gets them again. If this was interrupted by
+   * a restart or a move, it begins anew.
+   */
+  resendRetained(isSessionLost: boolean): void {
+    const { clientId, register, subscriptions } = this
+    if (subscriptions === null || !(isSessionLost || (this.resent === null && register.owesRetained(clientId)))) return
+    // The messages that wait go to the peer anyway.
+    const { inflight, queue } = this.outgoing
+    const owed = [...inflight.inOrder(), ...queue.toArray()].map(({ message }) => message)
+    const waiting = new Map<string, number>()
+    for (const one of [...owed, ...this.inbox.waitingMessages]) if (one?.retain) waiting.set(one.topic, one.receivedAt)
+    const resent: Array<RetainedReading> = []
+    for (const subscription of subscriptions.values()) {
+      const cursor = this.retained(subscription.filter, waiting)
+      this.outgoing.replay(cursor, Route.of(this, subscription, undefined))
+      if (!cursor.done) resent.push(cursor)
+    }
+    this.resent = resent
+    if (resent.length > 0) register.oweRetained(clientId, true)
+  }
+
   protected override receive(): void {
     super.receive()
+    if (this.resent?.every(({ done }) => done) === true) {
+      this.resent = null
+      if (this.register.owesRetained(this.clientId)) this.register.oweRetained(this.clientId, false)
+    }
     this.lazyOutgoing?.leaveLongQueueOnDisk()
     this.spread.onTurn?.()
   }
 
-  protected override retained(topicFilter: string): RetainedReading {
+  /** `waiting` has the topics and the times of messages to leave out. */
+  protected override retained(topicFilter: string, waiting?: ReadonlyMap<string, number>): RetainedReading {
     const cursor = super.retained(topicFilter)
     return {
       get done() {
@@ -81,7 +110,9 @@ export class BridgeSession extends Session {
       next: (maximumSteps) => {
         for (let passed = 0; passed < passedAtOnce; passed++) {
           const message = cursor.next(maximumSteps)
-          if (message === undefined || this.spread.isFor(this.index, message.publisher)) return message
+          if (message === undefined) return undefined
+          if (waiting?.get(message.topic) === message.receivedAt) continue
+          if (this.spread.isFor(this.index, message.publisher)) return message
         }
         return undefined
       }

@@ -261,6 +261,16 @@ export class Exchanges {
     if (entry.message !== null && judge?.refuses(entry.message, entry.qos, entry.route) === true) {
       return this.finish(entry)
     }
+    // [MQTT5-3.2.2-11] The peer of a bridge may take a lower QoS than on the earlier connection.
+    const maximumQoS = connection.translation?.maximumQoS ?? 2
+    if (entry.qos > maximumQoS && entry.message !== null && entry.route !== null) {
+      if (maximumQoS === 0) {
+        this.writer.writeQos0(connection, entry.message, entry.route, entry.retain)
+        return this.finish(entry)
+      }
+      entry.qos = 1
+      entry.state = ExchangeState.AwaitingPuback
+    }
     const again = entry.written
     if (again) this.services.counters.deliveries_resent_total++
     entry.written = true

@@ -6,6 +6,7 @@ import { adviceFor } from "../../../src/cli/bridge/advice.ts"
 import type { Step } from "../../../src/cli/bridge/Step.ts"
 import { type PeerTrial, tryPeer } from "../../../src/cli/bridge/tryPeer.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
+import { defaultSettings } from "../../../src/config/Settings.ts"
 import { plainTls } from "../../platform/Dialed.ts"
 import { type Accepted, PeerServers } from "../../platform/PeerServers.ts"
 
@@ -38,6 +39,8 @@ const tried = async (script: Script, given: Partial<PeerTrial> = {}) => {
     access: { tls: plainTls, username: undefined, password: undefined },
     address,
     clientId: "plant-1-test",
+    brokerName: undefined,
+    connection: defaultSettings.connection,
     isBridgesOwn: false,
     publish: undefined,
     onStep: (step) => steps.push(step),

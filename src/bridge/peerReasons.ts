@@ -1,0 +1,54 @@
+// The reason codes between a bridge and its peer: what those of the peer mean for a message, and which ones the bridge
+// may send. The bridge is a client, and MQTT 5 keeps some codes for servers. Pure.
+import type { PeerLimits } from "../config/peerLimits.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+
+/** A DISCONNECT of the peer with one of these reasons may be about a message. */
+export const blamingReasons: ReadonlySet<number> = new Set([
+  ReasonCode.UnspecifiedError,
+  ReasonCode.MalformedPacket,
+  ReasonCode.ProtocolError,
+  ReasonCode.ImplementationSpecificError,
+  ReasonCode.NotAuthorized,
+  ReasonCode.TopicNameInvalid,
+  ReasonCode.PacketTooLarge,
+  ReasonCode.PayloadFormatInvalid,
+  ReasonCode.RetainNotSupported,
+  ReasonCode.QoSNotSupported
+])
+
+/** These reasons of the peer are temporary, so the message is sent again on a later connection. */
+export const passingReasons: ReadonlySet<number> = new Set([
+  ReasonCode.QuotaExceeded,
+  ReasonCode.ServerBusy,
+  ReasonCode.ServerUnavailable,
+  ReasonCode.MessageRateTooHigh
+])
+
+const clientDisconnects: ReadonlySet<number> = new Set([
+  ReasonCode.NormalDisconnection,
+  ReasonCode.DisconnectWithWillMessage,
+  ReasonCode.UnspecifiedError,
+  ReasonCode.MalformedPacket,
+  ReasonCode.ProtocolError,
+  ReasonCode.ImplementationSpecificError,
+  ReasonCode.TopicNameInvalid,
+  ReasonCode.ReceiveMaximumExceeded,
+  ReasonCode.TopicAliasInvalid,
+  ReasonCode.PacketTooLarge,
+  ReasonCode.MessageRateTooHigh,
+  ReasonCode.QuotaExceeded,
+  ReasonCode.AdministrativeAction,
+  ReasonCode.PayloadFormatInvalid
+])
+
+/** [MQTT5-3.14.2-1] Returns a reason that a client may give in DISCONNECT. */
+export const disconnectReason = (reasonCode: number): number =>
+  clientDisconnects.has(reasonCode) ? reasonCode : ReasonCode.ImplementationSpecificError
+
+/**
+ * [MQTT5-3.4.2-1] [MQTT5-3.5.2-1] Returns the reason for PUBACK or PUBREC. Only a server may say that a message had no
+ * subscribers.
+ */
+export const receiptReason = (reasonCode: number, { takesRefusals }: PeerLimits): number =>
+  reasonCode < 0x80 || !takesRefusals ? ReasonCode.Success : reasonCode

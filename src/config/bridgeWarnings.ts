@@ -1,0 +1,42 @@
+// Finds settings of bridges that cannot work, but with which the broker still starts. Pure, except for the names of
+// this machine.
+import { hostname, networkInterfaces } from "node:os"
+import { dialAddress } from "../platform/dialAddress.ts"
+import { azureTopics } from "./bridgePresets.ts"
+import type { BridgeSettings, Settings } from "./Settings.ts"
+
+/** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
+export const ownBridgeAdvice =
+  `with MQTT 5 a broker drops its own messages as duplicates; write protocol = "3.1.1", or use a message rule`
+
+const isLoopback = (host: string): boolean => /^(?:localhost|127\.[\d.]+|::1)$/i.test(host)
+
+const isThisMachine = (host: string): boolean =>
+  isLoopback(host) || host.toLowerCase() === hostname().toLowerCase() ||
+  Object.values(networkInterfaces()).flat().some((one) => one?.address === host)
+
+const isOwnListener = ({ listeners }: Settings, address: string): boolean => {
+  const read = dialAddress(address)
+  return typeof read !== "string" && listeners.some(({ address: bound, enabled, port }) => {
+    if (!enabled || port !== read.port) return false
+    if (["", "0.0.0.0", "::"].includes(bound)) return isThisMachine(read.host)
+    return bound === read.host || (isLoopback(bound) && read.host.toLowerCase() === "localhost")
+  })
+}
+
+const warningsOf = (settings: Settings, bridge: BridgeSettings): ReadonlyArray<string> => {
+  const { addresses, clientId, name, peer, protocol, remoteStatusTopic } = bridge
+  const found: Array<string> = []
+  if (protocol !== "3.1.1" && addresses.some((address) => isOwnListener(settings, address))) {
+    found.push(`bridges.${name}.addresses: the peer is this broker itself, and ${ownBridgeAdvice}`)
+  }
+  const { events } = azureTopics(clientId)
+  if (peer === "azure-iot-hub" && remoteStatusTopic !== "" && !remoteStatusTopic.startsWith(events)) {
+    found.push(`bridges.${name}.remote_status_topic: Azure IoT Hub only accepts messages to "${events}"`)
+  }
+  return found
+}
+
+/** One line for each finding. */
+export const bridgeWarnings = (settings: Settings): ReadonlyArray<string> =>
+  settings.bridges.flatMap((bridge) => warningsOf(settings, bridge))
