@@ -34,6 +34,8 @@ const groups = {
   "kills, outages and attacks": [
     "broker/{*Attacks,clock,fuzz,largeFanOut,overload}",
     "crash/*",
+    "entrances/table",
+    "plugin/failures",
     "e2e/{guessing,watchdog}",
     "messageRules/outage",
     "store/faults/*"

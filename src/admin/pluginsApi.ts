@@ -12,7 +12,7 @@ export const ListedPlugin = Schema.Struct({
   name: Schema.String,
   version: Schema.String,
   description: Schema.String,
-  /** "off" means that the plugin has failed too often. "faulty" means that its file cannot be loaded. */
+  /** "off" means that a hook pauses after too many failures. "faulty" means that its file cannot be loaded. */
   state: Schema.Literals(pluginStates),
   /** The reason for the state, in words. It may be empty. */
   reason: Schema.String,

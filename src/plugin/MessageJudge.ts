@@ -181,12 +181,11 @@ export class MessageJudge implements MessageHooks {
       properties: properties === undefined ? message.properties : { ...message.properties, ...properties },
       now: message.receivedAt
     })
-    // A mount point may have taken the message above a limit already, so only the changed parts are checked.
+    // A mount point may have taken the topic above a limit already, so only a new topic is checked.
     const limits = this.parts.limits()
     const deep = made.topic === message.topic ? undefined : topicExcess(made, limits)
     if (deep !== undefined) throw new ProtocolError(ReasonCode.TopicNameInvalid, "", `after the change ${deep}`)
-    const hasGrown = made.payloadLength > message.payloadLength || properties !== undefined
-    const large = hasGrown ? sizeExcess(made, limits) : undefined
+    const large = sizeExcess(made, limits)
     if (large !== undefined) throw new ProtocolError(ReasonCode.PacketTooLarge, "", `after the change ${large}`)
     made.mark = message.mark
     return made

@@ -54,6 +54,21 @@ describe("emqttd plugin", () => {
   })
 })
 
+describe("emqttd check", () => {
+  it("warns of a guard that lets everybody pass if it fails", async () => {
+    fs.mkdirSync(path.join(directory, "guards"))
+    write("guards/door.js", "export default { api: 1, hooks: { onConnect() {} } }")
+    const check = (more: string) => {
+      write("guards.toml", `[plugins]\ndirectory = "guards"\n${more}`)
+      return emqttd("check", "--config", "guards.toml")
+    }
+    const open = await check("")
+    assert.strictEqual(open.code, 0)
+    assert.include(open.stderr, `warning: The plugin door has onConnect, but plugins.on_failure is "pass"`)
+    assert.deepInclude(await check(`on_failure = "refuse"`), { code: 0, stderr: "" })
+  })
+})
+
 describe("emqttd ctl plugins", () => {
   it("list, unload and load answer as the original did", async () => {
     write("emqttd.toml", `[plugins]\ndirectory = "plugins"\ntime_limit = "30s"\n`)

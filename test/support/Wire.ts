@@ -107,7 +107,12 @@ export const socketWire = (socket: Socket, events: WireEvents): Wire => {
 }
 
 /** Resolves when bytes can be sent. Over WebSocket, that is after the answer to the upgrade. */
-export const openWire = async (port: number, events: WireEvents, type: WireType = wireType): Promise<Wire> => {
+export const openWire = async (
+  port: number,
+  events: WireEvents,
+  type: WireType = wireType,
+  upgrade = upgradeRequest()
+): Promise<Wire> => {
   const socket = await (isEncrypted(type) ? openTls(port) : openTcp(port))
   if (type === "tcp" || type === "tls") return socketWire(socket, events)
   for (const event of ["error", "end", "close"]) socket.on(event, events.closed)
@@ -133,7 +138,7 @@ export const openWire = async (port: number, events: WireEvents, type: WireType 
       if (frame.opcode === 2) events.data(Buffer.from(frame.payload))
     }
   })
-  socket.write(upgradeRequest())
+  socket.write(upgrade)
   await answered
   return {
     write: (bytes) => {

@@ -17,7 +17,7 @@ export interface PluginsSettings {
   readonly batchSize: number
   readonly onTimeout: PluginPolicy
   readonly onFailure: PluginPolicy
-  /** A plugin is switched off after this number of failures in a row. */
+  /** A hook pauses after it has failed for this number of different senders in a row. */
   readonly maxFailures: number
   /** The limit for `context.state` of one plugin. */
   readonly maxStateBytes: number

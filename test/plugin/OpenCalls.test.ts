@@ -1,0 +1,83 @@
+// A model of a thread in which some calls hang, with or without a trace of their cause.
+import { assert, describe, it } from "@effect/vitest"
+import { late, type Outcome, pass, type Question } from "../../src/plugin/calls.ts"
+import { type OpenCall, OpenCalls } from "../../src/plugin/OpenCalls.ts"
+
+const message = (clientId: string, topic: string, payload = new Uint8Array()): Question => ({
+  hook: "onMessage",
+  input: { topic, payload, qos: 0, retain: false, clientId, userName: undefined, receivedAt: 0, properties: null }
+})
+
+const connect = (clientId: string): Question => ({
+  hook: "onConnect",
+  input: { clientId, userName: undefined, address: "", listener: "" }
+})
+
+class Model {
+  readonly answers: Array<string> = []
+  threads = 1
+  private readonly calls = new OpenCalls()
+  private readonly hanging = new Map<Question, "at once" | "later">()
+
+  add(name: string, question: Question, hangs?: "at once" | "later"): void {
+    if (hangs !== undefined) this.hanging.set(question, hangs)
+    const { clientId } = question.input
+    this.calls.add(question, { clientId, userName: clientId, address: "10.0.0.1" }, ({ _tag }: Outcome) => {
+      this.answers.push(`${name} ${_tag}`)
+    })
+  }
+
+  /** A batch with a call that hangs gives no answer at all. `afterLoss` may add calls. */
+  run(afterLoss: () => void = () => {}): void {
+    while (this.calls.size > 0) {
+      const batch = this.calls.nextBatch()
+      assert.isNotEmpty(batch)
+      const hanging = batch.find(({ question }) => this.hanging.has(question))
+      if (hanging === undefined) { for (const { id } of batch) this.calls.answer(id, pass) }
+      else {
+        this.lose(hanging)
+        afterLoss()
+        for (const { id } of this.calls.threadReady()) this.calls.answer(id, { _tag: "Drop" })
+      }
+    }
+  }
+
+  private lose({ id, question }: OpenCall): void {
+    assert.isBelow(++this.threads, 1_000)
+    const guilty = this.calls.threadLost(this.hanging.get(question) === "at once" ? id : 0)
+    if (guilty !== undefined) this.calls.answer(guilty.id, late)
+  }
+}
+
+describe("the calls to a thread that is lost", () => {
+  it("of others come before the further calls of the publisher that is to blame, and clients come first", () => {
+    const model = new Model()
+    for (const name of ["a", "b"]) model.add(name, message("attacker", name), "at once")
+    model.add("c", message("attacker", "c"))
+    model.add("other", message("other", "t"))
+    model.add("client", connect("new"))
+    model.run()
+    assert.deepStrictEqual(model.answers, ["a Late", "client Pass", "other Pass", "b Late", "c Pass"])
+  })
+
+  it.each([0, 1, 500, 999])("fail only if they are the cause, which is found among 1,000 at place %i", (place) => {
+    const model = new Model()
+    for (let index = 0; index < 1_000; index++) {
+      model.add(`${index}`, message("gateway", `${index}`), index === place ? "later" : undefined)
+    }
+    // New clients must not keep the search from its end.
+    model.run(() => model.add("client", connect(`c${model.threads}`)))
+    const expected = Array.from({ length: 1_000 }, (_, index) => `${index} ${index === place ? "Late" : "Pass"}`)
+    assert.deepStrictEqual(model.answers.filter((answer) => answer !== "client Pass"), expected)
+    assert.isAtMost(model.threads, 14)
+  })
+
+  it("are limited for a sender that stops one thread after the other", () => {
+    const model = new Model()
+    const payload = new Uint8Array(16 * 1024 * 1024)
+    for (let index = 0; index < 50; index++) model.add("attacker", message("attacker", "t", payload), "at once")
+    model.run(() => model.add("other", message("other", "t", payload)))
+    const count = (answer: string) => model.answers.filter((one) => one === answer).length
+    assert.deepStrictEqual([count("attacker Late"), count("attacker Drop"), count("other Pass")], [9, 41, 9])
+  })
+})
