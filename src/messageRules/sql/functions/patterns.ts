@@ -1,4 +1,5 @@
 // The functions of the rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
+import { parsePattern } from "../../../access/rules/parsePattern.ts"
 import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
@@ -63,6 +64,13 @@ const fault = (literals: Literals): string | undefined => {
   return regex instanceof RegexRefused ? regex.message : undefined
 }
 
+/**
+ * Version 0.2.0 ran the patterns of `regex_match` as those of access rules, which allow some forms that PCRE does not,
+ * such as `[:digit:]`. A rule with such a pattern still starts.
+ */
+const wasAccepted = ([, pattern]: Literals): boolean =>
+  typeof pattern === "string" && [pattern, `(?:${pattern})`].some((one) => typeof parsePattern(one) !== "string")
+
 /** Bytes to copy, or the number of a group. */
 type Replacement = ReadonlyArray<Buffer | number>
 
@@ -115,7 +123,7 @@ export const patternFunctions: Functions = {
   regex_match: define(
     [binary, binary],
     ([value, pattern], { budget }) => searchIn(bytesOf(value), pattern, false, budget)?.next(),
-    { fault }
+    { fault: (literals) => wasAccepted(literals) ? undefined : fault(literals), mistake: fault }
   ),
   regex_extract: define([binary, binary], ([value, pattern], { budget }) => {
     const subject = bytesOf(value)
