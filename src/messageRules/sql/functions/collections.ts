@@ -1,28 +1,15 @@
 // The functions of the rules for lists and maps.
 import { type Budget, partSteps } from "../Budget.ts"
-import { compareNumbers, isNumeric } from "../numbers.ts"
+import { isNumeric } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
-import { bytesOf, isList, isMap, newMap, setPart, type Value, type ValueMap } from "../Value.ts"
+import { areEqual, isList, newMap, setPart, type Value, type ValueMap } from "../Value.ts"
 import { type Answer, define, type Functions, lookup, optional, overloaded, type Parameter } from "./define.ts"
 import { anything, count, list, map, position, text } from "./parameters.ts"
 
 /** Unlike `=`, this tells a number from its text. */
-const areSame = (a: Answer, b: Answer, budget: Budget): boolean => {
-  budget.spend(partSteps)
-  if (isNumeric(a) && isNumeric(b)) {
-    if (typeof a !== "number" || typeof b !== "number") budget.spend(partSteps * 8 + `${a}${b}`.length)
-    return compareNumbers(a, b) === 0
-  }
-  if (isList(a) && isList(b)) return a.length === b.length && a.every((one, i) => areSame(one, b[i], budget))
-  if (isMap(a) && isMap(b)) {
-    const names = namesOf(a, budget)
-    return names.length === namesOf(b, budget).length &&
-      names.every((name) => areSame(a[name], valueAt(b, name), budget))
-  }
-  if (typeof a === "string" && typeof b === "string" && a.length === b.length) budget.spend(a.length)
-  if (!(a instanceof Uint8Array && b instanceof Uint8Array)) return a === b
-  budget.spend(a.length)
-  return bytesOf(a).equals(b)
+const areSame = (a: Value, b: Value, budget: Budget): boolean => {
+  budget.spend(4)
+  return (typeof a === "string") === (typeof b === "string") && areEqual(a, b, budget)
 }
 
 const namesOf = (from: ValueMap, budget: Budget): Array<string> => {
@@ -96,7 +83,10 @@ const nthOfList = define([position, list], ([at, from]) => elementAt(from, at), 
 const listThenNth = define([list, position], ([from, at]) => elementAt(from, at), lookup)
 
 /** `nth(list, n)` works too. */
-const nthFor = ([a, b]: ReadonlyArray<Answer>) => isList(a) || (isNumeric(b) && !isNumeric(a)) ? listThenNth : nthOfList
+const nthFor = ([a, b]: ReadonlyArray<Answer>) => {
+  const isSecondPosition = isNumeric(b) || (typeof b === "string" && /^-?\d{1,15}$/.test(b))
+  return isList(a) || (isSecondPosition && !isNumeric(a)) ? listThenNth : nthOfList
+}
 
 export const collectionFunctions: Functions = {
   nth: {

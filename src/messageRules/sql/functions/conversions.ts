@@ -20,6 +20,10 @@ export const stringOf = (value: Answer, budget: Budget): Binary => {
   if (isList(value) || isMap(value)) return jsonText(value, budget)
   if (!isNumeric(value) || isInteger(value)) return String(value)
   const number = doubleOf(value)
+  // The usual reading of a sensor has the same digits in the runtime, which is faster.
+  const usual = String(number)
+  budget.spend(partSteps * 4)
+  if (usual.length <= 12 && Math.abs(number) < 100_000 && !usual.includes("e") && usual.includes(".")) return usual
   budget.spend(floatSteps(number, 10))
   return compactText(number, 10)
 }
@@ -94,8 +98,8 @@ export const conversionFunctions: Functions = {
   is_not_null_var: is((value) => value !== undefined && value !== null),
   is_str: is((value) => typeof value === "string" || value instanceof Uint8Array),
   is_bool: is((value) => typeof value === "boolean"),
-  is_int: is(isInteger),
-  is_float: is((value) => isNumeric(value) && !isInteger(value)),
+  is_int: ofAny(1, 1, ([value]) => isInteger(value)),
+  is_float: ofAny(1, 1, ([value]) => isNumeric(value) && !isInteger(value)),
   is_num: is(isNumeric),
   is_map: is(isMap),
   is_array: is(isList),

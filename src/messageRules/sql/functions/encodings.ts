@@ -29,6 +29,9 @@ const compressing = (compress: (buffer: Buffer, options: { level: number }) => B
 
 const mostDecompressedBytes = 64 * 1024 * 1024
 const inflateSteps = 2
+/** A rule may work on decompressed data as much as on a message of that size, up to this size. */
+const mostCreditedBytes = 1024 * 1024
+const creditedSteps = 32
 
 const decompressing = (decompress: (buffer: Buffer, options: { maxOutputLength: number }) => Buffer) =>
   define([bytes], ([buffer], { budget }) => {
@@ -45,6 +48,8 @@ const decompressing = (decompress: (buffer: Buffer, options: { maxOutputLength: 
       budget.spend(Math.min(maxOutputLength, buffer.length * 1032) * inflateSteps)
       return undefined
     }
+    const deserved = Math.min(result.length, mostCreditedBytes) * creditedSteps
+    budget.allow(Math.max(0, deserved - budget.left - budget.spent))
     budget.spend(result.length * inflateSteps)
     return textOrBytes(result)
   })

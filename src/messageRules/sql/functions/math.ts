@@ -13,6 +13,12 @@ const ofDouble = (calculate: (x: number) => number) => define([double], ([x]) =>
 export const wholeBy = (round: (x: number) => number, value: Numeric): Numeric => {
   const exact = typeof value === "number" ? undefined : bigintOf(value)
   if (exact !== undefined) return integerValue(exact)
+  const long = value instanceof Decimal ? /^(-?)(\d{16,300})\.(\d{1,14})/.exec(value.text) : null
+  if (long !== null && !/e/i.test(value.toString())) {
+    // A double would lose digits before the point. The 1 keeps a very small fraction from becoming 0.
+    const [, sign, digits, fraction] = long
+    return integerValue(BigInt(`${sign}${digits}`) + BigInt(round(Number(`${sign}0.${fraction}1`))))
+  }
   const whole = round(doubleOf(value)) + 0
   return Number.isSafeInteger(whole) ? whole : integerValue(BigInt(whole))
 }

@@ -2,7 +2,7 @@
 // that number. Pure.
 import { bigintOf, doubleOf, type Numeric, numericOf } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
-import { bytesOf, isList, isMap, numberOf, parseJson, textOf, type Value, type ValueMap } from "../Value.ts"
+import { bytesOf, isList, isMap, numberOf, parseJson, sizeOf, textOf, type Value, type ValueMap } from "../Value.ts"
 import { type Binary, jsonText } from "./binary.ts"
 import type { Answer, Parameter } from "./define.ts"
 
@@ -31,7 +31,8 @@ export const integer: Parameter<bigint> = {
 const wholeNumber = (wanted: string, fits: (number: number) => boolean): Parameter<number> => ({
   wanted,
   isOption: true,
-  read: (value) => {
+  read: (value, scope) => {
+    if (typeof value !== "number") scope?.budget.spend(sizeOf(value))
     const number = numberOf(value ?? null)
     return number !== undefined && Number.isInteger(number) && fits(number) ? number : undefined
   }

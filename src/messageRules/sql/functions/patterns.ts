@@ -4,7 +4,7 @@ import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { type Binary, byteString } from "./binary.ts"
-import { type Answer, define, type Functions } from "./define.ts"
+import { type Answer, define, type Functions, isTrial } from "./define.ts"
 import { binary } from "./parameters.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "./regex/compileRegex.ts"
 import { RegexRefused } from "./regex/parseRegex.ts"
@@ -96,7 +96,7 @@ const replaced = (subject: Buffer, search: RegexSearch, replacement: Replacement
   const { edges } = search
   let copied = 0
   while (search.next()) {
-    budget.spend(8 + replacement.length * 8)
+    budget.spend(4 + replacement.length * 6)
     append(subject, copied, edges[0] as number)
     copied = edges[1] as number
     for (const part of replacement) {
@@ -133,7 +133,9 @@ export const patternFunctions: Functions = {
     fault,
     mistake: (literals) => {
       const regex = constantPattern(literals)
-      if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0) return undefined
+      if (regex === undefined || regex instanceof RegexRefused || regex.groups > 0 || isTrial(literals)) {
+        return undefined
+      }
       return "the pattern has no group in parentheses, so the list is always empty"
     }
   }),
@@ -149,7 +151,9 @@ export const patternFunctions: Functions = {
       const template = binary.read(literals[2])
       if (regex === undefined || regex instanceof RegexRefused || template === undefined) return undefined
       const group = replacementOf(template).find((part) => typeof part === "number" && part > regex.groups)
-      return group === undefined ? undefined : `the replacement names group ${group}, which the pattern does not have`
+      return group === undefined || isTrial(literals)
+        ? undefined
+        : `the replacement names group ${group}, which the pattern does not have`
     }
   })
 }

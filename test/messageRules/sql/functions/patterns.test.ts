@@ -56,6 +56,7 @@ describe("a regular expression", () => {
   for (const pattern of ["a*b", "^(a+)+b", "(a|aa)*b", "a*b|a", "(a*)*(a*)*b"]) {
     it(`${pattern} takes twice the steps for twice the text`, () => {
       const rule = ruleFor(`regex_replace(payload, '${pattern}', 'x')`)
+      // The first run also pays for reading the pattern.
       const [short = 0, long = 0] = [1, 10_000, 20_000].map((length) => {
         const scope = rule.scopeFor(columnsOf({ payload: "a".repeat(length) }))
         rule.run(scope)

@@ -1,7 +1,9 @@
 // The functions of rules for times.
-import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { assert, describe, it } from "@effect/vitest"
+import { execFileSync } from "node:child_process"
 import { parseRule } from "../../../../src/messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../../../src/messageRules/sql/Scope.ts"
+import { brokerProgram } from "../../../support/brokerCommand.ts"
 import { gives } from "./evaluate.ts"
 
 const full = "%Y-%m-%d %H:%M:%S"
@@ -31,16 +33,22 @@ describe("times", () =>
   ]))
 
 describe("the local time zone", () => {
-  const before = process.env.TZ ?? Intl.DateTimeFormat().resolvedOptions().timeZone
-  beforeAll(() => void (process.env.TZ = "Europe/Berlin"))
-  afterAll(() => void (process.env.TZ = before))
-
-  gives([
-    ["unix_ts_to_rfc3339(1750000000)", "2025-06-15T17:06:40+02:00"],
-    ["unix_ts_to_rfc3339(1735689600000000001, 'nanosecond')", "2025-01-01T01:00:00.000000001+01:00"],
-    [`date_to_unix_ts('second', 'local', '${full}', '2025-03-30 01:30:00')`, 1743294600],
-    [`date_to_unix_ts('second', 'local', '${full}', '2025-03-30 03:30:00')`, 1743298200]
-  ])
+  it("has the offset of the time in question", () => {
+    const calls = [
+      "unix_ts_to_rfc3339(1750000000)",
+      "unix_ts_to_rfc3339(1735689600000000001, 'nanosecond')",
+      `date_to_unix_ts('second', 'local', '${full}', '2025-03-30 01:30:00')`,
+      `date_to_unix_ts('second', 'local', '${full}', '2025-03-30 03:30:00')`
+    ]
+    const { args, command } = brokerProgram
+    const output = execFileSync(command, [...args, "rule", "test", `SELECT [${calls.join()}] AS x FROM "t"`], {
+      env: { ...process.env, TZ: "Europe/Berlin" },
+      encoding: "utf8"
+    })
+    assert.deepEqual(JSON.parse(output), {
+      x: ["2025-06-15T17:06:40+02:00", "2025-01-01T01:00:00.000000001+01:00", 1743294600, 1743298200]
+    })
+  }, 60_000)
 })
 
 describe("now_timestamp", () => {

@@ -34,6 +34,11 @@ describe("big integers", () => {
     ["abs(payload.text)", 9007199254740995n, payload],
     ["int(payload.text)", -9007199254740995n, payload],
     ["floor(payload.id)", 9007199254740993n, payload],
+    [
+      "[int(payload), ceil(payload), round(payload)]",
+      [-9007199254740994n, -9007199254740993n, -9007199254740993n],
+      "-9007199254740993.25"
+    ],
     ["round(payload.id, 2)", 9007199254740993n, payload],
     ["round(payload.text, -1)", -9007199254741000n, payload],
     ["mod(payload.id, 10)", 3, payload],
@@ -155,6 +160,7 @@ describe("bytes", () => {
     ["subbits(subbits(payload, 9, 12, 'bits'), 9, 4)", 2, frame],
     ["unzip(payload)", frame, deflateRawSync(frame)],
     ["json_decode(gunzip(payload)).t", 7, gzipSync(`{"t": 7}`)],
+    ["length(gunzip(payload))", 500_000, gzipSync(JSON.stringify(Array(500_000).fill(1)))],
     ["gunzip(payload)", null, gzipSync("cut off").subarray(0, 20)],
     ["zip_uncompress(payload)", null, frame]
   ])

@@ -9,7 +9,7 @@ import { anchors } from "./parseRegex.ts"
 const { check, fork, mark, read, run } = stateKinds
 const stepsPerState = 4
 const stepsPerFork = 7
-const stepsPerMatch = 16
+const stepsPerMatch = 10
 const newline = 10
 
 export class RegexSearch {
