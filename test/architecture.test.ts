@@ -44,6 +44,38 @@ const linesWith = (pattern: RegExp, among: (file: string) => boolean): ReadonlyA
     )
   )
 
+const unboundedJson = /\bJSON\.parse\b|\.json\(\)|\b(?:fromJsonString|UnknownFromJsonString|schemaBodyJson)\b/
+
+/** These read only JSON that this program has written, or its operator. All others use platform/json/readJson.ts. */
+const readsOwnJson = [
+  "platform/json/",
+  // Records of the store, and its export.
+  "access/bans/Ban.ts",
+  "access/keys/ApiKey.ts",
+  "access/rules/RuleDatabase.ts",
+  "access/users/User.ts",
+  "app/cluster/adoption/MemberStores.ts",
+  "session/will/storedSubject.ts",
+  "store/transfer/lines.ts",
+  // Answers of the management API.
+  "admin/OtherNodes.ts",
+  "admin/allNodes/mergePages.ts",
+  "app/admin/diagnostics.ts",
+  "cli/ctl/remoteNode.ts",
+  "cli/ctl/trace.ts",
+  "web/emqx/askApi.ts",
+  "web/emqx/emqxPart.ts",
+  // The page runs in the browser.
+  "dashboard/",
+  // Settings.
+  "config/bridgePresets.ts",
+  "config/listSettings.ts",
+  "config/madeBridges.ts",
+  // Between the broker and the threads of plugins.
+  "plugin/PluginRunner.ts",
+  "plugin/batch.ts"
+]
+
 /** The first circle found, as a trail of files, or nothing. */
 const circleIn = (graph: ReadonlyMap<string, ReadonlyArray<string>>): ReadonlyArray<string> | undefined => {
   const done = new Set<string>()
@@ -143,6 +175,12 @@ describe("the building", () => {
     assert.deepStrictEqual(named, [])
   })
 
+  it("JSON from outside goes through the bounded reader", () => {
+    assert.deepStrictEqual(linesWith(unboundedJson, (file) => !readsOwnJson.some((own) => file.startsWith(own))), [])
+    const unused = readsOwnJson.filter((own) => linesWith(unboundedJson, (file) => file.startsWith(own)).length === 0)
+    assert.deepStrictEqual(unused, [])
+  })
+
   it("no escape from the type checker", () => {
     assert.deepStrictEqual(linesWith(/\bas any\b|:\s*any\b|<any>|\bas unknown as\b/, () => true), [])
     const ignored = files.filter((file) => /@ts-(?:ignore|expect-error|nocheck)/.test(textOf(file)))
@@ -164,6 +202,11 @@ describe("the rules can see", () => {
       `import * as fs from "node:fs"`
     ].join("\n")
     assert.deepStrictEqual(importsOf("x/X.ts", text), ["x/a.ts", "b/B.ts", "x/C.ts", "x/d.ts", "x/e.ts"])
+  })
+
+  it("JSON that is read without a bound", () => {
+    const lines = ["JSON.parse(text)", "lines.map(JSON.parse)", "await request.json()", "Response.json(value)"]
+    assert.deepStrictEqual(lines.map((line) => unboundedJson.test(line)), [true, true, true, false])
   })
 
   it("circles", () => {

@@ -4,9 +4,11 @@
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
 import { HttpApi, type HttpApiEndpoint } from "effect/http-api"
-import { deepestJson, isShallowJson } from "../access/parseBoundedJson.ts"
+import { Decimal } from "../platform/json/Json.ts"
+import { writeJson } from "../platform/json/writeJson.ts"
 import { Api } from "./Api.ts"
 import { Invalid, RequestCheck } from "./faults.ts"
+import { BodyFault, readJsonBody } from "./readJsonBody.ts"
 
 /**
  * "refuse" answers unknown fields with an error, so that callers notice typing errors. "ignore" lets programs of another
@@ -32,7 +34,8 @@ export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: o
           const body = endpoint.payload.get(type)
           if (body === undefined) return wrongType(type, endpoint)
           if (body.encoding._tag === "Json") {
-            const value = yield* parseBody(yield* Effect.promise(() => bodyOf(request.source)))
+            const value = yield* Effect.promise(() => bodyOf(request.source))
+            if (value instanceof BodyFault) return yield* new Invalid({ message: value.message })
             yield* checkValue("field", Schema.Union(body.schemas), value, options)
           }
         }
@@ -73,21 +76,8 @@ const wrongType = (type: string, { payload }: HttpApiEndpoint.Top): HttpServerRe
 }
 
 /** Reads a copy, because the endpoint may read the body itself. */
-const bodyOf = (source: object): Promise<string> =>
-  source instanceof Request ? source.clone().text() : Promise.resolve("")
-
-const parseBody = (text: string): Effect.Effect<unknown, Invalid> =>
-  Effect.suspend(() => {
-    if (text === "") return new Invalid({ message: "the body is empty. It must be JSON." })
-    if (!isShallowJson(text)) {
-      return new Invalid({ message: `the body is nested too deep: more than ${deepestJson} levels` })
-    }
-    try {
-      return Effect.succeed<unknown>(JSON.parse(text))
-    } catch {
-      return new Invalid({ message: "the body is not valid JSON" })
-    }
-  })
+const bodyOf = (source: object): Promise<unknown> =>
+  source instanceof Request ? readJsonBody(source.clone()) : Promise.resolve(undefined)
 
 type Decoder = (
   value: unknown,
@@ -124,7 +114,8 @@ const messageOf = (what: "field" | "parameter", issue: SchemaIssue.Issue, root: 
   // The message leaves a secret value out, because a program may write the message into its log.
   if (/password|secret/.test(name)) return `the ${what} ${name} is wrong. ${message}.`
   const value = path.reduce<unknown>((at, key) => Object(at)[key], root)
-  return `the ${what} ${name} is ${shortened(JSON.stringify(value) ?? "nothing")}. ${message}.`
+  const cause = typeof value === "bigint" || value instanceof Decimal ? "This number has too many digits" : message
+  return `the ${what} ${name} is ${shortened(value === undefined ? "nothing" : writeJson(value))}. ${cause}.`
 }
 
 const longest = 100

@@ -26,7 +26,8 @@ export const MessageProperties = Schema.Struct({
 
 export const NewMessage = Schema.Struct({
   topic: Schema.String,
-  payload: Schema.String,
+  /** An object or a list is published as JSON. */
+  payload: Schema.Union([Schema.String, Schema.Record(Schema.String, Schema.Unknown), Schema.Array(Schema.Unknown)]),
   /** The default is "text". */
   payload_encoding: Schema.optional(Schema.Literals(["text", "base64"])),
   /** The default is 0. */

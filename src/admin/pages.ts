@@ -3,6 +3,7 @@
 // Invariant: an entry that exists during all requests is on exactly one page, even if other entries come and go between
 // requests.
 import { Schema } from "effect"
+import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
 import { missing } from "./allNodes/missing.ts"
 
 export const defaultLimit = 1_000
@@ -66,13 +67,9 @@ export const writeCursor = ({ key, name }: Position): string =>
 
 /** Returns undefined if the text is not a cursor. */
 export const readCursor = (text: string): Position | undefined => {
-  try {
-    const [name, key = name]: ReadonlyArray<unknown> = JSON.parse(Buffer.from(text, "base64url").toString())
-    if (typeof name !== "string" || (typeof key !== "string" && typeof key !== "number")) return undefined
-    return { key, name }
-  } catch {
-    return undefined
-  }
+  const read = readRoundedJson(Buffer.from(text, "base64url").toString())
+  const [name, key = name]: ReadonlyArray<unknown> = Array.isArray(read) ? read : []
+  return typeof name === "string" && (typeof key === "string" || typeof key === "number") ? { key, name } : undefined
 }
 
 export const withinLimit = (asked: number | undefined, otherwise = defaultLimit): number =>

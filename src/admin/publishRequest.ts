@@ -5,6 +5,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { AdminMessages, MessageFault, PublishedResult } from "./AdminNode.ts"
 import type { CallerFacts } from "./Caller.ts"
 import type { PublishedMessage } from "./messagesApi.ts"
+import { BodyFault, deepestMessages, readJsonBody } from "./readJsonBody.ts"
 import { FieldInvalid, type GivenMessage, readMessage } from "./readMessages.ts"
 
 export const publishRequest = async (
@@ -12,11 +13,9 @@ export const publishRequest = async (
   caller: CallerFacts,
   messages: AdminMessages
 ): Promise<Response> => {
-  let given: unknown
-  try {
-    given = await request.json()
-  } catch {
-    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: "the body is not valid JSON" })
+  const given = await readJsonBody(request, deepestMessages)
+  if (given instanceof BodyFault) {
+    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: given.message })
   }
   const isList = Array.isArray(given)
   const list: ReadonlyArray<unknown> = Array.isArray(given) ? given : [given]

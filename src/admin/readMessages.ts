@@ -3,6 +3,8 @@
 // Invariant: a fault names the field and the values that it accepts.
 import { Buffer } from "node:buffer"
 import type { PublishProperties, QoS, UserProperties } from "../mqtt/Packet.ts"
+import { writeJson } from "../platform/json/writeJson.ts"
+import { isObject } from "./readJsonBody.ts"
 
 /** A message as the caller has given it. Its topic and properties are not checked yet. */
 export interface GivenMessage {
@@ -18,11 +20,6 @@ export class FieldInvalid extends Error {
   override readonly name = "FieldInvalid"
 }
 
-type Fields = Readonly<Record<string, unknown>>
-
-const isObject = (value: unknown): value is Fields =>
-  typeof value === "object" && value !== null && !Array.isArray(value)
-
 const fields: ReadonlySet<string> = new Set(["topic", "payload", "payload_encoding", "qos", "retain", "properties"])
 
 /** `name` is the location of the message in the request, such as "messages[3]". Throws FieldInvalid. */
@@ -34,22 +31,31 @@ export const readMessage = (given: unknown, name = "the message"): GivenMessage 
     throw new FieldInvalid(`${name} has the unknown field ${JSON.stringify(field.slice(0, 100))}`)
   }
   const { payload, payload_encoding: encoding = "text", properties, qos = 0, retain = false, topic } = given
-  if (typeof topic !== "string") throw invalid("topic", "a text")
-  if (typeof payload !== "string") throw invalid("payload", "a text")
+  if (typeof topic !== "string" || !topic.isWellFormed()) throw invalid("topic", "a text in Unicode")
+  // The subscribers get an object or a list as JSON, with all digits of its numbers.
+  const text = encoding === "text" && (isObject(payload) || Array.isArray(payload)) ? writeJson(payload) : payload
+  if (typeof text !== "string") throw invalid("payload", "a text, an object or a list")
   if (encoding !== "text" && encoding !== "base64") throw invalid("payload_encoding", `"text" or "base64"`)
   if (qos !== 0 && qos !== 1 && qos !== 2) throw invalid("qos", "0, 1 or 2")
   if (typeof retain !== "boolean") throw invalid("retain", "true or false")
-  const bytes = encoding === "text" ? Buffer.from(payload) : bytesOf(payload)
-  if (bytes === undefined) throw invalid("payload", "valid base64")
+  const bytes = encoding === "text" ? utf8Of(text) : bytesOf(text)
+  if (bytes === undefined) throw invalid("payload", encoding === "text" ? "a text in Unicode" : "valid base64")
   return { topic, payload: bytes, qos, retain, properties: propertiesOf(properties, invalid) }
 }
 
-const base64 = /^[\w+/-]*={0,2}$/
+/** Returns undefined if the text has half of a surrogate pair, which UTF-8 cannot hold. */
+export const utf8Of = (text: string): Buffer | undefined => text.isWellFormed() ? Buffer.from(text) : undefined
+
+const base64 = /^([\w+/-]*)={0,2}$/
 
 /** Returns undefined if the text is not base64. Accepts the form for URLs too. */
-export const bytesOf = (text: string): Buffer | undefined => base64.test(text) ? Buffer.from(text, "base64") : undefined
+export const bytesOf = (text: string): Buffer | undefined => {
+  const digits = base64.exec(text)?.[1]
+  // A single digit at the end is less than a byte, so the text has been cut.
+  return digits === undefined || digits.length % 4 === 1 ? undefined : Buffer.from(digits, "base64")
+}
 
-const propertiesOf = (
+export const propertiesOf = (
   given: unknown,
   invalid: (field: string, expected: string) => FieldInvalid
 ): PublishProperties | null => {

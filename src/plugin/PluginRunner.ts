@@ -3,7 +3,8 @@
 // Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
 // the next message of a publisher only when it has answered the last one, or is late.
 import { Buffer } from "node:buffer"
-import { isShallowJson, parseBoundedJson } from "../access/parseBoundedJson.ts"
+import { JsonFault } from "../platform/json/readJson.ts"
+import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
 import type { Context, Message, NewMessage, Properties } from "./PluginApi.ts"
@@ -46,12 +47,12 @@ class GivenMessage implements Message {
   }
 
   json<A>(): A | undefined {
-    const text = this.text()
-    const value = parseBoundedJson(text, deepestPayload)
-    if (value === undefined && !isShallowJson(text, deepestPayload)) {
+    const value = readRoundedJson(this.text(), deepestPayload)
+    if (!(value instanceof JsonFault)) return value as A
+    if (value.isTooDeep) {
       this.#log.warning(`json() returns undefined for ${shown(this.topic)}: more than ${deepestPayload} levels`)
     }
-    return value as A | undefined
+    return undefined
   }
 }
 

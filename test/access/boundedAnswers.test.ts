@@ -2,10 +2,11 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as net from "node:net"
-import { deepestJson, isShallowJson, parseBoundedJson } from "../../src/access/parseBoundedJson.ts"
 import { openLdap } from "../../src/access/backends/openLdap.ts"
 import { verdictOf } from "../../src/access/http/httpAnswer.ts"
 import { rulesFromJson } from "../../src/access/rules/rulesFromJson.ts"
+import { deepestJson, JsonFault } from "../../src/platform/json/readJson.ts"
+import { readRoundedJson } from "../../src/platform/json/readRoundedJson.ts"
 import { withoutTls } from "./backends/backendLog.ts"
 import { ask, bySecret, forge, secret, told } from "./authentication/tokens.ts"
 
@@ -13,12 +14,13 @@ const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth)
 
 describe("JSON from elsewhere", () => {
   it("is read down to its limit; brackets within strings are text", () => {
-    assert.deepStrictEqual(parseBoundedJson(nested(2)), [[]])
-    assert.isTrue(isShallowJson(nested(deepestJson)))
-    assert.isFalse(isShallowJson(nested(deepestJson + 1)))
+    assert.deepStrictEqual(readRoundedJson(nested(2)), [[]])
+    assert.isArray(readRoundedJson(nested(deepestJson)))
+    assert.instanceOf(readRoundedJson(nested(deepestJson + 1)), JsonFault)
     const text = JSON.stringify([`${"[".repeat(99)}"\\`, nested(99)])
-    assert.deepStrictEqual(parseBoundedJson(text), JSON.parse(text))
-    assert.isUndefined(parseBoundedJson("{"))
+    assert.deepStrictEqual(readRoundedJson(text), JSON.parse(text))
+    assert.instanceOf(readRoundedJson("{"), JsonFault)
+    assert.deepStrictEqual(readRoundedJson("[9007199254740993,0.10000000000000001]"), [2 ** 53, 0.1])
   })
 
   it("an answer of an HTTP service that is deep or has thousands of keys is a fault, in a few words", () => {

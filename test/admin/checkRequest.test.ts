@@ -22,7 +22,12 @@ describe("a wrong request", () => {
   }
 
   const wrong: ReadonlyArray<readonly [string, Parameters<typeof send>, number, string]> = [
-    ["a body that is no JSON", ["POST", "/api/v1/users", `{"name": "x",`], 400, "the body is not valid JSON"],
+    [
+      "a body that is no JSON",
+      ["POST", "/api/v1/users", `{"name": "x",`],
+      400,
+      "the body is not valid JSON: expected a name in double quotes at character 14"
+    ],
     ["an empty body", ["POST", "/api/v1/users"], 400, "the body is empty. It must be JSON."],
     ["a missing field", ["POST", "/api/v1/users", `{"name":"x"}`], 400, "the field password is missing"],
     [

@@ -2,7 +2,8 @@
 // the original emqttd is the status alone, with the body "ignore" for an unknown client.
 // Invariant: an answer that is not understood is a failure, never an allow.
 import { Predicate } from "effect"
-import { deepestJson, isShallowJson, parseBoundedJson } from "../parseBoundedJson.ts"
+import { deepestJson, JsonFault } from "../../platform/json/readJson.ts"
+import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import type { HttpAnswer } from "./HttpBackend.ts"
 
 export interface HttpVerdict {
@@ -30,11 +31,12 @@ export const verdictOf = ({ body: given, isJson, status }: HttpAnswer): HttpVerd
   // This also removes a byte-order mark.
   const body = given.trim()
   if (isJson || looksModern(body)) {
-    if (!isShallowJson(body)) return `the JSON answer is nested deeper than ${deepestJson} levels`
-    const answer = parseBoundedJson(body)
-    // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
-    if (answer === undefined && /^\s*[{["]/.test(body)) return "the answer is no JSON"
-    if (answer === undefined) return plain(wordOf(body))
+    const answer = readRoundedJson(body)
+    if (answer instanceof JsonFault) {
+      if (answer.isTooDeep) return `the JSON answer is nested deeper than ${deepestJson} levels`
+      // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
+      return /^[{["]/.test(body) ? "the answer is no JSON" : plain(wordOf(body))
+    }
     if (Predicate.isObject(answer) && !Array.isArray(answer) && modernKeys.some((key) => Object.hasOwn(answer, key))) {
       return ofJson(answer)
     }

@@ -3,13 +3,13 @@
 // Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
 // know the role of a caller, and not its access rules.
 import { Effect } from "effect"
-import { Buffer } from "node:buffer"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import type { AdminNode } from "../AdminNode.ts"
 import { bytesAnswer } from "../bytesAnswer.ts"
 import type { CallerFacts } from "../Caller.ts"
 import type { JointNodeAnswer, OtherNodes } from "../OtherNodes.ts"
+import { jsonOfBody } from "../readJsonBody.ts"
 import type { ApiHandler } from "../webHandler.ts"
 import { wayOf } from "./endpoints.ts"
 import type { Missing } from "./missing.ts"
@@ -52,7 +52,7 @@ export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
       })
     const question: Omit<Question, "nodes"> = {
       query: url.searchParams,
-      body: () => body.length === 0 ? undefined : parsed(body),
+      body: () => jsonOfBody(body),
       ask: async (one) =>
         one === nodes.self ? answerOf(await own(ownRequest(way?.accept), caller)) : nodes.ask(one, passed),
       isDead: nodes.isDead,
@@ -108,15 +108,6 @@ const relayed = (answer: JointNodeAnswer | Missing): JointNodeAnswer =>
       missing: [answer]
     })
     : answer
-
-/** Returns undefined for a body that is not JSON. The endpoint refuses it. */
-const parsed = (body: Uint8Array): unknown => {
-  try {
-    return JSON.parse(Buffer.from(body).toString())
-  } catch {
-    return undefined
-  }
-}
 
 const answerOf = async (response: Response): Promise<JointNodeAnswer> => {
   const { body: stream, status } = response

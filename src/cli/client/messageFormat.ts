@@ -2,6 +2,7 @@
 // Invariant: payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { Property } from "../../mqtt/Properties.ts"
+import { JsonFault, readJson } from "../../platform/json/readJson.ts"
 import { UsageFault } from "./Given.ts"
 import { prettyJson } from "./prettyJson.ts"
 import { strftime } from "./strftime.ts"
@@ -102,13 +103,13 @@ const json = (message: PrintedMessage, time: Time, payload: string): string => {
   }}`
 }
 
+/** A payload with more levels does not count as JSON. */
+const deepestPayload = 1_000
+
 /** The payload on one line, or undefined if it is not JSON. Numbers stay as they were sent. */
 const jsonPayload = (payload: Buffer): string | undefined => {
-  try {
-    JSON.parse(payload.toString())
-  } catch {
-    return undefined
-  }
+  const text = payload.toString()
+  if (text.startsWith("\ufeff") || readJson(text, deepestPayload) instanceof JsonFault) return undefined
   return payload.toString("latin1").replace(/("(?:\\.|[^"\\])*")|\s+/g, "$1")
 }
 

@@ -52,7 +52,8 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
   const change = only(readers, async ({ request, url }, caller) => {
     const { headers, method } = request
     const target = `http://localhost/api/v1/${url.searchParams.get("path") ?? ""}`
-    return parts.api(new Request(target, { method, headers, body: await request.text() || null }), caller)
+    const body = await request.arrayBuffer()
+    return parts.api(new Request(target, { method, headers, body: body.byteLength === 0 ? null : body }), caller)
   })
   const paths = new Map<string, Readonly<Record<string, Answering>>>([
     ["/", { GET: page, HEAD: page }],

@@ -4,6 +4,7 @@
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { CallerFacts } from "../../admin/Caller.ts"
+import { readJsonBody } from "../../admin/readJsonBody.ts"
 import type { ApiHandler } from "../../admin/webHandler.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Shares } from "../../http/Shares.ts"
@@ -44,7 +45,7 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
 export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
   const open = new Shares()
   return async ({ request }: SiteRequest, caller: CallerFacts): Promise<Response> => {
-    const questions: unknown = await request.json().catch(() => undefined)
+    const questions: unknown = await readJsonBody(request)
     if (!isQuestions(questions)) {
       return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
     }

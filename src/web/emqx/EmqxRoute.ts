@@ -2,6 +2,7 @@
 import { Effect, Schema } from "effect"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import type { Refused } from "../../admin/faults.ts"
+import { BodyFault, readJsonBody } from "../../admin/readJsonBody.ts"
 import type { HttpPeer } from "../../http/HttpServer.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 
@@ -26,14 +27,16 @@ export const noContent = (): Response => new Response(null, { status: 204 })
 
 /** Reads the body as JSON. */
 export const readBody = <A>(request: Request, schema: Schema.Codec<A, unknown>): Effect.Effect<A, EmqxFault> =>
-  Effect.tryPromise({
-    try: (): Promise<unknown> => request.json(),
-    catch: () => badRequest("The body is not valid JSON.")
-  }).pipe(Effect.flatMap((value) => decodeAs(schema, value)))
+  Effect.flatMap(
+    Effect.promise(() => readJsonBody(request)),
+    (value) => value instanceof BodyFault ? badRequest(value.message) : decodeAs(schema, value)
+  )
+
+const longestMessage = 1_000
 
 /** The error says in one line which field is wrong. */
 export const decodeAs = <A>(schema: Schema.Codec<A, unknown>, value: unknown): Effect.Effect<A, EmqxFault> =>
   Effect.mapError(
     Schema.decodeUnknownEffect(schema)(value),
-    ({ message }) => badRequest(message.replaceAll(/\s*\n\s*/g, " "))
+    ({ message }) => badRequest(message.slice(0, longestMessage).split("\n").map((line) => line.trim()).join(" "))
   )

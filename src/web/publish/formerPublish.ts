@@ -1,41 +1,54 @@
 // Publishes for programs that were written for the first emqttd or for EMQX. Each path has the parameters and the
 // answers of the broker that it comes from. docs/http.md lists them.
 // Invariant: the rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
+import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../admin/Caller.ts"
 import { publishers } from "../../admin/messagesApi.ts"
 import { statusOf } from "../../admin/publishRequest.ts"
-import { bytesOf, FieldInvalid, type GivenMessage, readMessage } from "../../admin/readMessages.ts"
+import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../admin/readJsonBody.ts"
+import {
+  bytesOf,
+  FieldInvalid,
+  type GivenMessage,
+  propertiesOf,
+  readMessage,
+  utf8Of
+} from "../../admin/readMessages.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
+import { writeJson } from "../../platform/json/writeJson.ts"
 import { textAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
-
-type Fields = Readonly<Record<string, unknown>>
+import { readForm } from "./readForm.ts"
 
 /** The first fault or refusal, or the results. */
 type Outcome = { readonly refused: MessageFault | undefined; readonly results: ReadonlyArray<PublishedResult> }
 
+/** `maxBody` is `http.max_body`. */
 export const formerPublish = async (
   { caller: identify, request, url }: SiteRequest,
-  messages: AdminMessages
+  messages: AdminMessages,
+  maxBody: number
 ): Promise<Response> => {
   const caller = await identify()
   if (caller instanceof Response) return caller
   if (!publishers.includes(caller.role)) return textAnswer(403, "Forbidden")
   const publish = (given: ReadonlyArray<GivenMessage>) => publishAll(messages, given, caller)
-  const body = await request.text()
+  const body = Buffer.from(await request.arrayBuffer())
+  const json = () => jsonOfBody(body, deepestMessages)
+  const hasRoom = roomForCopies(maxBody)
   switch (url.pathname) {
     case "/mqtt/publish":
-      return publishForm(new URLSearchParams(body), publish)
+      return publishForm(body, publish, hasRoom)
     case "/api/v2/mqtt/publish":
-      return publishCoded(body, publish, { result: [] })
+      return publishCoded(json(), publish, hasRoom, { result: [] })
     case "/api/v4/mqtt/publish":
-      return publishCoded(body, publish, {})
+      return publishCoded(json(), publish, hasRoom, {})
     case "/api/v4/mqtt/publish_batch":
-      return publishBatch(body, publish, messages.maxList)
+      return publishBatch(json(), publish, hasRoom, messages.maxList)
     default:
-      return publishEmqx(body, publish, url.pathname.endsWith("/bulk"), messages.maxList)
+      return publishEmqx(json(), publish, url.pathname.endsWith("/bulk"), messages.maxList)
   }
 }
 
@@ -51,18 +64,46 @@ const publishAll = async (
   return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
 }
 
+/** Returns false if a message of this size cannot go to this many topics. */
+type HasRoom = (topics: number, bytes: number) => boolean
+
+/** Each topic of a message gets a copy. All copies of a request may take this many times `http.max_body`. */
+const copiesPerBody = 16
+/** The memory of a message without its payload, in bytes. */
+const messageBytes = 1_024
+
+const roomForCopies = (maxBody: number): HasRoom => {
+  let left = copiesPerBody * maxBody
+  return (topics, bytes) => {
+    const needed = (topics - 1) * (bytes + messageBytes)
+    if (needed > left) return false
+    left -= needed
+    return true
+  }
+}
+
+const tooManyCopies = `the copies for all topics need more than ${copiesPerBody} times http.max_body`
+
+const topicsIn = (list: string): ReadonlyArray<string> => list.split(",").filter((topic) => topic !== "")
+
 const retryAfter = ({ retryAfterSeconds }: MessageFault): Readonly<Record<string, string>> =>
   retryAfterSeconds === undefined ? {} : { "retry-after": String(retryAfterSeconds) }
 
 // --- The first emqttd: a form, and answers as text -------------------------------------------------------------------
 
-const publishForm = async (form: URLSearchParams, publish: Publish): Promise<Response> => {
-  const qos = form.get("qos") ?? "0"
+const publishForm = async (body: Buffer, publish: Publish, hasRoom: HasRoom): Promise<Response> => {
+  const form = readForm(body, ["topic", "topics", "message", "qos", "retain"])
+  const textOf = (name: string) => form.get(name)?.toString()
+  const qos = textOf("qos") ?? "0"
   if (qos !== "0" && qos !== "1" && qos !== "2") return textAnswer(400, "Bad QoS")
-  const topics = [form.get("topic") ?? [], (form.get("topics") ?? "").split(",")].flat().filter((topic) => topic !== "")
-  const payload = Buffer.from(form.get("message") ?? "")
-  const retain = ["1", "true"].includes(form.get("retain") ?? "0")
-  if (topics.length === 0) return textAnswer(400, "Bad Topics")
+  const flag = textOf("retain")?.toLowerCase() ?? ""
+  const retain = flag === "1" || flag === "true"
+  if (!retain && !["", "0", "false"].includes(flag)) return textAnswer(400, "Bad Retain")
+  const topics = [textOf("topic") || [], topicsIn(textOf("topics") ?? "")].flat()
+  const areTexts = [form.get("topic") ?? [], form.get("topics") ?? []].flat().every((bytes) => isUtf8(bytes))
+  if (topics.length === 0 || !areTexts) return textAnswer(400, "Bad Topics")
+  const payload = form.get("message") ?? Buffer.alloc(0)
+  if (!hasRoom(topics.length, payload.length)) return textAnswer(413, tooManyCopies)
   const level = qos === "0" ? 0 : qos === "1" ? 1 : 2
   const { refused } = await publish(topics.map((topic) => ({ topic, payload, qos: level, retain, properties: null })))
   if (refused === undefined) return textAnswer(200, "ok")
@@ -80,42 +121,61 @@ interface CodedFault {
   readonly message: string
 }
 
-const publishCoded = async (body: string, publish: Publish, answer: object): Promise<Response> => {
-  const given = parsed(body)
-  const fault = isObject(given) ? await publishOne(given, publish) : notJson
+const publishCoded = async (given: unknown, publish: Publish, hasRoom: HasRoom, answer: object): Promise<Response> => {
+  const fault = isObject(given) ? await publishOne(given, publish, hasRoom) : notJson(given)
   return Response.json(fault ?? { code: Code.Done, ...answer })
 }
 
-const publishBatch = async (body: string, publish: Publish, maxList: number): Promise<Response> => {
-  const given = parsed(body)
-  if (!Array.isArray(given) || !given.every(isObject)) return Response.json(notJson)
+const publishBatch = async (given: unknown, publish: Publish, hasRoom: HasRoom, maxList: number): Promise<Response> => {
+  if (!Array.isArray(given) || !given.every(isObject)) return Response.json(notJson(given))
   if (given.length > maxList) return Response.json({ code: Code.Failed, message: tooMany(maxList) })
   const data: Array<object> = []
   for (const one of given) {
-    const fault = await publishOne(one, publish)
+    const fault = await publishOne(one, publish, hasRoom)
     data.push({ topic: one["topic"] ?? one["topics"], code: fault?.code ?? Code.Done })
   }
-  return Response.json({ data, code: Code.Done })
+  return new Response(writeJson({ data, code: Code.Done }), { headers: { "content-type": "application/json" } })
 }
 
-const notJson: CodedFault = { code: Code.NotJson, message: "the body has to be JSON with topic and payload" }
+const notJson = (given: unknown): CodedFault => ({
+  code: Code.NotJson,
+  message: given instanceof BodyFault ? given.message : "the body has to be JSON with topic and payload"
+})
+const wrongType = (message: string): CodedFault => ({ code: Code.WrongType, message })
 const tooMany = (maxList: number): string => `the list has more than ${maxList} messages (http.max_publish_list)`
 
-const publishOne = async (given: Fields, publish: Publish): Promise<CodedFault | undefined> => {
+/** Version 4.3 has only the user properties, and names them beside the payload. */
+const propertiesIn = ({ properties, user_properties }: Fields): GivenMessage["properties"] | FieldInvalid => {
+  const given = properties ?? (user_properties === undefined ? undefined : { user_properties })
+  try {
+    const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
+    return propertiesOf(isObject(given) ? asProperties(given) : given, invalid)
+  } catch (fault) {
+    if (fault instanceof FieldInvalid) return fault
+    throw fault
+  }
+}
+
+const publishOne = async (given: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedFault | undefined> => {
   const { encoding, payload = "", qos = 0, retain = false, topic = given["topics"] } = given
   if (topic === undefined) return { code: Code.Missing, message: "topic is missing" }
   if (typeof topic !== "string" || (qos !== 0 && qos !== 1 && qos !== 2) || typeof retain !== "boolean") {
-    return { code: Code.WrongType, message: "topic has to be a text, qos 0, 1 or 2, and retain true or false" }
+    return wrongType("topic has to be a text, qos 0, 1 or 2, and retain true or false")
+  }
+  if (![undefined, null, "", "plain", "base64"].some((one) => one === encoding)) {
+    return wrongType("encoding has to be plain or base64")
   }
   // Some programs send an object. Its subscribers get it as JSON.
-  const text = typeof payload === "string" ? payload : JSON.stringify(payload)
-  const bytes = encoding === "base64" ? bytesOf(text) : Buffer.from(text)
-  if (bytes === undefined) return { code: Code.WrongType, message: "the payload is not valid base64" }
-  const topics = topic.split(",").filter((one) => one !== "")
-  if (topics.length === 0) return { code: Code.BadTopic, message: "bad_topic" }
-  const { refused } = await publish(
-    topics.map((one) => ({ topic: one, payload: bytes, qos, retain, properties: null }))
-  )
+  const text = typeof payload === "string" ? payload : writeJson(payload)
+  const bytes = encoding === "base64" ? bytesOf(text) : utf8Of(text)
+  if (bytes === undefined) return wrongType(`the payload is not valid ${encoding === "base64" ? "base64" : "Unicode"}`)
+  const properties = propertiesIn(given)
+  if (properties instanceof FieldInvalid) return wrongType(properties.message)
+  const topics = topicsIn(topic)
+  if (topics.length === 0 || !topic.isWellFormed()) return { code: Code.BadTopic, message: "bad_topic" }
+  const size = bytes.length + (properties === null ? 0 : writeJson(properties).length)
+  if (!hasRoom(topics.length, size)) return { code: Code.Failed, message: tooManyCopies }
+  const { refused } = await publish(topics.map((one) => ({ topic: one, payload: bytes, qos, retain, properties })))
   if (refused === undefined) return undefined
   return statusOf(refused.reasonCode) === 400
     ? { code: Code.BadTopic, message: "bad_topic" }
@@ -124,8 +184,8 @@ const publishOne = async (given: Fields, publish: Publish): Promise<CodedFault |
 
 // --- Version 5: one message or a list, with properties ----------------------------------------------------------------
 
-const publishEmqx = async (body: string, publish: Publish, isList: boolean, maxList: number): Promise<Response> => {
-  const given = parsed(body)
+const publishEmqx = async (given: unknown, publish: Publish, isList: boolean, maxList: number): Promise<Response> => {
+  if (given instanceof BodyFault) return badRequest(given.message)
   if (isList ? !Array.isArray(given) || given.length === 0 : !isObject(given)) {
     return badRequest(isList ? "The body has to be a list of messages." : "The body has to be an object.")
   }
@@ -162,10 +222,10 @@ const asMessage = (
 /** EMQX takes the correlation data as text. */
 const asProperties = ({ correlation_data: data, ...others }: Fields): Fields => ({
   ...others,
-  ...(data === undefined ? {} : { correlation_data: typeof data === "string" ? btoaUtf8(data) : data })
+  ...(data === undefined
+    ? {}
+    : { correlation_data: typeof data === "string" ? utf8Of(data)?.toString("base64") ?? data : data })
 })
-
-const btoaUtf8 = (text: string): string => Buffer.from(text).toString("base64")
 
 const badRequest = (message: string): Response => Response.json({ code: "BAD_REQUEST", message }, { status: 400 })
 
@@ -177,14 +237,3 @@ const resultOf = ({ reasonCode }: MessageFault) => ({
 
 /** Messages have no identifier in this broker. Callers only write this value into their log. */
 const identifier = (): string => randomUUID().replaceAll("-", "").toUpperCase()
-
-const isObject = (value: unknown): value is Fields =>
-  typeof value === "object" && value !== null && !Array.isArray(value)
-
-const parsed = (body: string): unknown => {
-  try {
-    return JSON.parse(body)
-  } catch {
-    return undefined
-  }
-}

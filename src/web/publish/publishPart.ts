@@ -20,7 +20,7 @@ const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publ
 export const publishPart = (
   node: AdminNode,
   api: ApiHandler,
-  settings: () => Pick<HttpSettings, "legacyPublish">
+  settings: () => Pick<HttpSettings, "legacyPublish" | "maxBody">
 ): SitePart =>
 (asked) => {
   const { caller, request, url } = asked
@@ -35,6 +35,6 @@ export const publishPart = (
     )
   }
   return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().legacyPublish)
-    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.messages))
+    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.messages, settings().maxBody))
     : undefined
 }

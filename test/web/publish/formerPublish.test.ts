@@ -16,7 +16,7 @@ describe("publishing as before", () => {
     await broker.stop()
   })
 
-  const post = async (path: string, body: string | URLSearchParams, headers = broker.as.user) => {
+  const post = async (path: string, body: BodyInit, headers = broker.as.user) => {
     const response = await fetch(`${broker.url}${path}`, { method: "POST", body, headers })
     const text = await response.text()
     return [response.status, text.startsWith("{") || text.startsWith("[") ? JSON.parse(text) : text]
@@ -52,6 +52,45 @@ describe("publishing as before", () => {
     assert.deepStrictEqual(await codeOf(`{"payload":"hello"}`), [200, 107])
     assert.deepStrictEqual(await codeOf(`{"topic":"t","qos":"1"}`), [200, 108])
     assert.deepStrictEqual(await codeOf("topic=t"), [200, 109])
+  })
+
+  it.each(["/api/v4/mqtt/publish", "/api/v2/mqtt/publish", "/api/v5/publish", "/api/v1/publish"])(
+    "%s keeps all digits of an object, and refuses a payload that it would change",
+    async (path) => {
+      const payload = `{"id":1811234567890123457,"list":[-9007199254740993,0.12345678901234567890123,1e400]}`
+      await post(path, `{"topic":"digits","payload":${payload}}`)
+      await arrives("digits", payload)
+      const wrong = [
+        Buffer.from(`{"topic":"t","payload":"gr\xfcn"}`, "latin1"),
+        `{"topic":"t","payload":"\\ud800"}`,
+        `{"topic":"t\\ud800","payload":""}`,
+        `{"topic":"t","payload":${"[".repeat(50_000)}${"]".repeat(50_000)}}`,
+        `{"topic":"t","payload":"eA==x","encoding":"hex"}`,
+        `{"topic":"t","payload":"eHh4e","${path.includes("v1") ? "payload_" : ""}encoding":"base64"}`
+      ]
+      for (const body of wrong) {
+        const [status, { code }] = await post(path, body)
+        assert.isTrue(status === 400 || code > 100, String(body).slice(0, 60))
+      }
+    }
+  )
+
+  it("a form keeps bytes, and version 4 keeps properties", async () => {
+    assert.deepStrictEqual(await post("/mqtt/publish", "topic=bytes&message=%00%FA+%b8%zz%"), [200, "ok"])
+    const { payload } = await subscriber.receive("publish", { topic: "bytes" })
+    assert.deepStrictEqual(payload, Buffer.from("\x00\xfa \xb8%zz%", "latin1"))
+    assert.deepStrictEqual(await post("/mqtt/publish", "topic=a%FF&message=x"), [400, "Bad Topics"])
+    assert.deepStrictEqual(await post("/mqtt/publish", "topic=a&message=x&retain=on"), [400, "Bad Retain"])
+    await post("/api/v4/mqtt/publish", `{"topic":"p","payload":"","properties":{"content_type":"text/csv"}}`)
+    assert.strictEqual((await subscriber.receive("publish", { topic: "p" })).properties?.contentType, "text/csv")
+  })
+
+  it("a request cannot multiply its payload by its topics", async () => {
+    const [topics, payload] = ["$t,".repeat(1_000), "x".repeat(100_000)]
+    assert.strictEqual((await post("/mqtt/publish", `topics=${topics}&message=${payload}`))[0], 413)
+    const one = { topics: "$t,".repeat(100), payload }
+    const [, { data }] = await post("/api/v4/mqtt/publish_batch", JSON.stringify([one, one]))
+    assert.deepStrictEqual(data.map(({ code }: { code: number }) => code), [0, 102])
   })
 
   it("version 4: code 0, a payload that is an object, several topics, and lists", async () => {

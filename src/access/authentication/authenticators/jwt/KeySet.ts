@@ -5,7 +5,7 @@
 import { createPublicKey } from "node:crypto"
 import { Data, Effect, Predicate } from "effect"
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWK, type JWSHeaderParameters } from "jose"
-import { parseBoundedJson } from "../../../parseBoundedJson.ts"
+import { readRoundedJson } from "../../../../platform/json/readRoundedJson.ts"
 import type { AuthenticatorFailure } from "../../Authenticator.ts"
 
 /** The keys that jose accepts to verify with. */
@@ -23,7 +23,7 @@ const atMost = 100
 
 /** Returns undefined if the text is not a set of public keys. */
 export const parseKeySet = (text: string): JSONWebKeySet | undefined => {
-  const document = parseBoundedJson(text)
+  const document = readRoundedJson(text)
   if (!Predicate.isObject(document) || !("keys" in document) || !Array.isArray(document.keys)) return undefined
   const given: ReadonlyArray<unknown> = document.keys
   if (given.length > atMost || !given.every(isKey)) return undefined

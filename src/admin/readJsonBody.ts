@@ -1,0 +1,39 @@
+// Reads the body of a request as JSON. All endpoints use it, so they have the same limits and the same messages.
+// Invariant: the body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
+import { Buffer, isUtf8 } from "node:buffer"
+import { Decimal, type Json } from "../platform/json/Json.ts"
+import { deepestJson, JsonFault, readJson } from "../platform/json/readJson.ts"
+
+export class BodyFault {
+  /** It quotes nothing of the body, which may contain a password. */
+  readonly message: string
+
+  constructor(message: string) {
+    this.message = message
+  }
+}
+
+/** The limit for a body with messages. A payload may be an object with many levels. */
+export const deepestMessages = 128
+
+export const readJsonBody = async (request: Request, deepest = deepestJson): Promise<Json | BodyFault> =>
+  jsonOfBody(new Uint8Array(await request.arrayBuffer()), deepest)
+
+export const jsonOfBody = (bytes: Uint8Array, deepest = deepestJson): Json | BodyFault => {
+  if (bytes.length === 0) return new BodyFault("the body is empty. It must be JSON.")
+  if (!isUtf8(bytes)) return new BodyFault("the body is not in UTF-8, as JSON must be")
+  const value = readJson(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(), deepest)
+  if (!(value instanceof JsonFault)) return value
+  return new BodyFault(
+    value.isTooDeep
+      ? `the body is nested too deep: more than ${deepest} levels`
+      : `the body is not valid JSON: ${value.message}`
+  )
+}
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** True for an object of JSON, which is neither a list nor a long number. */
+export const isObject = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Decimal) &&
+  !(value instanceof BodyFault)
