@@ -65,6 +65,16 @@ export interface AdminUsers {
 }
 
 /** The access rules in the node's store. A change completes when it is on disk. */
+/** A ban with fixed times, in ms since 1970. */
+export interface DatedBan extends Omit<NewBan, "milliseconds"> {
+  /** The time that lists show. The ban holds at once. */
+  readonly since: number | undefined
+  /** Infinity means that it never ends. */
+  readonly until: number
+  /** The source that lists show. The log also names the caller. */
+  readonly by: string | undefined
+}
+
 export interface AdminRules {
   readonly list: () => ReadonlyArray<KeptRule>
   readonly add: (rule: NewRule) => Effect.Effect<RuleAdded, Refused>
@@ -196,10 +206,10 @@ export interface AdminRetained {
   readonly show: (topic: string) => RetainedMessage | undefined
   /** Returns false if the topic has no retained message. */
   readonly remove: (topic: string) => Effect.Effect<boolean, Refused>
-  /** Deletes nothing unless `confirm` is the number of messages that match. */
+  /** Deletes nothing unless `confirm` is the number of messages that match, or "any". */
   readonly removeAll: (
     filter: RetainedFilter,
-    confirm: number | undefined
+    confirm: number | "any" | undefined
   ) => Effect.Effect<RetainedDeleted, Invalid | Refused>
 }
 
@@ -255,7 +265,7 @@ export interface AdminNode {
    * Adds a ban, or replaces the ban of the same client id, user name or address. Completes when it is on disk, like
    * `unban`.
    */
-  readonly ban: (ban: NewBan) => Effect.Effect<Ban, Refused>
+  readonly ban: (ban: NewBan | DatedBan) => Effect.Effect<Ban, Refused>
   /** Returns false if the ban does not exist. */
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
   /** Disconnects the client. Returns false if no such client is connected. */

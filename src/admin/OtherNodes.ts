@@ -33,7 +33,15 @@ export interface WorkerAnswers<A> {
  * `nodes` is `cluster?.nodes` of AdminNode. `path` is that of an endpoint, such as "/api/v1/counters". Without workers
  * there are no answers, and nothing is missing.
  */
-export const askWorkers = async <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerAnswers<A>> => {
+export const askWorkers = <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerAnswers<A>> =>
+  askMembers(nodes, nodes?.workers ?? [], path)
+
+/** Does the same for these members of the cluster. */
+export const askMembers = async <A>(
+  nodes: OtherNodes | undefined,
+  names: ReadonlyArray<string>,
+  path: string
+): Promise<WorkerAnswers<A>> => {
   const answers: Array<{ readonly node: string; readonly answer: A }> = []
   const missing: Array<Missing> = []
   if (nodes === undefined) return { answers, missing }
@@ -46,7 +54,7 @@ export const askWorkers = async <A>(nodes: OtherNodes | undefined, path: string)
     caller: nodes.self,
     role: "viewer"
   }
-  const all = await Promise.all(nodes.workers.map(async (node) => [node, await nodes.ask(node, request)] as const))
+  const all = await Promise.all(names.map(async (node) => [node, await nodes.ask(node, request)] as const))
   for (const [node, answer] of all) {
     if ("reason" in answer) missing.push(answer)
     else if (answer.status === 200) answers.push({ node, answer: jsonOf(answer) as A })

@@ -60,6 +60,8 @@ export class Counters {
   /** Answers of the authentication chain to a CONNECT. */
   authentications_allowed_total = 0
   authentications_denied_total = 0
+  /** Clients that were let in without a password. Included in the allowed ones. */
+  authentications_anonymous_total = 0
   /** Denied because authentication.max_waiting clients were waiting already. */
   authentications_busy_total = 0
   /** How often an authenticator failed or took too long. */

@@ -33,7 +33,7 @@ export const site = (parts: SiteParts): HttpHandler => {
   const identify = identifyCaller(parts)
   const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
   const answering: ReadonlyArray<SitePart> = [
-    metricsPart(parts.node, () => parts.settings().http),
+    metricsPart(parts.node, parts.settings),
     docsPart(() => parts.settings().http),
     dashboardPart({ ...parts, api }),
     publishPart(parts.node, api, () => parts.settings().http),

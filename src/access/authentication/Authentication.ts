@@ -285,6 +285,7 @@ export class Authentication {
     const { counters, guard, now } = this.options
     if (verdict._tag === "Allow") {
       counters.authentications_allowed_total++
+      if (verdict.by === "anonymous") counters.authentications_anonymous_total++
       guard.succeeded(credentials)
       if (isNew && this.cache !== undefined && this.cacheable.has(verdict.by) && credentials.password !== undefined) {
         this.cache.put(credentialsKey(credentials), verdict, now())

@@ -1,5 +1,6 @@
 // A ban, and its record in the store. Plain data.
 // Invariant: every address has only one written form, so it can be banned only once and its ban can be found again.
+import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 
 export const banKinds = ["client_id", "user_name", "address"] as const
@@ -70,5 +71,5 @@ export const decodeBan = (bytes: Uint8Array): Ban | undefined => {
     return undefined
   }
   if (typeof since !== "number" || (until !== null && typeof until !== "number")) return undefined
-  return { kind, value, reason, by, since, until: until ?? Infinity }
+  return { kind, value, reason, by, since, until: until === null || until > latestTime ? Infinity : until }
 }

@@ -80,13 +80,13 @@ export class Bans {
     return { reasonCode: ReasonCode.Banned, reason: `banned: ${ban.kind} ${ban.value}` }
   }
 
-  /** Returns false if there is no room for another ban. */
-  add(ban: Ban): boolean {
+  /** Returns false if there is no room for another ban. The log names `author`. */
+  add(ban: Ban, author = ban.by): boolean {
     if (this.list.get(ban.kind, ban.value) === undefined && this.list.size >= this.settings.maxBans) {
       this.sweep()
       if (this.list.size >= this.settings.maxBans) return false
     }
-    this.put(ban)
+    this.put(ban, author)
     if (this.settings.dropConnected) this.onBanned(ban)
     return true
   }
@@ -148,10 +148,10 @@ export class Bans {
     if (this.list.size > 0) this.sweep()
   }
 
-  private put(ban: Ban): void {
+  private put(ban: Ban, by = ban.by): void {
     this.list.put(ban)
     this.changedIn = this.parts.journal.putRecord(banRecords, banKey(ban), encodeBan(ban))
-    const { by, kind, reason, until, value } = ban
+    const { kind, reason, until, value } = ban
     const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
     // Clients can cause any number of bans for flapping. So a ban gets its own log line only if an administrator made
     // it.

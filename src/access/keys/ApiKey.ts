@@ -3,6 +3,7 @@
 // plain hash protects it.
 import { Result, Schema } from "effect"
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
+import { latestTime } from "../latestTime.ts"
 
 export const keyRoles = ["administrator", "viewer", "publisher"] as const
 export type KeyRole = (typeof keyRoles)[number]
@@ -47,7 +48,8 @@ export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined
   const { expires_at, role, secret_sha256, since, topics } = found.success
-  return { name, secretHash: Buffer.from(secret_sha256, "hex"), role, topics, since, expiresAt: expires_at }
+  const expiresAt = expires_at !== null && expires_at > latestTime ? null : expires_at
+  return { name, secretHash: Buffer.from(secret_sha256, "hex"), role, topics, since, expiresAt }
 }
 
 export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()

@@ -30,6 +30,8 @@ const decode = Schema.decodeUnknownResult(Stored)
 
 /** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
+/** The distance between rules that are added one after the other, before an older rule. */
+const stepInRow = 2 ** 7
 const keyOf = (rank: number): string => String(rank).padStart(16, "0")
 
 export interface Ranked extends KeptRule {
@@ -98,11 +100,11 @@ export class RuleDatabase {
     const number = this.lastNumber + 1
     const { faults, rule } = readRuleTable(table, number)
     if (faults.length > 0) return faults.map(({ message }) => message).join("; ")
-    const at = before === undefined ? this.rules.length : this.rules.findIndex((one) => one.number === before)
+    const at = before === undefined ? this.rules.length : this.rules.findLastIndex((one) => one.number === before)
     if (at < 0) return `there is no rule ${before}`
     const rank = this.rankAt(at)
     const ranked: Ranked = { number, table, rule, rank }
-    this.rules = this.rules.toSpliced(at, 0, ranked)
+    this.rules.splice(at, 0, ranked)
     this.set.put(rule, rank)
     this.lastNumber = number
     const batch = this.journal.putRecord(ruleKind, keyOf(rank), stored(ranked))
@@ -112,9 +114,9 @@ export class RuleDatabase {
 
   /** Returns undefined if there is no such rule. */
   remove(number: number): { readonly batch: number } | undefined {
-    const rule = this.rules.find((one) => one.number === number)
+    const at = this.rules.findIndex((one) => one.number === number)
+    const [rule] = at < 0 ? [] : this.rules.splice(at, 1)
     if (rule === undefined) return undefined
-    this.rules = this.rules.filter((one) => one !== rule)
     this.set.drop(rule.rule, rule.rank)
     const batch = this.journal.deleteRecord(ruleKind, keyOf(rule.rank))
     this.changed(this.set)
@@ -146,7 +148,10 @@ export class RuleDatabase {
   private rankAt(index: number): number {
     const below = this.rules[index - 1]?.rank ?? 0
     const above = this.rules[index]?.rank ?? below + 2 * step
-    const rank = Math.floor((below + above) / 2)
+    const middle = Math.floor((below + above) / 2)
+    // Halving would use the room up after 20 rules in a row, and each `spread` writes all rules again.
+    const isInRow = index < this.rules.length && this.rules[index - 1]?.number === this.lastNumber
+    const rank = isInRow ? Math.min(middle, below + stepInRow) : middle
     if (rank > below && rank < above) return rank
     this.spread()
     return this.rankAt(index)

@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
+import { latestTime } from "../../access/latestTime.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Author } from "../../admin/Caller.ts"
 import { Refused } from "../../admin/faults.ts"
@@ -32,17 +33,25 @@ export const adminBans = (
         })
       )
     ),
-  ban: ({ kind, milliseconds, reason, value: given }) =>
+  ban: (wanted) =>
     Effect.gen(function* () {
+      const { kind, reason, value: given } = wanted
       const refused = (message: string) => new Refused({ message })
-      const by = yield* Author
-      const value = banValue(kind, given)
+      const author = yield* Author
+      // No client has a name with half of a surrogate pair, and the store would change it.
+      const value = given.isWellFormed() ? banValue(kind, given) : undefined
       if (value === undefined) return yield* refused(`${JSON.stringify(given.slice(0, 100))} is no ${kindNames[kind]}`)
-      const since = now()
-      const until = milliseconds === null ? Infinity : since + milliseconds
-      if (until <= since) return yield* refused("the duration of a ban must be above 0")
-      const ban: Ban = { kind, value, reason: reason.slice(0, 1_000), by, since, until }
-      if (!bans.add(ban)) return yield* refused("there are as many bans as bans.max_bans allows")
+      const present = now()
+      const { by = author, since = present, until } = "until" in wanted
+        ? wanted
+        : { until: present + (wanted.milliseconds ?? Infinity) }
+      if (until <= present) return yield* refused("the duration of a ban must be above 0")
+      if (until > latestTime && until < Infinity) return yield* refused("a ban must end by the year 9999, or never")
+      if (reason.length + by.length > longestReason || !reason.isWellFormed() || !by.isWellFormed()) {
+        return yield* refused(`the reason and the source of a ban are text of at most ${longestReason} characters`)
+      }
+      const ban: Ban = { kind, value, reason, by, since, until }
+      if (!bans.add(ban, author)) return yield* refused("there are as many bans as bans.max_bans allows")
       yield* awaitDisk(journal, bans.changedIn)
       return asAnswer(ban)
     }),
@@ -54,6 +63,8 @@ export const adminBans = (
       return true
     })
 })
+
+const longestReason = 10_000
 
 const kindNames = { client_id: "client id", user_name: "user name", address: "address or network" } as const
 

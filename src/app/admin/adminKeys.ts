@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import { latestTime } from "../../access/latestTime.ts"
 import type { AdminKeys } from "../../admin/AdminNode.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { ListedKey, NewKey } from "../../admin/keysApi.ts"
@@ -69,6 +70,7 @@ const faultOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKe
   if (topics.length > 100) return "a key has at most 100 topic filters"
   if (topics.some((topic) => !validateTopicFilter(topic))) return "a topic filter of the key is not valid"
   if (typeof milliseconds === "number" && milliseconds <= 0) return "the lifetime of a key must be above 0"
+  if (Date.now() + (milliseconds ?? 0) > latestTime) return "a key must expire by the year 9999, or never"
   return undefined
 }
 

@@ -136,7 +136,7 @@ export const adminRetained = (services: ConnectionServices, inSlices: InSlices):
         const deleting = retainer.cursor(filter)
         const count = yield* inSlices(() => countOf(counted, matches))
         if (confirm === undefined) return { matching: count, deleted: 0 }
-        if (confirm !== count) {
+        if (confirm !== count && confirm !== "any") {
           return yield* new Refused({
             message: `${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`
           })

@@ -3,7 +3,19 @@
 import { Schema } from "effect"
 import type { RuleTable } from "../../access/rules/RuleDatabase.ts"
 
+/** EMQX has these further conditions. Without them a rule would apply to more clients. */
+const conditions = {
+  clientid_re: Schema.optional(Schema.Unknown),
+  username_re: Schema.optional(Schema.Unknown),
+  ipaddr: Schema.optional(Schema.Unknown),
+  zone: Schema.optional(Schema.Unknown),
+  zone_re: Schema.optional(Schema.Unknown),
+  listener: Schema.optional(Schema.Unknown),
+  listener_re: Schema.optional(Schema.Unknown)
+}
+
 export const EmqxRule = Schema.Struct({
+  ...conditions,
   topic: Schema.String,
   permission: Schema.Literals(["allow", "deny"]),
   action: Schema.Literals(["publish", "subscribe", "all"]),
@@ -47,9 +59,12 @@ const listOf = <A>(value: A | ReadonlyArray<A>): ReadonlyArray<A> => Array.isArr
 /** Returns an error text if the rule cannot be translated. */
 export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | string => {
   const { action, permission, qos = [0, 1, 2], retain = "all" } = rule
+  const [condition] = Object.entries(rule).find(([key, value]) => key in conditions && value !== null) ?? []
+  if (condition !== undefined) return `The rule for ${rule.topic} has ${condition}, which the broker does not support.`
+  if (/%[uc]/.test(rule.topic)) return `The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`
   const topic = rule.topic.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
   const isExact = topic.startsWith("eq ")
-  const unknown = /\$\{[^}]*\}/.exec(topic)?.[0]
+  const unknown = /\$\{[^$}]*\}/.exec(topic)?.[0]
   if (unknown !== undefined) {
     return `The topic ${rule.topic} contains ${unknown}. The broker knows only \${username} and \${clientid}.`
   }

@@ -3,69 +3,65 @@ import { Effect, Schema } from "effect"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Ban } from "../../admin/bansApi.ts"
+import { banKinds, emqxKindOf, filteredBans } from "./banFilter.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
-
-const kinds: ReadonlyMap<string, Ban["kind"]> = new Map([
-  ["clientid", "client_id"],
-  ["username", "user_name"],
-  ["peerhost", "address"],
-  ["peerhost_net", "address"]
-])
+import { quoted, timeOf } from "./parameters.ts"
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
   as: Schema.String,
   who: Schema.String,
+  by: Schema.optional(Schema.NullOr(Schema.String)),
   reason: Schema.optional(Schema.String),
+  at: Schema.optional(Schema.NullOr(Time)),
   until: Schema.optional(Time)
 })
 
 /** EMQX has whole seconds here. */
 const timeText = (at: number): string => new Date(Math.round(at / 1_000) * 1_000).toISOString().replace(".000Z", "Z")
 
-const asEmqx = ({ by, kind, reason, since, until, value }: Ban) => ({
-  as: kind === "client_id"
-    ? "clientid"
-    : kind === "user_name"
-    ? "username"
-    : value.includes("/")
-    ? "peerhost_net"
-    : "peerhost",
-  who: value,
-  by,
-  reason,
-  at: timeText(since),
-  until: until === null ? "infinity" : timeText(until)
+const asEmqx = (ban: Ban) => ({
+  as: emqxKindOf(ban),
+  who: ban.value,
+  by: ban.by,
+  reason: ban.reason,
+  at: timeText(ban.since),
+  until: ban.until === null ? "infinity" : timeText(ban.until)
 })
 
 const kindOf = (as: string): Effect.Effect<Ban["kind"], EmqxFault> => {
-  const kind = kinds.get(as)
+  const kind = banKinds.get(as)
   return kind === undefined
-    ? badRequest(`as: expected ${[...kinds.keys()].join(", ")}, not ${JSON.stringify(as)}.`)
+    ? badRequest(`as: expected ${[...banKinds.keys()].join(", ")}, not ${quoted(as)}.`)
     : Effect.succeed(kind)
 }
 
-/** Returns null for a ban without end. EMQX takes RFC 3339 and seconds since 1970. */
-const endOf = (until: string | number | undefined): Effect.Effect<number | null, EmqxFault> => {
-  if (until === undefined || until === "infinity") return Effect.succeed(null)
-  const at = typeof until === "number" ? until * 1_000 : Date.parse(until)
-  return Number.isNaN(at)
-    ? badRequest(`until: expected a time such as 2030-01-31T12:00:00Z, not ${JSON.stringify(until)}.`)
-    : Effect.succeed(at)
+const timeIn = (field: string, given: string | number): Effect.Effect<number, EmqxFault> => {
+  const at = timeOf(given, 1_000)
+  return at !== undefined ? Effect.succeed(at) : badRequest(
+    `${field}: expected seconds since 1970 or a time such as 2030-01-31T12:00:00Z, up to the year 9999, not ${
+      quoted(given)
+    }.`
+  )
 }
 
 export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
   {
     path: "/banned",
     methods: {
-      GET: ({ query }) => Effect.map(pageAsked(query), (asked) => pageOf(node.bans().map(asEmqx), asked)),
+      GET: ({ query }) =>
+        Effect.flatMap(
+          pageAsked(query),
+          (asked) => Effect.map(filteredBans(node, query), (bans) => pageOf(bans, asked, asEmqx))
+        ),
       POST: ({ request }) =>
         Effect.gen(function* () {
-          const { as, reason = "", until, who } = yield* readBody(request, NewBan)
+          const { as, at = null, by, reason = "", until = "infinity", who } = yield* readBody(request, NewBan)
           const kind = yield* kindOf(as)
-          const end = yield* endOf(until)
+          const since = at === null ? undefined : yield* timeIn("at", at)
+          const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
           const value = banValue(kind, who)
           const known = node.bans().find((one) => one.kind === kind && one.value === value)
           if (known !== undefined) {
@@ -73,8 +69,9 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
             // EMQX answers 400 here, unlike for users.
             return yield* new EmqxFault({ status: 400, code: "ALREADY_EXISTS", message })
           }
-          const milliseconds = end === null ? null : end - Date.now()
-          return Response.json(asEmqx(yield* node.ban({ kind, value: who, reason, milliseconds })))
+          return Response.json(
+            asEmqx(yield* node.ban({ kind, value: who, reason, since, until: end, by: by ?? undefined }))
+          )
         })
     }
   },

@@ -6,6 +6,7 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../admin/Caller.ts"
 import type { ApiHandler } from "../../admin/webHandler.ts"
 import type { Settings } from "../../config/Settings.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
@@ -14,7 +15,10 @@ import { EmqxFault, faultAnswer, faultOf } from "./EmqxFault.ts"
 import type { EmqxRoute } from "./EmqxRoute.ts"
 import { login, type LoginParts } from "./login.ts"
 import { nodesRoutes } from "./nodes.ts"
+import { refuseNamespace } from "./parameters.ts"
+import { retainedRoutes } from "./retained.ts"
 import { rulesRoutes } from "./rules.ts"
+import { subscriptionsRoutes } from "./subscriptions.ts"
 import { unsupported } from "./unsupported.ts"
 import { usersRoutes } from "./users.ts"
 
@@ -22,6 +26,7 @@ const prefix = "/api/v5"
 
 export interface EmqxParts extends LoginParts {
   readonly node: AdminNode
+  readonly log: EventLog
   /** Answers /api/v1 for all nodes of the cluster. */
   readonly api: ApiHandler
   /** Returns the settings in force. */
@@ -33,9 +38,11 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
   const { node } = parts
   const ask = askApi(parts.api)
   const routes = [
-    ...usersRoutes(node),
+    ...usersRoutes(node, parts.log),
     ...rulesRoutes(node),
     ...clientsRoutes(node, ask, parts.settings),
+    ...subscriptionsRoutes(node, ask),
+    ...retainedRoutes(node, ask),
     ...bannedRoutes(node),
     ...nodesRoutes(node, ask)
   ].map(({ methods, path }) => ({ methods, segments: path.split("/") }))
@@ -59,7 +66,8 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     const refusal = refusalOf(caller, rolesOfMethod(request.method))
     if (refusal !== undefined) return faultAnswer({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
     const names = segments.filter((_, index) => route.segments[index] === "*")
-    return run(handler({ request, peer, query: url.searchParams, names, caller }), caller)
+    const query = url.searchParams
+    return run(Effect.flatMap(refuseNamespace(query), () => handler({ request, peer, query, names, caller })), caller)
   }
   return (asked) => {
     const { pathname } = asked.url
@@ -81,7 +89,8 @@ const segmentsOf = (path: string): ReadonlyArray<string> | undefined => {
 }
 
 const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boolean =>
-  route.length === path.length && route.every((segment, index) => segment === "*" || segment === path[index])
+  route.length === path.length &&
+  route.every((segment, index) => segment === "*" ? path[index] !== "" : segment === path[index])
 
 const run = (
   handled: Effect.Effect<Response, EmqxFault | Parameters<typeof faultOf>[0]>,

@@ -1,6 +1,7 @@
 // The pages of EMQX's lists: `page` from 1 and `limit` in the request, `data` and `meta` in the answer.
 import { Effect } from "effect"
-import { EmqxFault } from "./EmqxFault.ts"
+import type { EmqxFault } from "./EmqxFault.ts"
+import { invalidParameter, textParameter } from "./parameters.ts"
 
 export interface PageAsked {
   readonly page: number
@@ -11,31 +12,26 @@ const defaultLimit = 100
 const maximumLimit = 10_000
 const maximumPage = 1_000_000
 
-export const pageAsked = (query: URLSearchParams): Effect.Effect<PageAsked, EmqxFault> => {
-  const page = wholeNumber(query.get("page"), 1)
-  const limit = wholeNumber(query.get("limit"), defaultLimit)
-  return page >= 1 && page <= maximumPage && limit >= 1 && limit <= maximumLimit
-    ? Effect.succeed({ page, limit })
-    : Effect.fail(
-      new EmqxFault({
-        status: 400,
-        code: "INVALID_PARAMETER",
-        message: `page has to be a number from 1 to ${maximumPage}, and limit one from 1 to ${maximumLimit}.`
-      })
+export const pageAsked = (query: URLSearchParams): Effect.Effect<PageAsked, EmqxFault> =>
+  Effect.gen(function* () {
+    const page = wholeNumber(yield* textParameter(query, "page"), 1)
+    const limit = wholeNumber(yield* textParameter(query, "limit"), defaultLimit)
+    if (page >= 1 && page <= maximumPage && limit >= 1 && limit <= maximumLimit) return { page, limit }
+    return yield* invalidParameter(
+      `page has to be a number from 1 to ${maximumPage}, and limit one from 1 to ${maximumLimit}.`
     )
-}
+  })
 
-const wholeNumber = (text: string | null, otherwise: number): number =>
-  text === null ? otherwise : /^\d{1,9}$/.test(text) ? Number(text) : 0
+const wholeNumber = (text: string | undefined, otherwise: number): number =>
+  text === undefined ? otherwise : /^\d{1,9}$/.test(text) ? Number(text) : 0
 
 /** `count` is the number of all entries that match. */
 export const pageAnswer = (
   data: ReadonlyArray<unknown>,
   { limit, page }: PageAsked,
-  count: number,
-  headers: Readonly<Record<string, string>> = {}
-): Response => Response.json({ data, meta: { page, limit, count, hasnext: page * limit < count } }, { headers })
+  count: number
+): Response => Response.json({ data, meta: { page, limit, count, hasnext: page * limit < count } })
 
 /** Cuts the page out of a complete list. */
-export const pageOf = (all: ReadonlyArray<unknown>, asked: PageAsked): Response =>
-  pageAnswer(all.slice((asked.page - 1) * asked.limit, asked.page * asked.limit), asked, all.length)
+export const pageOf = <A>(all: ReadonlyArray<A>, asked: PageAsked, shown: (one: A) => object): Response =>
+  pageAnswer(all.slice((asked.page - 1) * asked.limit, asked.page * asked.limit).map(shown), asked, all.length)

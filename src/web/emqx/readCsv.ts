@@ -1,40 +1,58 @@
-// Reads comma-separated values (RFC 4180). Pure, and its cost depends only on the length of the text.
+// Reads a table in CSV (RFC 4180) as spreadsheets save it: with commas, semicolons or tabs, and perhaps with a first line
+// such as `sep=;`. Pure, and its cost depends only on the length of the text.
 
-/** Returns the fields of each line, or undefined if a quote is not closed or stands inside a field. */
-export const readCsv = (text: string): ReadonlyArray<ReadonlyArray<string>> | undefined => {
-  const lines: Array<ReadonlyArray<string>> = []
-  let line: Array<string> = []
-  let at = 0
-  const quoted = (): string | undefined => {
-    let field = ""
-    for (;;) {
-      const end = text.indexOf('"', at + 1)
-      if (end < 0) return undefined
-      field += text.slice(at + 1, end)
-      at = end + 1
-      // Two quotes stand for one.
-      if (text[at] !== '"') return field
-      field += '"'
-    }
-  }
+export interface CsvField {
+  readonly text: string
+  readonly isQuoted: boolean
+}
+
+export interface CsvRow {
+  /** The line in which the row begins, counted from 1. */
+  readonly line: number
+  readonly fields: ReadonlyArray<CsvField>
+}
+
+export interface CsvFault {
+  readonly line: number
+  readonly message: string
+}
+
+/**
+ * `text` comes from config/decodeText.ts, so its lines end in "\n". The first row must name the columns, because it shows
+ * the separator. Rows without content are left out.
+ */
+export const readCsv = (text: string): ReadonlyArray<CsvRow> | CsvFault => {
+  const named = /^(?:sep=(.)|"sep=(.)")[,;\t]*\n/i.exec(text)
+  const separator = named?.[1] ?? named?.[2] ?? /[,;\t|]/.exec(text)?.[0] ?? ","
+  const rows: Array<CsvRow> = []
+  let at = named?.[0].length ?? 0
+  let line = named === null ? 1 : 2
+  const endsField = (): boolean => at >= text.length || text[at] === separator || text[at] === "\n"
   const plain = (): string => {
     const from = at
-    while (at < text.length && text[at] !== "," && text[at] !== "\r" && text[at] !== "\n") at++
+    while (!endsField()) at++
     return text.slice(from, at)
   }
-  while (at < text.length || line.length > 0) {
-    const field = text[at] === '"' ? quoted() : plain()
-    if (field === undefined) return undefined
-    line.push(field)
-    if (text[at] === ",") {
-      at++
-      continue
+  /** Returns undefined if the closing quote is missing. */
+  const quoted = (): string | undefined => {
+    const from = ++at
+    for (; at < text.length; at++) {
+      if (text[at] === "\n") line++
+      // Two quotes stand for one.
+      else if (text[at] === '"' && text[++at] !== '"') return text.slice(from, at - 1).replaceAll('""', '"')
     }
-    if (text[at] === "\r") at++
-    if (at < text.length && text[at] !== "\n") return undefined
-    at++
-    lines.push(line)
-    line = []
+    return undefined
   }
-  return lines
+  for (; at < text.length; line++) {
+    const row = { line, fields: new Array<CsvField>() }
+    do {
+      const isQuoted = text[at] === '"'
+      const field = isQuoted ? quoted() : plain()
+      if (field === undefined) return { line: row.line, message: "a quote is not closed." }
+      if (!endsField()) return { line, message: `a field goes on after its closing quote. Write "" for a quote.` }
+      row.fields.push({ text: field, isQuoted })
+    } while (text[at++] === separator)
+    if (row.fields.some((field) => field.text.trim() !== "")) rows.push(row)
+  }
+  return rows
 }

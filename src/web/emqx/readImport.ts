@@ -1,69 +1,66 @@
-// Reads the users that EMQX's `import_users` gets: a JSON list, or a JSON or CSV file that is uploaded in a form.
-import { Effect, Schema } from "effect"
+// Reads the users that EMQX's `import_users` gets: JSON or CSV, as the body or as a file that is uploaded in a form.
+import { Effect, Result, Schema } from "effect"
+import { Buffer } from "node:buffer"
+import { isObject } from "../../admin/readJsonBody.ts"
+import { decodeText } from "../../config/decodeText.ts"
+import { JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { csvUsers, type ImportedUser, onlyPasswords } from "./csvUsers.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
-import { decodeAs } from "./EmqxRoute.ts"
-import { readCsv } from "./readCsv.ts"
+import { decodeAs, type EmqxRequest } from "./EmqxRoute.ts"
+import { choiceParameter } from "./parameters.ts"
+import type { CsvFault } from "./readCsv.ts"
 
-const Row = Schema.Struct({
+export const NewUser = Schema.Struct({
   user_id: Schema.String,
   password: Schema.String,
-  is_superuser: Schema.optional(Schema.Boolean)
+  is_superuser: Schema.optional(Schema.Boolean),
+  /** The broker has no namespaces. */
+  namespace: Schema.optional(Schema.Null)
 })
-export type ImportedUser = typeof Row.Type
-
-const Rows = Schema.Array(Row)
 
 /** Hashing a password takes CPU time. */
 const maximumRows = 10_000
 
-const onlyPasswords = badRequest(
-  "The broker imports passwords and no hashes, because EMQX does not say how they were made." +
-    " Add ?type=plain, and give each user a password."
-)
+const tooMany = badRequest(`A request can import at most ${maximumRows} users.`)
+const faultIn = ({ line, message }: CsvFault): EmqxFault => badRequest(`No user was imported. Line ${line}: ${message}`)
 
-/** `type` is the query parameter: "plain", or "hash" for users with password_hash and salt. */
 export const readImport = (
-  request: Request,
-  type: string | null
+  { query, request }: Pick<EmqxRequest, "query" | "request">
 ): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxFault> =>
   Effect.gen(function* () {
-    const { isCsv, text } = yield* Effect.tryPromise({
-      try: () => textOf(request),
-      catch: () => badRequest("The form cannot be read.")
-    })
-    if (text === undefined) return yield* badRequest("The form has no file with the name filename.")
-    const rows: unknown = isCsv ? csvRows(text) : yield* Effect.try({
-      try: (): unknown => JSON.parse(text),
-      catch: () => badRequest("The users are not valid JSON.")
-    })
-    if (rows === undefined) return yield* badRequest("The users are not valid CSV with a column user_id.")
-    if (type === "hash" || (Array.isArray(rows) && rows.some(hasHash))) return yield* onlyPasswords
-    const users = yield* decodeAs(Rows, rows)
+    if ((yield* choiceParameter(query, "type", ["plain", "hash"])) === "hash") return yield* badRequest(onlyPasswords)
+    const text = decodeText(yield* bytesOf(request))
+    if (Result.isFailure(text)) return yield* faultIn(text.failure)
+    // Callers give a file any name and any type, so its content decides.
+    const users = /^\s*[[{]/.test(text.success) ? yield* jsonUsers(text.success) : csvUsers(text.success)
+    if ("message" in users) return yield* faultIn(users)
     if (users.length === 0) return yield* badRequest("There are no users in the request.")
-    if (users.length > maximumRows) return yield* badRequest(`A request can import at most ${maximumRows} users.`)
-    return users
+    return users.length > maximumRows ? yield* tooMany : users
   })
 
-const hasHash = (row: unknown): boolean => typeof row === "object" && row !== null && "password_hash" in row
-
-const textOf = async (request: Request): Promise<{ readonly isCsv: boolean; readonly text: string | undefined }> => {
-  const type = request.headers.get("content-type") ?? ""
-  if (!type.startsWith("multipart/form-data")) return { isCsv: type.startsWith("text/csv"), text: await request.text() }
-  const file = (await request.formData()).get("filename")
-  if (file === null || typeof file === "string") return { isCsv: false, text: file ?? undefined }
-  return { isCsv: file.name.toLowerCase().endsWith(".csv"), text: await file.text() }
+const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxFault> => {
+  const value = readJson(text)
+  if (value instanceof JsonFault) {
+    return faultIn({ line: text.slice(0, value.at).split("\n").length, message: `not valid JSON: ${value.message}.` })
+  }
+  const rows: ReadonlyArray<unknown> = Array.isArray(value) ? value : [value]
+  if (rows.length > maximumRows) return tooMany
+  return rows.some((row) => isObject(row) && "password_hash" in row)
+    ? badRequest(onlyPasswords)
+    : decodeAs(Schema.Array(NewUser), rows)
 }
 
-/** The first line names the columns. Returns undefined if the text is not CSV. */
-const csvRows = (text: string): ReadonlyArray<Readonly<Record<string, unknown>>> | undefined => {
-  const [columns = [], ...lines] = readCsv(text) ?? []
-  if (!columns.includes("user_id")) return undefined
-  return lines.filter((fields) => fields.length > 1 || fields[0] !== "").map((fields) =>
-    Object.fromEntries(
-      columns.slice(0, fields.length).map((column, index) => [
-        column,
-        column === "is_superuser" ? fields[index] === "true" : fields[index]
-      ])
-    )
-  )
-}
+const bytesOf = (request: Request): Effect.Effect<Uint8Array, EmqxFault> =>
+  Effect.gen(function* () {
+    const isForm = /^multipart\/form-data/i.test(request.headers.get("content-type") ?? "")
+    const [source, other] = !isForm ? [request] : yield* Effect.tryPromise({
+      try: async () => (await request.formData()).getAll("filename"),
+      catch: () => badRequest("The form cannot be read.")
+    })
+    if (source === undefined || other !== undefined) {
+      return yield* badRequest("The form must have one file with the name filename.")
+    }
+    if (typeof source !== "string") return new Uint8Array(yield* Effect.promise(() => source.arrayBuffer()))
+    // The runtime has decoded this field already, and has replaced what is not UTF-8.
+    return source.includes("\ufffd") ? yield* badRequest("The field filename is not in UTF-8.") : Buffer.from(source)
+  })

@@ -9,10 +9,17 @@ import { alreadyExists, badRequest, type EmqxFault, faultOf, notFound } from "./
 import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
+import { quoted, textParameter } from "./parameters.ts"
 
 const path = "/authorization/sources/built_in_database/rules"
 
 const Rules = Schema.Struct({ rules: Schema.Array(EmqxRule) })
+
+const OwnRules = Schema.Struct({
+  ...Rules.fields,
+  username: Schema.optional(Schema.String),
+  clientid: Schema.optional(Schema.String)
+})
 
 const noSource = notFound(
   `The broker does not ask the built-in rules. Add { type = "built_in" } to authorization.sources.`
@@ -56,10 +63,11 @@ const ownedRoutes = (
       path: `${path}/${folder}`,
       methods: ifAsked(rules, {
         GET: ({ query }) =>
-          Effect.map(pageAsked(query), (asked) => {
-            const like = query.get(`like_${key}`) ?? ""
+          Effect.gen(function* () {
+            const asked = yield* pageAsked(query)
+            const like = (yield* textParameter(query, `like_${key}`)) ?? ""
             const all = [...allRules(rules, kind)].filter(([name]) => name.includes(like))
-            return pageOf(all.map(([name, found]) => shown(name, found)), asked)
+            return pageOf(all, asked, ([name, found]) => shown(name, found))
           }),
         POST: ({ request }) =>
           Effect.gen(function* () {
@@ -91,7 +99,10 @@ const ownedRoutes = (
           }),
         PUT: ({ names: [name = ""], request }) =>
           Effect.gen(function* () {
-            const { rules: wanted } = yield* readBody(request, Rules)
+            const { rules: wanted, [key]: inBody = name } = yield* readBody(request, OwnRules)
+            if (inBody !== name) {
+              return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
+            }
             yield* replaceRules(rules, { kind, name }, wanted)
             return noContent()
           }),
@@ -139,6 +150,7 @@ const checkRules = (
   wanted: ReadonlyArray<EmqxRule>
 ): Effect.Effect<ReadonlyArray<NewRule["rule"]>, EmqxFault> =>
   Effect.forEach(wanted, (rule) => {
+    if (!owner.name.isWellFormed()) return badRequest(`The name ${quoted(owner.name)} is not valid Unicode.`)
     const table = tableOf(rule, owner)
     if (typeof table === "string") return badRequest(table)
     const [fault] = readRuleTable(table, 0).faults

@@ -20,7 +20,6 @@ const nearest: ReadonlyMap<string, string> = new Map([
   ["routes", "/api/v1/topics/"],
   ["rules", "/api/v1/message-rules/"],
   ["stats", "/api/v1/status"],
-  ["subscriptions", "/api/v1/subscriptions/"],
   ["topics", "/api/v1/topics/"],
   ["trace", "/api/v1/trace"]
 ])

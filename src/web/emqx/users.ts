@@ -2,18 +2,17 @@
 import { Effect, Schema } from "effect"
 import type { KeptUser } from "../../admin/accessApi.ts"
 import type { AdminNode, AdminUsers } from "../../admin/AdminNode.ts"
+import type { Refused } from "../../admin/faults.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ImportedUser } from "./csvUsers.ts"
 import { badRequest, type EmqxFault, notFound } from "./EmqxFault.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
-import { readImport } from "./readImport.ts"
+import { NewUser, readImport } from "./readImport.ts"
 import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
+import { textParameter, truthParameter } from "./parameters.ts"
 
 const path = "/authentication/password_based:built_in_database"
 
-const NewUser = Schema.Struct({
-  user_id: Schema.String,
-  password: Schema.String,
-  is_superuser: Schema.optional(Schema.Boolean)
-})
 const UserChange = Schema.Struct({
   password: Schema.optional(Schema.String),
   is_superuser: Schema.optional(Schema.Boolean)
@@ -23,7 +22,7 @@ const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser
 
 const noUser = (name: string): EmqxFault => notFound(`There is no user ${name}.`)
 
-export const usersRoutes = ({ users }: AdminNode): ReadonlyArray<EmqxRoute> => {
+export const usersRoutes = ({ users }: AdminNode, log: EventLog): ReadonlyArray<EmqxRoute> => {
   const shown = (name: string): Effect.Effect<Response, EmqxFault> =>
     Effect.suspend(() => {
       const user = users.find(name)
@@ -62,14 +61,19 @@ export const usersRoutes = ({ users }: AdminNode): ReadonlyArray<EmqxRoute> => {
     {
       path: `${path}/import_users`,
       methods: {
-        POST: ({ query, request }) =>
+        POST: (asked) =>
           Effect.gen(function* () {
-            const rows = yield* readImport(request, query.get("type"))
+            const rows = yield* readImport(asked)
             const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
             for (const row of rows) {
               // The caller has gone. It will send the users again.
-              if (request.signal.aborted) break
-              counts[yield* imported(users, row)]++
+              if (asked.request.signal.aborted) break
+              const outcome = yield* Effect.catch(imported(users, row), ({ message }) =>
+                Effect.sync(() => {
+                  log.warning("user not imported", { user_name: row.user_id, reason: message, by: asked.caller.name })
+                  return "failed" as const
+                }))
+              counts[outcome]++
             }
             return Response.json(counts)
           })
@@ -79,24 +83,23 @@ export const usersRoutes = ({ users }: AdminNode): ReadonlyArray<EmqxRoute> => {
 }
 
 /** A user that exists already gets the new password. */
-const imported = (users: AdminUsers, row: typeof NewUser.Type): Effect.Effect<"success" | "override" | "failed"> => {
-  const { is_superuser: superuser = false, password, user_id: name } = row
-  return users.find(name) === undefined
-    ? Effect.match(users.add({ name, password, superuser }), { onFailure: () => "failed", onSuccess: () => "success" })
-    : Effect.match(users.change(name, { password, superuser }, false), {
-      onFailure: () => "failed",
-      onSuccess: (found) => found ? "override" : "failed"
-    })
-}
+const imported = (users: AdminUsers, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxFault> =>
+  Effect.gen(function* () {
+    const { is_superuser: superuser = false, password, user_id: name } = row
+    if (users.find(name) === undefined) {
+      return yield* Effect.as(users.add({ name, password, superuser }), "success" as const)
+    }
+    return (yield* users.change(name, { password, superuser }, false)) ? "override" : yield* noUser(name)
+  })
 
 const usersAtATime = 1_000
 
-const listed = (users: AdminUsers, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response> =>
+const listed = (users: AdminUsers, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxFault> =>
   Effect.gen(function* () {
     const from = (asked.page - 1) * asked.limit
-    const like = query.get("like_user_id") ?? ""
-    const superuser = query.get("is_superuser")
-    if (like === "" && superuser === null) {
+    const like = (yield* textParameter(query, "like_user_id")) ?? ""
+    const superuser = yield* truthParameter(query, "is_superuser")
+    if (like === "" && superuser === undefined) {
       const page = users.list("", asked.limit, from)
       return pageAnswer(page.users.map(asEmqx), asked, page.total)
     }
@@ -105,7 +108,7 @@ const listed = (users: AdminUsers, asked: PageAsked, query: URLSearchParams): Ef
     for (let skip = 0;; skip += usersAtATime) {
       const some = users.list("", usersAtATime, skip).users
       for (const user of some) {
-        if (!user.name.includes(like) || (superuser !== null && String(user.superuser) !== superuser)) continue
+        if (!user.name.includes(like) || (superuser !== undefined && user.superuser !== superuser)) continue
         if (count >= from && found.length < asked.limit) found.push(user)
         count++
       }

@@ -1,6 +1,8 @@
 // Shows the metrics under the names of EMQX, so that dashboards made for EMQX work. EMQX's counters do not end with
-// `_total`. Pure, except for the highest values.
-// Invariant: dashboards find every name that they read. A figure that this broker does not count is 0.
+// `_total`.
+// Invariant: a figure that this broker does not measure is missing. Only the few names without a source are always 0,
+// because EMQX's own boards read them. docs/metrics.md lists both.
+import type { ListenerSettings } from "../../config/Settings.ts"
 import type { Family, Labels } from "../../metrics/Family.ts"
 
 /** The sum of the samples that have these labels. */
@@ -31,6 +33,8 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ...["publish", "puback", "pubrec", "pubrel", "pubcomp", "disconnect", "auth"].flatMap(bothWays),
   ["packets_publish_error", [["messages_refused_total"]]],
   ["packets_publish_auth_error", [["messages_denied_total"]]],
+  ["packets_publish_inuse", [["messages_duplicate_total"]]],
+  ["packets_publish_quota_exceeded", [["messages_rate_refused_total"]]],
   ["packets_publish_dropped", [["messages_refused_total"]]],
   ...["puback", "pubrec", "pubrel", "pubcomp"].map((type) =>
     [`packets_${type}_missed`, [["acknowledgements_missed_total", { type }]]] as const
@@ -57,9 +61,12 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["messages_delivered", [["messages_total", sent]]],
   ["messages_delayed", []],
   ["messages_forward", [["forward_sent_total"]]],
-  ["messages_dropped", [["messages_no_subscribers_total"], ["pubrel_timed_out_total"]]],
+  ["messages_dropped", [["messages_no_subscribers_total"], ["pubrel_timed_out_total"], [
+    "messages_rate_refused_total"
+  ]]],
   ["messages_dropped_expired", [dropped("expired")]],
   ["messages_dropped_await_pubrel_timeout", [["pubrel_timed_out_total"]]],
+  ["messages_dropped_quota_exceeded", [["messages_rate_refused_total"]]],
   ["messages_dropped_no_subscribers", [["messages_no_subscribers_total"]]],
   ["delivery_dropped", [["deliveries_dropped_total"]]],
   ["delivery_dropped_no_local", []],
@@ -72,7 +79,7 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["client_connected", [["clients_connected_total"]]],
   ["client_disconnected", [["clients_disconnected_total"]]],
   ["client_authenticate", [["authentications_allowed_total"], ["authentications_denied_total"]]],
-  ["client_auth_anonymous", []],
+  ["client_auth_anonymous", [["authentications_anonymous_total"]]],
   ["client_authorize", []],
   ["client_subscribe", [packet("subscribe", received)]],
   ["client_unsubscribe", [packet("unsubscribe", received)]],
@@ -81,7 +88,10 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["session_takenover", [["sessions_taken_over_total"]]],
   ["session_terminated", [["sessions_ended_total"]]],
   ["authentication_success", [["authentications_allowed_total"]]],
-  ["authentication_failure", [["authentications_denied_total"]]]
+  ["authentication_success_anonymous", [["authentications_anonymous_total"]]],
+  ["authentication_failure", [["authentications_denied_total"]]],
+  ["authorization_deny", [["messages_denied_total"], ["subscriptions_denied_total"], ["wills_denied_total"]]],
+  ["overload_protection_new_conn", [["overload_refused_total"]]]
 ]
 
 /**
@@ -111,30 +121,55 @@ const gauges: ReadonlyArray<readonly [name: string, source: Source]> = [
   ["cluster_nodes_stopped", ["cluster_nodes", { state: "stopped" }]]
 ]
 
-/** Returns a function that remembers the highest values of the `_max` metrics from one call to the next. */
-export const emqxStats = (): (families: ReadonlyArray<Family>) => ReadonlyArray<Family> => {
-  const highest = new Map<string, number>()
-  return (families) => {
-    const total = totalsOf(families)
-    return [
-      ...levels.flatMap(([name, source]) => {
+export interface StatsFacts {
+  /** Gives the type of a listener. */
+  readonly listeners: ReadonlyArray<Pick<ListenerSettings, "name" | "type">>
+  /** True if the families include all nodes of the cluster. */
+  readonly isWholeCluster: boolean
+  /** The highest values of the `_max` metrics so far. The call updates them. */
+  readonly highest: Map<string, number>
+}
+
+export const emqxStats = (
+  families: ReadonlyArray<Family>,
+  { highest, isWholeCluster, listeners }: StatsFacts
+): ReadonlyArray<Family> => {
+  const total = totalsOf(families)
+  const started = samplesOf(families, "start_time_seconds")[0]?.value ?? 0
+  return [
+    ...[...levels, ...(isWholeCluster ? [["cluster_sessions", ["sessions"]] as const] : [])].flatMap(
+      ([name, source]) => {
         const value = source === undefined ? 0 : total(source)
         const most = Math.max(value, highest.get(name) ?? 0)
         highest.set(name, most)
         return [family("gauge", `${name}_count`, value), family("gauge", `${name}_max`, most)]
-      }),
-      ...gauges.map(([name, source]) => family("gauge", name, total(source))),
-      ...counters.map(([name, sources]) =>
-        family("counter", name, sources.reduce((sum, source) => sum + total(source), 0))
-      )
-    ]
-  }
+      }
+    ),
+    family("gauge", "vm_uptime_ms", Math.round(Date.now() - started * 1_000)),
+    certificateExpiries(families, listeners),
+    ...gauges.map(([name, source]) => family("gauge", name, total(source))),
+    ...counters.map(([name, sources]) =>
+      family("counter", name, sources.reduce((sum, source) => sum + total(source), 0))
+    )
+  ]
 }
+
+const certificateExpiries = (families: ReadonlyArray<Family>, listeners: StatsFacts["listeners"]): Family => ({
+  ...family("gauge", "cert_expiry_at", 0),
+  samples: listeners.flatMap(({ name, type }) =>
+    samplesOf(families, "certificate_expiry_timestamp_seconds")
+      .filter(({ labels }) => labels["setting"] === `listeners.${name}.certificate`)
+      .map(({ value }) => ({ labels: { listener_type: type === "wss" ? "wss" : "ssl", listener_name: name }, value }))
+  )
+})
+
+const samplesOf = (families: ReadonlyArray<Family>, source: string): Family["samples"] =>
+  families.find(({ name }) => name === `emqttd_${source}`)?.samples ?? []
 
 /** `/prometheus/auth`: how often each authenticator was asked, and what the chains have answered. */
 export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
   const total = totalsOf(families)
-  const asked = families.find(({ name }) => name === "emqttd_authentication_seconds")?.samples ?? []
+  const asked = samplesOf(families, "authentication_seconds")
   return [
     {
       ...family("counter", "authn_total", 0),
@@ -150,16 +185,15 @@ export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family>
 
 /** Answers `/prometheus/data_integration`. A message rule counts as a rule with one action, a bridge as a connector. */
 export const emqxDataIntegration = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
-  const samplesOf = (source: string) => families.find(({ name }) => name === `emqttd_${source}`)?.samples ?? []
   const byRule = (name: string, source: string): Family => ({
     ...family("counter", name, 0),
-    samples: samplesOf(source).map(({ labels, value }) => ({ labels: { id: labels["rule"] ?? "" }, value }))
+    samples: samplesOf(families, source).map(({ labels, value }) => ({ labels: { id: labels["rule"] ?? "" }, value }))
   })
   const passed = byRule("rule_passed", "message_rule_matched_total")
   return [
     family("gauge", "rules_count", passed.samples.length),
     family("gauge", "actions_count", passed.samples.length),
-    family("gauge", "connectors_count", samplesOf("bridge_reconnects_total").length),
+    family("gauge", "connectors_count", samplesOf(families, "bridge_reconnects_total").length),
     passed,
     byRule("rule_actions_success", "message_rule_written_total")
   ]

@@ -1,45 +1,81 @@
 // Answers Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
 // names of EMQX.
 // Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
+import { Effect } from "effect"
 import { isLoopback } from "../../access/addresses.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { HttpSettings } from "../../config/sections/http.ts"
+import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../metrics/prometheusText.ts"
 import { errorAnswer } from "../answers.ts"
+import { faultAnswer } from "../emqx/EmqxFault.ts"
+import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
-import { emqxAuth, emqxDataIntegration, emqxStats } from "./emqxFamilies.ts"
-import { type NodeMetrics, nodeMetrics } from "./nodeMetrics.ts"
+import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
+import { emqxAuth, emqxDataIntegration, emqxStats, type StatsFacts } from "./emqxFamilies.ts"
+import { nodeMetrics } from "./nodeMetrics.ts"
 
-/** `http` returns the settings in force. */
-export const metricsPart = (node: AdminNode, http: () => HttpSettings): SitePart => {
+/** Shows the metrics under other names. */
+type Form = (families: ReadonlyArray<Family>, facts: StatsFacts) => ReadonlyArray<Family>
+
+const emqxForms: ReadonlyMap<string, Form> = new Map([
+  ["/api/v5/prometheus/stats", emqxStats],
+  ["/api/v5/prometheus/auth", emqxAuth],
+  ["/api/v5/prometheus/data_integration", emqxDataIntegration]
+])
+
+const modes = ["node", "all_nodes_aggregated", "all_nodes_unaggregated"] as const
+
+/** `settings` returns the settings in force. */
+export const metricsPart = (node: AdminNode, settings: () => Settings): SitePart => {
   const metrics = nodeMetrics(node)
-  /** Each path shows the metrics in its own form. */
-  const forms: ReadonlyMap<string, Form> = new Map([
-    ["/metrics", (families) => families],
-    ["/api/v5/prometheus/stats", emqxStats()],
-    ["/api/v5/prometheus/auth", emqxAuth],
-    ["/api/v5/prometheus/data_integration", emqxDataIntegration]
-  ])
+  /** The highest values of this node, of the sum of all nodes, and of each of them. */
+  const highest = new Map<string, Map<string, number>>()
+  const inMode = async (form: Form, mode: (typeof modes)[number] = "node"): Promise<ReadonlyArray<Family>> => {
+    const shown = (families: ReadonlyArray<Family>, scope: string, isWholeCluster: boolean) => {
+      const values = highest.get(scope) ?? new Map<string, number>()
+      highest.set(scope, values)
+      return form(families, { highest: values, isWholeCluster, listeners: settings().listeners })
+    }
+    const own = await metrics()
+    const nodes = node.cluster?.nodes
+    const isAlone = nodes?.members().every((name) => nodes.workers.includes(name)) ?? true
+    if (mode === "node") return shown(own, mode, isAlone)
+    const all = await clusterMetrics(node, own)
+    if (mode === "all_nodes_aggregated") return shown(sumOfNodes(all.values()), mode, true)
+    return sumOfNodes([...all].map(([name, families]) =>
+      shown(families, `node ${name}`, isAlone).map((family) => ({
+        ...family,
+        samples: family.samples.map((sample) => ({ ...sample, labels: { ...sample.labels, node: name } }))
+      }))
+    ))
+  }
+  const answer = async (asked: SiteRequest, form: Form | undefined): Promise<Response> => {
+    const { request: { method }, url: { searchParams } } = asked
+    if (method !== "GET" && method !== "HEAD") {
+      return errorAnswer(405, "MethodNotAllowed", "Read the metrics with GET.", { allow: "GET, HEAD" })
+    }
+    const refused = await refusalOf(asked, settings().http)
+    if (refused !== undefined) return refused
+    if (form === undefined) return textOf(await metrics())
+    return Effect.runPromise(
+      refuseNamespace(searchParams).pipe(
+        Effect.andThen(choiceParameter(searchParams, "mode", modes)),
+        Effect.flatMap((mode) => Effect.promise(() => inMode(form, mode))),
+        Effect.match({ onFailure: (fault) => faultAnswer(fault), onSuccess: textOf })
+      )
+    )
+  }
   return (asked) => {
-    const form = forms.get(asked.url.pathname)
-    return form === undefined ? undefined : answer(metrics, form, asked, http())
+    const form = emqxForms.get(asked.url.pathname)
+    return form === undefined && asked.url.pathname !== "/metrics" ? undefined : answer(asked, form)
   }
 }
 
-type Form = (families: ReadonlyArray<Family>) => ReadonlyArray<Family>
-
-const answer = async (metrics: NodeMetrics, form: Form, asked: SiteRequest, http: HttpSettings): Promise<Response> => {
-  const { method } = asked.request
-  if (method !== "GET" && method !== "HEAD") {
-    return errorAnswer(405, "MethodNotAllowed", "Read the metrics with GET.", { allow: "GET, HEAD" })
-  }
-  const refused = await refusalOf(asked, http)
-  if (refused !== undefined) return refused
-  return new Response(prometheusText(form(await metrics())), { headers: { "content-type": prometheusContentType } })
-}
+const textOf = (families: ReadonlyArray<Family>): Response =>
+  new Response(prometheusText(families), { headers: { "content-type": prometheusContentType } })
 
 const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Response | undefined> => {
   // A wrong key is refused even where no key is needed, so that its owner notices.

@@ -47,7 +47,7 @@ describe("EMQX's calls for clients, bans and nodes", () => {
     assert.deepStrictEqual(second.data.map(({ clientid }: { clientid: string }) => clientid), ["l3"])
     const both = (await call("/clients?clientid=l3&clientid=nobody&clientid=l1")).json
     assert.deepStrictEqual(both.data.map(({ clientid }: { clientid: string }) => clientid), ["l3", "l1"])
-    for (const refused of ["conn_state=disconnected", "like_username=a", "page=0", "username=a&username=b"]) {
+    for (const refused of ["conn_state=idle", "gte_created_at=1", "page=0", "like_clientid=a&like_clientid=b"]) {
       assert.strictEqual((await call(`/clients?${refused}`)).status, 400, refused)
     }
     for (const client of clients) await client.disconnect()
@@ -117,8 +117,7 @@ describe("EMQX's calls for clients, bans and nodes", () => {
         "stats",
         "authentication",
         "authorization",
-        "mqtt/retainer/messages",
-        "subscriptions",
+        "mqtt/retainer",
         "topics"
       ]
     ) {
@@ -167,6 +166,14 @@ it("one node shows and disconnects the clients of all", { timeout: 120_000 }, as
     ]])
     assert.deepInclude(body.meta, { count: 2, hasnext: false })
     assert.deepInclude((await http.call("GET", "/api/v5/clients/on%2Fb")).body, { node: "b", connected: true })
+    await client.subscribe("t/+")
+    const [subscription] = (await http.call("GET", "/api/v5/subscriptions?match_topic=t/%23&node=b")).body.data
+    assert.deepInclude(subscription, { node: "b", clientid: "on/b", topic: "t/+" })
+    assert.deepStrictEqual((await http.call("GET", "/api/v5/clients?clientid=on%2Fb&node=a")).body.data, [])
+    const stats = async (mode: string) => (await fetch(`${http.url}/api/v5/prometheus/stats?mode=${mode}`)).text()
+    assert.include(await stats("node"), "\nemqx_live_connections_count 1\n")
+    assert.include(await stats("all_nodes_aggregated"), "\nemqx_cluster_sessions_count 2\n")
+    assert.include(await stats("all_nodes_unaggregated"), `\nemqx_subscriptions_count{node="b"} 1\n`)
     assert.strictEqual((await http.call("DELETE", "/api/v5/clients/on%2Fb")).status, 204)
     await client.receive("disconnect", { reasonCode: 0x98 })
     const nodes = (await http.call("GET", "/api/v5/nodes")).body

@@ -1,6 +1,8 @@
 // The metrics under the names of EMQX, as boards that were made for it read them.
 import { assert, describe, it } from "@effect/vitest"
 import { startBroker } from "../../../scripts/dashboard/startBroker.ts"
+import { gauge } from "../../../src/metrics/Family.ts"
+import { emqxStats } from "../../../src/web/metrics/emqxFamilies.ts"
 import { eventually } from "../../support/eventually.ts"
 import { type MetricsBroker, startMetricsBroker, valueOf } from "./metricsBroker.ts"
 
@@ -52,9 +54,24 @@ describe("/api/v5/prometheus", () => {
         messages_qos1_received: 1,
         messages_qos1_sent: 1,
         messages_qos0_sent: 0,
+        cluster_sessions_count: 2,
+        authentication_success_anonymous: 2,
+        authorization_deny: 0,
         cluster_nodes_running: 1
       }
       for (const [name, value] of Object.entries(values)) assert.strictEqual(valueOf(text, `emqx_${name}`), value, name)
+    }))
+
+  it("counts refusals of the access rules, and leaves out what the broker does not measure", () =>
+    withBroker(async (broker) => {
+      const client = await broker.connect(5)
+      client.send({ cmd: "publish", topic: "$SYS/x", payload: "", qos: 1, dup: false, retain: false, messageId: 1 })
+      await client.receive("puback", { reasonCode: 0x87 })
+      const { text } = await broker.get("/api/v5/prometheus/stats")
+      assert.deepStrictEqual(["deny", "allow"].map((name) => valueOf(text, `emqx_authorization_${name}`)), [
+        1,
+        undefined
+      ])
     }))
 
   it("keeps the highest values", () =>
@@ -80,6 +97,17 @@ describe("/api/v5/prometheus", () => {
       assert.strictEqual(valueOf(text, `emqx_authn_total{id="anonymous"}`), 1)
       assert.strictEqual(valueOf((await broker.get("/api/v5/prometheus/data_integration")).text, "emqx_rules_count"), 0)
     }))
+})
+
+it("the expiry of a certificate has the labels of EMQX", () => {
+  const expiries = gauge("certificate_expiry_timestamp_seconds", "", [
+    [{ setting: "listeners.safe.certificate", of: "" }, 1_900_000_000],
+    [{ setting: "listeners.safe.crl", of: "ca" }, 1_800_000_000]
+  ])
+  const facts = { listeners: [{ name: "safe", type: "tls" }], isWholeCluster: true, highest: new Map() } as const
+  assert.deepStrictEqual(emqxStats([expiries], facts).find(({ name }) => name === "emqx_cert_expiry_at")?.samples, [
+    { labels: { listener_type: "ssl", listener_name: "safe" }, value: 1_900_000_000 }
+  ])
 })
 
 it("/data_integration counts the message rules and their results", async (context) => {

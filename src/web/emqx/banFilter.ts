@@ -1,0 +1,81 @@
+// Applies the filters of `GET /api/v5/banned`. The filters `like_…` are regular expressions, as in EMQX.
+// Invariant: an expression takes time in proportion to the names, and the broker serves its clients meanwhile.
+import { Effect } from "effect"
+import { Buffer } from "node:buffer"
+import { banValue } from "../../access/bans/Ban.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { Ban } from "../../admin/bansApi.ts"
+import { Budget, RuleLimit } from "../../messageRules/sql/Budget.ts"
+import { compileRegex, type Regex } from "../../messageRules/sql/functions/regex/compileRegex.ts"
+import { RegexRefused } from "../../messageRules/sql/functions/regex/parseRegex.ts"
+import { RegexSearch } from "../../messageRules/sql/functions/regex/RegexSearch.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import { quoted, textParameter } from "./parameters.ts"
+
+/** EMQX's names for the kinds of bans. */
+export const banKinds: ReadonlyMap<string, Ban["kind"]> = new Map([
+  ["clientid", "client_id"],
+  ["username", "user_name"],
+  ["peerhost", "address"],
+  ["peerhost_net", "address"]
+])
+
+export const emqxKindOf = ({ kind, value }: Ban): string => {
+  if (kind === "address") return value.includes("/") ? "peerhost_net" : "peerhost"
+  return kind === "client_id" ? "clientid" : "username"
+}
+
+const like = "like_"
+const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
+
+export const filteredBans = (
+  node: Pick<AdminNode, "bans" | "inSlices">,
+  query: URLSearchParams
+): Effect.Effect<ReadonlyArray<Ban>, EmqxFault> =>
+  Effect.gen(function* () {
+    const [filter, other] = filters.filter((name) => query.has(name))
+    if (filter === undefined) return node.bans()
+    if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
+    const given = (yield* textParameter(query, filter)) ?? ""
+    const kind = banKinds.get(filter)
+    if (kind !== undefined) {
+      const value = banValue(kind, given)
+      if (value === undefined && kind === "address") {
+        return yield* badRequest(`${filter}: ${quoted(given)} is no address.`)
+      }
+      return node.bans().filter((ban) => ban.kind === kind && ban.value === value)
+    }
+    const regex = regexOf(given)
+    if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
+    const found = yield* node.inSlices(() => matching(node.bans(), filter.slice(like.length), regex))
+    return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
+  })
+
+const regexOf = (pattern: string): Regex | RegexRefused => {
+  try {
+    return compileRegex(Buffer.from(pattern).toString("latin1"))
+  } catch (fault) {
+    if (fault instanceof RegexRefused) return fault
+    throw fault
+  }
+}
+
+/** The limit for one name, in steps of a Budget. A step of otp/inSlices.ts is about a hundred of these. */
+const mostSteps = 5_000_000
+
+/** Returns undefined if a name needs too many steps. */
+function* matching(bans: ReadonlyArray<Ban>, as: string, regex: Regex): Work<ReadonlyArray<Ban> | undefined> {
+  const found: Array<Ban> = []
+  for (const ban of bans) {
+    const budget = new Budget(mostSteps)
+    try {
+      if (emqxKindOf(ban) === as && new RegexSearch(regex, Buffer.from(ban.value), budget).next()) found.push(ban)
+    } catch (fault) {
+      if (fault instanceof RuleLimit) return undefined
+      throw fault
+    }
+    yield 1 + Math.ceil(budget.spent / 100)
+  }
+  return found
+}

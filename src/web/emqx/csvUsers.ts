@@ -1,0 +1,86 @@
+// Reads the users of an import from CSV. Pure.
+// Invariant: a file is read as it was meant, or it is refused with line and cause. No message quotes a field, because a
+// password may have slipped into any column.
+import { userFault } from "../../access/users/makeUser.ts"
+import { type CsvFault, type CsvField, type CsvRow, readCsv } from "./readCsv.ts"
+
+export interface ImportedUser {
+  readonly user_id: string
+  readonly password: string
+  readonly is_superuser?: boolean | undefined
+}
+
+export const onlyPasswords =
+  "The broker imports passwords and no hashes, because EMQX does not say how they were made." +
+  " Add ?type=plain, and give each user a password."
+
+const columns = ["user_id", "password", "is_superuser"]
+
+/** Spreadsheets write these words in the language of their user. */
+const truths: ReadonlyMap<string, boolean> = new Map([
+  ..."true 1 yes wahr vrai verdadero verdadeiro vero waar".split(" ").map((word) => [word, true] as const),
+  ..."false 0 no falsch faux falso onwaar".split(" ").map((word) => [word, false] as const),
+  ["", false]
+])
+
+export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvFault => {
+  const rows = readCsv(text)
+  if ("message" in rows) return rows
+  const [head, ...others] = rows
+  if (head === undefined) return []
+  const names = head.fields.map((field) => field.text.trim().toLowerCase().replaceAll(/[ -]/g, "_"))
+  const fault = headFault(names)
+  if (fault !== undefined) return { line: head.line, message: fault }
+  const places = columns.map((column) => names.indexOf(column))
+  const users: Array<ImportedUser> = []
+  for (const row of others) {
+    const user = userOf(row, names, places)
+    if (typeof user === "string") return { line: row.line, message: user }
+    users.push(user)
+  }
+  return users
+}
+
+const headFault = (names: ReadonlyArray<string>): string | undefined => {
+  if (names.includes("password_hash")) return onlyPasswords
+  if (!names.includes("user_id") || !names.includes("password")) {
+    return "the first row must name the columns user_id and password, with a comma, a semicolon or a tab between them."
+  }
+  const twice = columns.find((column) => names.indexOf(column) !== names.lastIndexOf(column))
+  if (twice !== undefined) return `there are two columns ${twice}.`
+  // Other columns are notes, but this one is meant to give rights.
+  const similar = names.findIndex((name) => name.includes("super") && name.includes("user") && name !== "is_superuser")
+  return similar < 0 ? undefined : `column ${similar + 1} must have the name is_superuser.`
+}
+
+const none: CsvField = { text: "", isQuoted: false }
+
+/** Returns a text if the row has a fault. */
+const userOf = (
+  { fields }: CsvRow,
+  names: ReadonlyArray<string>,
+  places: ReadonlyArray<number>
+): ImportedUser | string => {
+  const extra = fields.findIndex((field, index) => field.text !== "" && (names[index] ?? "") === "")
+  if (extra >= 0) return `field ${extra + 1} has no column. Put a field that contains the separator in quotes.`
+  const [name = none, password = none, superuser = none] = places.map((place) => fields[place])
+  if (name.text === "user_id" && password.text === "password") return "the names of the columns are there again."
+  const damage = damageOf("user_id", name) ?? damageOf("password", password)
+  if (damage !== undefined) return damage
+  const fault = userFault(name.text, password.text)
+  if (fault !== undefined) return `${fault}.`
+  const is_superuser = truths.get(superuser.text.trim().toLowerCase())
+  if (is_superuser === undefined) return "is_superuser must be true or false."
+  return { user_id: name.text, password: password.text, is_superuser }
+}
+
+/** Finds what people and spreadsheets do to a field by mistake. Quotes say that the field is meant as it stands. */
+const damageOf = (column: string, { isQuoted, text }: CsvField): string | undefined => {
+  if (text.includes("\n")) return `${column} contains a line break.`
+  if (isQuoted) return undefined
+  if (text !== text.trim()) return `${column} begins or ends with a space. Remove it, or put the field in quotes.`
+  if (/^\d(?:[.,]\d+)?E\+\d\d$/.test(text)) {
+    return `${column} is a number that a spreadsheet has shortened. Format the column as text, or put the field in quotes.`
+  }
+  return /^=".*"$/.test(text) ? `${column} is a formula. Write its text alone.` : undefined
+}

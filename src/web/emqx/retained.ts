@@ -1,0 +1,81 @@
+// EMQX's endpoints for retained messages.
+import { Effect } from "effect"
+import { Buffer } from "node:buffer"
+import { createHash } from "node:crypto"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { withoutPayloads } from "../../admin/Caller.ts"
+import type { Invalid, Refused } from "../../admin/faults.ts"
+import type { ListedRetained } from "../../admin/retainedApi.ts"
+import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { AskApi } from "./askApi.ts"
+import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
+import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
+import { foundAnswer, pageOfList } from "./pageOfList.ts"
+import { pageAsked } from "./pages.ts"
+import { quoted, refuseParameters, textParameter } from "./parameters.ts"
+
+const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({
+  // Messages have no identifier in this broker. This one changes with the message of a topic.
+  msgid: createHash("sha256").update(`${Math.round(received_at)} ${topic}`).digest("hex").slice(0, 32).toUpperCase(),
+  topic,
+  qos,
+  publish_at: new Date(received_at).toISOString(),
+  from_clientid: publisher,
+  // The store does not keep it.
+  from_username: ""
+})
+
+const checkFilter = (filter: string): Effect.Effect<string, EmqxFault> =>
+  validateTopicFilter(filter) ? Effect.succeed(filter) : badRequest(`topic: ${quoted(filter)} is no topic filter.`)
+
+const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Effect<A, EmqxFault | Refused> =>
+  Effect.mapError(effect, (fault) => fault._tag === "Invalid" ? badRequest(fault.message) : fault)
+
+const noMessage = (topic: string): EmqxFault => notFound(`There is no retained message for ${quoted(topic)}.`)
+
+export const retainedRoutes = ({ retained, showsPayloads }: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
+  {
+    path: "/mqtt/retainer/messages",
+    methods: {
+      GET: ({ caller, query }) =>
+        Effect.gen(function* () {
+          const asked = yield* pageAsked(query)
+          const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
+          const found = yield* pageOfList<ListedRetained>(ask, caller, { name: "retained", filters: { filter } }, asked)
+          return foundAnswer(found, asked, asEmqx)
+        }),
+      DELETE: ({ query }) =>
+        Effect.gen(function* () {
+          yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
+          yield* orBadRequest(retained.removeAll({ filter: "#" }, "any"))
+          return noContent()
+        })
+    }
+  },
+  {
+    path: "/mqtt/retainer/message/*",
+    methods: {
+      // As in EMQX, a filter stands for the first message that it matches.
+      GET: ({ caller, names: [filter = ""] }) =>
+        Effect.gen(function* () {
+          if (!showsPayloads(caller.role)) {
+            return yield* new EmqxFault({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
+          }
+          const { rows: [first] } = yield* orBadRequest(retained.list({ filter: yield* checkFilter(filter), limit: 1 }))
+          const message = first && retained.show(first.topic)
+          if (message === undefined) return yield* noMessage(filter)
+          const { payload, payload_encoding, truncated } = message
+          const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
+          // EMQX leaves a long payload out, too.
+          return Response.json({ ...asEmqx(message), payload: truncated ? undefined : base64 })
+        }),
+      DELETE: ({ names: [filter = ""] }) =>
+        Effect.gen(function* () {
+          const isFound = hasWildcard(yield* checkFilter(filter))
+            ? (yield* orBadRequest(retained.removeAll({ filter }, "any"))).matching > 0
+            : yield* retained.remove(filter)
+          return isFound ? noContent() : yield* noMessage(filter)
+        })
+    }
+  }
+]

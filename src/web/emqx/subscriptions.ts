@@ -1,0 +1,88 @@
+// EMQX's lists of subscriptions: of all clients, and of one.
+import { Effect } from "effect"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { ClientDetails } from "../../admin/clientsApi.ts"
+import type { ListedSubscription } from "../../admin/sessionsApi.ts"
+import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { AskApi } from "./askApi.ts"
+import { askAboutClient } from "./clients.ts"
+import { badRequest, type EmqxFault } from "./EmqxFault.ts"
+import type { EmqxRoute } from "./EmqxRoute.ts"
+import { nodeNames } from "./nodeNames.ts"
+import { foundAnswer, type ListSource, pageOfList } from "./pageOfList.ts"
+import { pageAsked } from "./pages.ts"
+import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
+
+/** The list of one client has no pages. */
+const mostOfClient = 10_000
+
+export const subscriptionsRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+  const nameOf = nodeNames(node)
+  const asEmqx = (one: ListedSubscription) => ({
+    node: nameOf(one.node ?? node.name),
+    topic: one.topic_filter,
+    clientid: one.client_id,
+    qos: one.qos,
+    nl: Number(one.no_local),
+    rap: Number(one.retain_as_published),
+    rh: one.retain_handling
+  })
+  return [
+    {
+      path: "/subscriptions",
+      methods: {
+        GET: ({ caller, query }) =>
+          Effect.gen(function* () {
+            const asked = yield* pageAsked(query)
+            return foundAnswer(yield* pageOfList(ask, caller, yield* sourceOf(query), asked), asked, asEmqx)
+          })
+      }
+    },
+    {
+      path: "/clients/*/subscriptions",
+      methods: {
+        GET: ({ caller, names: [client_id = ""] }) =>
+          Effect.gen(function* () {
+            const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, caller, "GET", client_id)
+            const source = { name: "subscriptions", filters: { client_id } } as const
+            const all = yield* pageOfList<ListedSubscription>(ask, caller, source, { page: 1, limit: mostOfClient })
+            if (all.hasNext) {
+              return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
+            }
+            const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
+            return Response.json(rows, { headers: all.missing })
+          })
+      }
+    }
+  ]
+}
+
+/** The filter without its `$share/GROUP/`. */
+const innerFilter = ({ topic_filter }: ListedSubscription): string =>
+  parseSharedFilter(topic_filter)?.filter ?? topic_filter
+
+const sourceOf = (query: URLSearchParams): Effect.Effect<ListSource<ListedSubscription>, EmqxFault> =>
+  Effect.gen(function* () {
+    yield* refuseParameters(query, ["durable"], "/api/v1/sessions says which sessions are stored")
+    const group = yield* textParameter(query, "share_group")
+    const topic = yield* textParameter(query, "topic")
+    const wide = yield* textParameter(query, "match_topic")
+    if (wide !== undefined && (!validateTopicFilter(wide) || wide.startsWith("$share/"))) {
+      return yield* invalidParameter(`match_topic: expected a topic filter without a group, not ${quoted(wide)}.`)
+    }
+    const isInGroup = group !== undefined && topic !== undefined
+    return {
+      name: "subscriptions",
+      filters: {
+        client_id: yield* textParameter(query, "clientid"),
+        qos: yield* choiceParameter(query, "qos", ["0", "1", "2"]),
+        node: yield* textParameter(query, "node"),
+        group,
+        [isInGroup ? "search" : "topic_filter"]: topic
+      },
+      // As in EMQX, match_topic is the filter, and the filter of a subscription stands for a topic.
+      matches: wide === undefined && !isInGroup
+        ? undefined
+        : (one) => (!isInGroup || innerFilter(one) === topic) && (wide === undefined || matches(wide, innerFilter(one)))
+    }
+  })

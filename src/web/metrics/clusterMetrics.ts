@@ -1,0 +1,24 @@
+// Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names.
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { ProcessMetrics } from "../../admin/metricsApi.ts"
+import { askMembers } from "../../admin/OtherNodes.ts"
+import { combineFamilies } from "../../metrics/combineFamilies.ts"
+import type { Family } from "../../metrics/Family.ts"
+import { nodeNames } from "../emqx/nodeNames.ts"
+
+/** `own` are the metrics of this node. A node that does not answer is left out. */
+export const clusterMetrics = async (
+  node: AdminNode,
+  own: ReadonlyArray<Family>
+): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
+  const nodes = node.cluster?.nodes
+  const others = nodes?.members().filter((name) => !nodes.workers.includes(name) && !nodes.isDead(name)) ?? []
+  const { answers } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
+  const byNode = new Map([[nodeNames(node)(node.name), own]])
+  for (const { answer, node: name } of answers) byNode.set(name, answer.families)
+  return byNode
+}
+
+/** Adds up the metrics of several nodes. */
+export const sumOfNodes = (all: Iterable<ReadonlyArray<Family>>): ReadonlyArray<Family> =>
+  combineFamilies([...all].map((families, index) => ({ worker: index + 1, families })))
