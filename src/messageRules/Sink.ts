@@ -16,14 +16,14 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   /** One line in the broker's own words, without secrets and without values. The log and all viewers may show it. */
   readonly message: string
   /** The words of the target. They may quote values, so only those who may read payloads see them. */
-  readonly answer?: string
+  readonly answer?: string | undefined
   /**
    * Only with "data": the same answer would also come if the settings were wrong, as a 404 does. The result waits, and
    * is set aside only if the target refuses it again after it has taken another one.
    */
   readonly isDoubtful?: boolean
   /** The target has asked for this pause. */
-  readonly retryAfterMillis?: number
+  readonly retryAfterMillis?: number | undefined
   /**
    * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
    * nothing was written and the faulty result is unknown.
@@ -34,6 +34,17 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
    */
   readonly done?: number
 }> {}
+
+/** "doubtful" is "data" with `isDoubtful`. */
+export type Verdict = SinkTrouble | "doubtful"
+
+export const sinkFailed = (
+  verdict: Verdict,
+  said: Pick<SinkFailed, "answer" | "message" | "retryAfterMillis">
+): SinkFailed =>
+  new SinkFailed(
+    verdict === "doubtful" ? { ...said, trouble: "data", isDoubtful: true } : { ...said, trouble: verdict }
+  )
 
 /** A text is a `message` without an answer. */
 export type Refusal = string | SinkFailed

@@ -294,7 +294,7 @@ describe("a message rule", () => {
     const taken: Array<string> = []
     let bad = "m n=37"
     return withService(({ body }, response) => {
-      const lines = body.split("\n")
+      const lines = body.split("\n").map((line) => line.replace(/ \d{19}$/, ""))
       if (!lines.includes(bad)) taken.push(...lines)
       response.writeHead(lines.includes(bad) ? 400 : 204).end()
     }, (url) => {

@@ -31,8 +31,21 @@ export interface BackendFailure {
   readonly message: string
   /** True if a value does not fit the type of its column, so it equals nothing there. */
   readonly isBadValue?: boolean
-  /** The SQLSTATE, if an SQL database has reported the error. */
-  readonly state?: string
+  /** Defined if the server has answered a request with an error. Then `message` may quote values of the request. */
+  readonly reported?: ServerError
+}
+
+export interface ServerError {
+  /** The SQLSTATE, or the first word of an error of Redis. */
+  readonly code: string
+  /** The words of the server. */
+  readonly text: string
+  /** The error number of MySQL. */
+  readonly number?: number
+  /** PostgreSQL has found the fault in the text of a statement, or while it read a parameter. */
+  readonly source?: "statement" | "parameter" | undefined
+  /** The function of PostgreSQL that has raised the error. */
+  readonly routine?: string | undefined
 }
 
 export const backendFailure = (kind: BackendFailure["kind"], message: string): BackendFailure => ({

@@ -14,9 +14,9 @@ import { type ReachSettings, readReachSettings } from "./transport.ts"
 
 export type SqlRow = { readonly [column: string]: unknown }
 
-export interface SqlConnection extends DatabaseConnection {
-  /** Gives at most `rows` rows. */
-  readonly query: (sql: string, parameters: ReadonlyArray<string | null>, rows: number) => Effect.Effect<
+export interface SqlConnection<Parameter = string | null> extends DatabaseConnection {
+  /** Gives at most `rows` rows. The server keeps the prepared statement, unless `isKept` is false. */
+  readonly query: (sql: string, parameters: ReadonlyArray<Parameter>, rows: number, isKept?: boolean) => Effect.Effect<
     ReadonlyArray<SqlRow>,
     BackendFailure
   >

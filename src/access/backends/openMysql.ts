@@ -1,7 +1,7 @@
 // One connection to MySQL or MariaDB, for prepared queries. Loaded only if such a database is asked.
 // Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
 import { Effect, type Scope } from "effect"
-import { type Connection, createConnection } from "mysql2"
+import { type Connection, createConnection, type QueryError } from "mysql2"
 import { isIP } from "node:net"
 import { runtimeName } from "../../platform/runtimeName.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
@@ -11,11 +11,14 @@ import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 /** If the library gives no server name, Deno checks the certificate against "localhost". */
 const onBun = runtimeName.startsWith("bun")
 
+/** A statement that is not kept cannot have parameters. */
+export type MysqlConnection = SqlConnection<string | Buffer | null>
+
 /** mysql://user@host:3306/database, or ?socket=/run/mysqld/mysqld.sock for a socket file */
 export const openMysql = (
   name: string,
   settings: ReachSettings
-): Effect.Effect<SqlConnection, BackendFailure, Scope.Scope> =>
+): Effect.Effect<MysqlConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
     const { password, timeoutMillis } = settings
     const { hostname, pathname, port, searchParams, username } = new URL(settings.url)
@@ -37,6 +40,8 @@ export const openMysql = (
           ...(ssl === undefined ? {} : { ssl: { ...ssl, verifyIdentity: settings.tlsVerify } }),
           charset: "utf8mb4",
           connectTimeout: timeoutMillis,
+          // The server has a limit for all its connections together.
+          maxPreparedStatements: 100,
           dateStrings: true,
           supportBigNumbers: true
         })
@@ -58,28 +63,26 @@ export const openMysql = (
     )
     return {
       isOpen: () => open,
-      query: (sql, parameters, most) =>
+      query: (sql, parameters, most, isKept = true) =>
         Effect.callback<ReadonlyArray<SqlRow>, BackendFailure>((resume) => {
-          connection.execute(sql, [...parameters], (error, rows) => {
-            if (error === null) resume(Effect.succeed(Array.isArray(rows) ? rows.slice(0, most).map(plainRow) : []))
-            else {
-              const failure = backendFailure(isFatal(error) ? "away" : "refused", `${name}: ${reasonOf(error)}`)
-              const isBadValue = badValues.has(error.errno ?? 0)
-              const state = "sqlState" in error && typeof error.sqlState === "string"
-                ? { state: isBadValue ? "22000" : error.sqlState }
-                : {}
-              resume(Effect.fail({ ...failure, ...state }))
-            }
-          })
+          const answered = (error: QueryError | null, rows: unknown) =>
+            resume(
+              error === null
+                ? Effect.succeed(Array.isArray(rows) ? rows.slice(0, most).map(plainRow) : [])
+                : Effect.fail(failureOf(name, error))
+            )
+          if (isKept) connection.execute(sql, [...parameters], answered)
+          else connection.query(sql, answered)
         })
     }
   })
 
-/**
- * The errors for a value that does not fit its column or a CHECK. Unlike MariaDB, MySQL gives them only the general
- * SQLSTATE.
- */
-const badValues: ReadonlySet<number> = new Set([1366, 3819])
+const failureOf = (name: string, error: QueryError): BackendFailure => {
+  const text = reasonOf(error)
+  const failure = backendFailure(isFatal(error) ? "away" : "refused", `${name}: ${text}`)
+  const { errno: number = 0, sqlState: code } = error
+  return code === undefined ? failure : { ...failure, reported: { code, text, number } }
+}
 
 const isFatal = (error: { readonly fatal?: unknown; readonly code?: unknown; readonly errno?: unknown }): boolean =>
   error.fatal === true || (typeof error.code === "string" && /^(?:PROTOCOL_|ECONN|EPIPE|ETIMEDOUT)/.test(error.code)) ||

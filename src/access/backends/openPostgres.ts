@@ -1,21 +1,23 @@
 // One connection to PostgreSQL, for queries. Loaded only if such a database is asked.
 // Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
 import * as PgConnection from "@effect/sql-pg/PgConnection"
+import type { ErrorFields } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Redacted, type Scope } from "effect"
 import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
 import type { SqlError } from "effect/sql/SqlError"
-import { type BackendFailure, backendFailure } from "./Backend.ts"
+import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
 import type { SqlConnection } from "./SqlBackend.ts"
 import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 
-/** The highest number of bytes in one row. */
-const maxMessageSize = 16 * 1024 * 1024
-
-/** postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file */
+/**
+ * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
+ * of bytes in one row or error.
+ */
 export const openPostgres = (
   name: string,
-  settings: ReachSettings
+  settings: ReachSettings,
+  maxMessageSize = 16 * 1024 * 1024
 ): Effect.Effect<SqlConnection, BackendFailure, Scope.Scope> =>
   Effect.gen(function* () {
     const { password, timeoutMillis, url } = settings
@@ -36,24 +38,28 @@ export const openPostgres = (
     )
     /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
     const asText = new Set<string>()
-    const ask = (sql: string, parameters: ReadonlyArray<string | null>) =>
+    const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
       // Without a type, the server converts each value to the type of its column: uuid, integer, citext.
-      connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters)
+      connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters, isKept)
     return {
       // A closed connection fails at its next query, which is then repeated on a new one.
       isOpen: () => true,
-      query: (sql, parameters, most) =>
-        ask(sql, parameters).pipe(
+      query: (sql, parameters, most, isKept = true) =>
+        ask(sql, parameters, isKept).pipe(
           Effect.catch((error) => {
             if (asText.has(sql) || !needsType.has(stateOf(error) ?? "")) return Effect.fail(error)
             asText.add(sql)
-            return ask(sql, parameters)
+            // The table may be repaired meanwhile, so only types that work are remembered.
+            return Effect.tapError(
+              ask(sql, parameters, isKept),
+              (again) => Effect.sync(() => stateOf(again)?.startsWith("42") === true && asText.delete(sql))
+            )
           }),
           Effect.map(({ rows }) => rows.slice(0, most)),
           Effect.mapError((error) => ({
             ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
             isBadValue: badValue.has(stateOf(error) ?? ""),
-            ...withState(stateOf(error))
+            ...reportOf(error)
           }))
         )
     }
@@ -65,7 +71,20 @@ const hostOf = (url: string): string | undefined => {
   return named.startsWith("/") || named === "" ? undefined : named
 }
 
-const withState = (state: string | undefined) => state === undefined ? {} : { state }
+const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
+  const code = stateOf(error)
+  if (code === undefined) return {}
+  const fields: ErrorFields = Object.assign({}, error.reason.cause)
+  const { internalQuery, position, routine, where = "" } = fields
+  // The context is in the server's language, but only that of a parameter names it as $1.
+  const isParameter = /^[^\n"]*\$\d+(?: = '[^]*')?$/.test(where.slice(where.lastIndexOf("\n") + 1))
+  const source = position !== undefined || internalQuery !== undefined
+    ? "statement"
+    : isParameter
+    ? "parameter"
+    : undefined
+  return { reported: { code, text: messageOf(error), source, routine } }
+}
 
 const messageOf = ({ reason }: SqlError): string => reasonOf(reason.cause ?? new Error(reason.message))
 

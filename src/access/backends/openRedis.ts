@@ -7,7 +7,7 @@ import type { DatabaseConnection } from "./ConnectionPool.ts"
 import { type ReachSettings, reasonOf, tlsOptions } from "./transport.ts"
 
 export interface RedisConnection extends DatabaseConnection {
-  readonly command: (words: ReadonlyArray<string>) => Effect.Effect<unknown, BackendFailure>
+  readonly command: (words: ReadonlyArray<string | Buffer>) => Effect.Effect<unknown, BackendFailure>
 }
 
 /** Redis is starting, has lost its master, or is blocked by a script. */
@@ -48,12 +48,16 @@ export const openRedis = (
       }),
       (made) => Effect.sync(() => made.isOpen && made.destroy())
     )
-    // The first word of an error is its code.
-    const failed = (error: unknown) =>
-      backendFailure(
-        error instanceof ErrorReply && !cannotServe.has(error.message.split(" ", 1)[0] ?? "") ? "refused" : "away",
-        `${name}: ${reasonOf(error)}`
-      )
+    const failed = (error: unknown): BackendFailure => {
+      const text = reasonOf(error)
+      if (!(error instanceof ErrorReply)) return backendFailure("away", `${name}: ${text}`)
+      // The first word of an error is its code.
+      const [code = ""] = text.split(" ", 1)
+      return {
+        ...backendFailure(cannotServe.has(code) ? "away" : "refused", `${name}: ${text}`),
+        reported: { code, text }
+      }
+    }
     yield* Effect.tryPromise({
       try: () => client.connect(),
       catch: (error) => backendFailure("away", `${name}: ${reasonOf(error)}`)

@@ -30,6 +30,8 @@ export interface SinkSettings {
   readonly key: string
   /** For a file: its path. Relative to the data directory. */
   readonly path: string
+  /** For a file. "auto" is "csv" if the path or the template looks like it, and "text" otherwise. */
+  readonly format: "auto" | "text" | "csv"
   /** The file is renamed when it reaches this size, or when a new day begins. */
   readonly maxFileBytes: number
   readonly maxFiles: number
@@ -57,6 +59,7 @@ export const sinkDefaults: Omit<SinkSettings, "name" | "type"> = {
   certificate: "",
   key: "",
   path: "",
+  format: "auto",
   maxFileBytes: 100 * 1024 * 1024,
   maxFiles: 10,
   batchSize: 1_000,
@@ -90,6 +93,7 @@ export const sink: Fields<Omit<SinkSettings, "name">> = {
   certificate: ["certificate", file],
   key: ["key", file],
   path: ["path", file],
+  format: ["format", choice(["auto", "text", "csv"])],
   maxFileBytes: ["max_file_size", size(64 * 1024, 1024 ** 4)],
   maxFiles: ["max_files", integer(1, 10_000)],
   batchSize: ["batch_size", integer(1, 10_000)],

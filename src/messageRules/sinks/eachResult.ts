@@ -1,10 +1,9 @@
 // For sinks that need a request for each result. If the target refuses a result because of bad data, the other results
 // are still sent. Plain functions.
 import { Effect, Result } from "effect"
-import type { Envelope } from "../Envelope.ts"
 import { SinkFailed } from "../Sink.ts"
 
-type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
+type Write<A> = (result: A) => Effect.Effect<void, SinkFailed>
 
 /**
  * `failures` are in the order of their results. Results count as done up to the first failure that is not caused by bad
@@ -12,19 +11,15 @@ type Write = (result: Envelope) => Effect.Effect<void, SinkFailed>
  */
 const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
   const other = failures.findIndex(([, { trouble }]) => trouble !== "data")
-  const refused = new Map(
-    failures.slice(0, other < 0 ? undefined : other).map(([index, { message }]) => [index, message])
-  )
+  const refused = new Map(failures.slice(0, other < 0 ? undefined : other))
   const [done, failure] = failures[Math.max(0, other)] ?? []
   if (done === undefined || failure === undefined) return Effect.void
-  const { message, retryAfterMillis, trouble } = failure
-  return Effect.fail(
-    new SinkFailed({ trouble, message, refused, done, ...(retryAfterMillis === undefined ? {} : { retryAfterMillis }) })
-  )
+  const { answer, message, retryAfterMillis, trouble } = failure
+  return Effect.fail(new SinkFailed({ trouble, message, answer, refused, done, retryAfterMillis }))
 }
 
 /** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */
-export const eachAlone = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
+export const eachAlone = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>
   Effect.gen(function* () {
     const failures: Array<readonly [number, SinkFailed]> = []
     for (const [index, result] of results.entries()) {
@@ -37,7 +32,7 @@ export const eachAlone = (results: ReadonlyArray<Envelope>, write: Write): Effec
   })
 
 /** All requests go out at once, in their order. */
-export const together = (results: ReadonlyArray<Envelope>, write: Write): Effect.Effect<void, SinkFailed> =>
+export const together = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>
   Effect.flatMap(
     Effect.forEach(results, (result) => Effect.result(write(result)), { concurrency: "unbounded" }),
     (all) => outcome(all.flatMap((done, index) => Result.isSuccess(done) ? [] : [[index, done.failure] as const]))

@@ -3,20 +3,15 @@
 import { Effect } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
-import { jsonOf, textOf, type Value } from "../sql/Value.ts"
-import { filled, filledText, isJsonTemplate, parseTemplate, type Template } from "../template.ts"
+import { jsonOf } from "../sql/Value.ts"
+import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
 import { eachAlone } from "./eachResult.ts"
+import { plainOrJson } from "./formats/filledRaw.ts"
+import { bodyWriter, filledHeader, filledUrl } from "./formats/webPlaces.ts"
+import { webJudge } from "./judgeAnswer.ts"
 import { needsUrl } from "./reach.ts"
-import { headersOf, openHttp } from "./sendHttp.ts"
-
-/** A line end would begin another header. Some other characters are not allowed in headers either. */
-const inHeader = (value: Value): string =>
-  textOf(value).replace(/[^\x20-\x7e]/g, (found) => encodeURIComponent(found.toWellFormed()))
-
-const inUrl = (value: Value): string => encodeURIComponent(textOf(value).toWellFormed())
-
-/** Clients and servers resolve "." and ".." in a path, even if they are escaped. */
-const leavesPath = (url: string): boolean => /^[^?#]*\/\.\.?(?:[/?#]|$)/.test(url)
+import { headersOf, type HttpSend, openHttp } from "./sendHttp.ts"
+import { writeFitting } from "./writeFitting.ts"
 
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> => {
   const parsed = parseTemplate(text)
@@ -42,50 +37,55 @@ export const openSink: OpenSink = (settings) =>
       const message = `${table}: url and headers can have placeholders only with body = "single"`
       return yield* new SinkFailed({ trouble: "setting", message })
     }
-    const send = yield* openHttp(settings)
-    const hasType = headers.some(([name]) => name.toLowerCase() === "content-type")
+    // `${id}` names no device, so it cannot be the reason for a refusal.
+    const isOwn = ({ paths }: Template) => paths.some((path) => path.join(".") !== "id")
+    const send = yield* openHttp(
+      settings,
+      webJudge({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
+    )
+    const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
     return {
       writer: (template) => {
         const body = parseTemplate(template)
         if (typeof body === "string") return body
         const isWhole = template === "" || template.trim() === "${.}"
         const isJson = isWhole || isJsonTemplate(body)
-        const bodyOf = (result: Envelope): string =>
-          isWhole ? jsonOf(result.fields) : filledText(body, templateFields(result))
-        const request = (result: Envelope, text: string) => {
-          const fields = templateFields(result)
-          const address = filled(url, fields, inUrl)
-          if (url.paths.length > 0 && leavesPath(address)) {
-            return Effect.fail(new SinkFailed({ trouble: "data", message: `${table}: a value in url is "." or ".."` }))
-          }
-          return send({
-            url: address,
-            headers: [
-              ...(hasType ? [] : [
-                [
-                  "content-type",
-                  isJson || settings.body === "list" ? "application/json" : "text/plain; charset=utf-8"
-                ] as const
-              ]),
-              ...headers.map(([name, value]) => [name, filled(value, fields, inHeader)] as const)
-            ],
-            body: text
-          })
+        const fill = bodyWriter(body, contentType ?? "", settings.body === "lines")
+        const bodyOf = (result: Envelope): string | Buffer => {
+          if (isWhole) return jsonOf(result.fields)
+          if (settings.body !== "list") return fill(templateFields(result))
+          const text = plainOrJson(body, templateFields(result))
+          return isJson ? text : jsonOf(text)
         }
+        const typeOf = (content: string | Buffer): string => {
+          if (isJson || settings.body === "list") return "application/json"
+          return typeof content === "string" ? "text/plain; charset=utf-8" : "application/octet-stream"
+        }
+        const requestOf = (content: string | Buffer, fields = {}): HttpSend => ({
+          url: filledUrl(url, fields),
+          headers: [
+            ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
+            ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
+          ],
+          body: content
+        })
         return {
-          write: (results) => {
-            const [first] = results
-            if (settings.body === "single" || first === undefined) {
-              return eachAlone(results, (result) => request(result, bodyOf(result)))
-            }
-            const bodies = results.map(bodyOf)
-            return request(
-              first,
-              settings.body === "list"
-                ? `[${bodies.map((one) => isJson ? one : jsonOf(one)).join(",")}]`
-                : bodies.map((one) => `${one.replace(/[\r\n]+/g, " ")}\n`).join("")
-            )
-          }
+          adviceIfAllRefused: "check url, headers and template",
+          write: (results) =>
+            settings.body === "single"
+              ? writeFitting(
+                table,
+                results,
+                (result) => requestOf(bodyOf(result), templateFields(result)),
+                (requests) => eachAlone(requests, send)
+              )
+              : writeFitting(
+                table,
+                results,
+                bodyOf,
+                (bodies) =>
+                  send(requestOf(settings.body === "list" ? `[${bodies.join(",")}]` : `${bodies.join("\n")}\n`))
+              )
         }
       }
     }

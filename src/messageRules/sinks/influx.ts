@@ -1,47 +1,73 @@
-// Writes results as lines of InfluxDB's protocol, which other databases for time series read too. If a line is written
-// twice, the second one replaces the first in the database.
+// Writes results as lines of InfluxDB's protocol, which other databases for time series read too. Each line has a time.
+// So a line that is written twice, as after a partial write, replaces itself.
 import { Effect } from "effect"
-import { templateFields } from "../Envelope.ts"
+import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
-import { lineFor, parseLine } from "./linePoint.ts"
+import { lineOf, pointFor } from "./influx/linePoint.ts"
+import { parseLine } from "./influx/parseLine.ts"
+import { PointClashes, type PointOfResult } from "./influx/PointClashes.ts"
+import { precisionOf } from "./influx/pointTime.ts"
+import { judgeInflux } from "./judgeAnswer.ts"
 import { needsUrl, reach } from "./reach.ts"
 import { headersOf, openHttp } from "./sendHttp.ts"
+import { writeFitting } from "./writeFitting.ts"
+
+let lastStamp = 0n
+const stamps = new WeakMap<Envelope, bigint>()
+
+/** The time in nanoseconds for a result without one. The server would give all lines of a request the same. */
+const stampOf = (result: Envelope): bigint => {
+  const known = stamps.get(result)
+  if (known !== undefined) return known
+  const now = BigInt(Date.now()) * 1_000_000n
+  // The clock may have been set back.
+  lastStamp = now > lastStamp || lastStamp - now > 1_000_000_000n ? now : lastStamp + 1n
+  stamps.set(result, lastStamp)
+  return lastStamp
+}
+
+/** Two results with these times are different readings. With a time of the device, the second may be a correction. */
+const brokerTimes: ReadonlySet<string> = new Set(["timestamp", "publish_received_at"])
 
 export const openSink: OpenSink = (settings) =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
-    const send = yield* openHttp(settings)
+    const name = `sinks.${settings.name}`
+    const send = yield* openHttp(settings, judgeInflux)
     const headers = headersOf(settings)
-    const hasCredentials = headers.some(([name]) => name.toLowerCase() === "authorization")
+    const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
     return {
       writer: (template) => {
         const line = parseLine(template)
         if (typeof line === "string") return line
+        const url = line.time === undefined ? settings.url.replace(/(?<=[?&])precision=[^&]*&?/, "") : settings.url
+        const precision = precisionOf(new URL(url))
+        if (typeof precision === "string") {
+          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message: `${name}: ${precision}` })) }
+        }
+        const clashes = new PointClashes()
+        const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
+        const pointOf = (result: Envelope): PointOfResult => {
+          const point = pointFor(line, templateFields(result), precision)
+          return { ...point, id: result.id, time: point.time ?? stampOf(result) / precision.nanoseconds }
+        }
+        const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
+          const { password } = yield* reach(settings)
+          yield* send({
+            url,
+            headers: [
+              ["content-type", "text/plain; charset=utf-8"],
+              ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
+              ...headers
+            ],
+            body: points.map(lineOf).join("\n")
+          })
+          if (remembers) clashes.remember(points)
+        })
         return {
-          write: (results) => {
-            const lines = results.map((result) => lineFor(line, templateFields(result)))
-            const message = "the line has no measurement, or no field with a value"
-            const refused = new Map(lines.flatMap((one, index) => one === undefined ? [[index, message] as const] : []))
-            const body = lines.filter((one) => one !== undefined).join("\n")
-            const rest = refused.size === 0
-              ? Effect.void
-              : Effect.fail(new SinkFailed({ trouble: "data", message, refused }))
-            if (body === "") return rest
-            return reach(settings).pipe(
-              Effect.flatMap(({ password }) =>
-                send({
-                  url: settings.url,
-                  headers: [
-                    ["content-type", "text/plain; charset=utf-8"],
-                    ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
-                    ...headers
-                  ],
-                  body
-                })
-              ),
-              Effect.andThen(rest)
-            )
-          }
+          adviceIfAllRefused: "check url and template",
+          write: (results) =>
+            writeFitting(name, results, pointOf, (points) => writeFitting(name, points, clashes.checker(points), post))
         }
       }
     }

@@ -1,26 +1,117 @@
-// Writes results into PostgreSQL, and into databases that speak its protocol, such as Timescale.
+// Writes results into PostgreSQL, and into databases that speak its protocol, such as Timescale. Parameters are texts
+// without a type, so the server reads each one as the type of its place.
 import { Effect } from "effect"
+import type { BackendFailure } from "../../access/backends/Backend.ts"
 import { openPostgres } from "../../access/backends/openPostgres.ts"
+import type { SqlConnection, SqlRow } from "../../access/backends/SqlBackend.ts"
+import { fnv1a } from "../../router/textHash.ts"
 import type { OpenSink } from "../Sink.ts"
-import { openSqlSink, type SqlDialect } from "./sqlSink.ts"
+import type { Value } from "../sql/Value.ts"
+import { databaseFailure } from "./databaseFailure.ts"
+import { type Place, plainName } from "./sql/findPlaces.ts"
+import { judgePostgres } from "./sql/postgresErrors.ts"
+import { hexBytes, plainText, postgresWriter } from "./sql/postgresTypes.ts"
+import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
+import { sqlFor, type SqlStatement } from "./sql/sqlStatement.ts"
 
-/**
- * The server infers parameter types from their columns only if VALUES has one row. So the sink asks for the types once,
- * and names them in statements with more rows.
- */
-const typesOf: SqlDialect["typesOf"] = (connection, sql) =>
-  Effect.gen(function* () {
-    // The statement is sent as the text of a block, so that its placeholders do not count as parameters here.
-    yield* connection.query(`DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${sql}$sql$; END $emqttd$`, [], 0)
-    const asked = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
-    const rows = yield* connection.query(asked, [], Infinity)
-    yield* connection.query("DEALLOCATE emqttd_types", [], 0)
-    return rows.map(({ type }) => String(type))
-  })
+/** An error can quote a whole value. */
+const largestAnswer = 512 * 1024 * 1024
 
-export const openSink: OpenSink = (settings) =>
-  openSqlSink(settings, {
-    open: openPostgres,
-    sign: (n, type) => type === undefined ? `$${n}` : `$${n}::${type}`,
-    typesOf
+/** Follows domains and arrays down to a plain type. It needs no right on the table. */
+const columnsQuery = `
+  WITH RECURSIVE found AS (
+    SELECT attnum, attname, atttypid, atttypmod, atttypid AS type, atttypmod AS modifier, false AS is_array
+    FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
+    UNION ALL
+    SELECT attnum, attname, atttypid, atttypmod, CASE WHEN typtype = 'd' THEN typbasetype ELSE typelem END,
+      CASE WHEN typtype = 'd' THEN typtypmod ELSE modifier END, is_array OR typtype <> 'd'
+    FROM found JOIN pg_type ON oid = type WHERE typtype = 'd' OR typcategory = 'A'
+  )
+  SELECT attname::text AS name, atttypid::text AS id, format_type(atttypid, atttypmod) AS shown,
+    typname::text AS base, modifier, is_array
+  FROM found JOIN pg_type ON oid = type WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY attnum`
+
+const sign = (n: number): string => `$${n}`
+
+/** Other databases with this protocol may lack the catalogues. A fault of the statement is reported when it runs. */
+const orNothing = (asked: Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure>) =>
+  Effect.catchIf(
+    asked,
+    ({ reported }) => reported !== undefined && judgePostgres(reported)[0] !== "passing",
+    () => Effect.succeed([])
+  )
+
+/** The transaction keeps a pooler from changing the session. */
+const parameterTypes = Effect.fnUntraced(function* (connection: SqlConnection, statement: SqlStatement) {
+  const ask = (sql: string) => connection.query(sql, [], Infinity, false)
+  // The statement is sent as the text of a block, so that its placeholders do not count as parameters here.
+  const prepare = `DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${
+    sqlFor(statement, 1, sign)
+  }$sql$; END $emqttd$`
+  const read = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
+  const rows = yield* orNothing(
+    ask("BEGIN").pipe(
+      Effect.andThen(ask(prepare)),
+      Effect.andThen(ask(read)),
+      Effect.tap(ask("DEALLOCATE emqttd_types"))
+    )
+  )
+  yield* orNothing(ask("ROLLBACK"))
+  return rows.map(({ type }) => type)
+})
+
+/** A parameter of the type bytea needs another form for these values than one of the type text. */
+const dependsOnType = (value: Value | undefined): boolean =>
+  typeof value === "string" ? /[\\\0]/.test(value) : typeof value === "object" && value !== null
+
+/** A cast to another type, or to a float, says that the operator wants the database to convert the value. */
+const columnOf = ({ cast, target }: Place, tables: ReadonlyMap<string, ReadonlyArray<SqlRow>>): SqlRow | undefined => {
+  if (target === undefined) return undefined
+  const { column, table } = target
+  const columns = tables.get(table.join(".")) ?? []
+  const found = typeof column === "number" ? columns[column] : columns.find(({ name }) => name === plainName(column))
+  return cast === undefined || (cast === found?.["base"] && !cast.startsWith("float")) ? found : undefined
+}
+
+const slotOf = ({ base, is_array, modifier, name, shown }: SqlRow): Slot<string> => ({
+  title: `the column ${String(name)} of the type ${String(shown)}`,
+  parameterOf: postgresWriter({ name: String(base), modifier: Number(modifier), isArray: is_array === true })
+})
+
+export const openSink: OpenSink = (settings) => {
+  const name = `sinks.${settings.name}`
+  const failed = Effect.mapError(databaseFailure(name, judgePostgres))
+  return openSqlSink<SqlConnection, string>(settings, {
+    open: (destination) => failed(openPostgres(name, destination, largestAnswer)),
+    sign,
+    plan: (connection, statement, rows) =>
+      failed(Effect.gen(function* () {
+        const { places } = statement
+        const tables = new Map<string, ReadonlyArray<SqlRow>>()
+        for (const table of new Set(places.flatMap(({ target }) => target?.table.join(".") ?? []))) {
+          tables.set(table, yield* orNothing(connection.query(columnsQuery, [table], Infinity)))
+        }
+        const columns = places.map((place) => columnOf(place, tables))
+        const needsTypes = places.some(({ cast }, index) =>
+          cast === undefined && columns[index] === undefined && rows.some((row) => dependsOnType(row[index]))
+        )
+        const types = needsTypes ? yield* parameterTypes(connection, statement) : []
+        // A prepared statement keeps the types of its parameters, so other columns need another statement.
+        const all = [...tables.values()].flat()
+        const version = fnv1a(all.map((column) => `${String(column["name"])} ${String(column["id"])}`).join())
+        return {
+          slots: places.map(({ cast }, index) => {
+            const column = columns[index]
+            if (column !== undefined) return slotOf(column)
+            return {
+              title: `the placeholder ${index + 1}`,
+              parameterOf: (cast ?? types[index]) === "bytea" ? hexBytes : plainText
+            }
+          }),
+          isAtomic: true,
+          run: (used, sql, parameters) =>
+            failed(Effect.asVoid(used.query(`/* ${version} */ ${sql}`, parameters, 0, all.length > 0)))
+        }
+      }))
   })
+}

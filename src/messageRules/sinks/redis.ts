@@ -1,24 +1,42 @@
 // Sends a command to Redis or Valkey for each result, such as `XADD readings * temp ${temp}`. A value is one argument,
 // whatever it contains.
 import { Effect } from "effect"
-import type { BackendFailure } from "../../access/backends/Backend.ts"
 import { openRedis } from "../../access/backends/openRedis.ts"
 import { templateFields } from "../Envelope.ts"
-import { type OpenSink, SinkFailed } from "../Sink.ts"
-import { textOf } from "../sql/Value.ts"
-import { filled, parseTemplate, type Template } from "../template.ts"
+import type { OpenSink } from "../Sink.ts"
+import { parseTemplate, type Template } from "../template.ts"
+import { databaseFailure, type Judge } from "./databaseFailure.ts"
+import { eachAlone, together } from "./eachResult.ts"
+import { filledRaw } from "./formats/filledRaw.ts"
 import { KeptConnections } from "./KeptConnections.ts"
 import { needsUrl, reach } from "./reach.ts"
-import { together } from "./eachResult.ts"
+import { writeFitting } from "./writeFitting.ts"
 
-/**
- * The code of an error is its first word, after the name of the sink. A value can cause only these two codes. The
- * others, such as OOM, READONLY and NOAUTH, concern all results.
- */
-const aboutData = /^\S+ (?:WRONGTYPE|ERR) /
+/** The first line that matches the error counts. ERR and NOPERM have no finer codes, and Redis has only one language. */
+const classes: ReadonlyArray<readonly [errors: RegExp, ...ReturnType<Judge>]> = [
+  [
+    /^(?:LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNBLOCKED|ERR max number of)\b/,
+    "passing",
+    "the server is not ready"
+  ],
+  [/^(?:OOM|MISCONF|READONLY)\b/, "passing", "the server takes no writes"],
+  [/^(?:NOAUTH|WRONGPASS|DENIED|NOPROTO)\b/, "setting", "the server refuses the user"],
+  [/^(?:MOVED|ASK|REDIRECT)\b/, "setting", "another node of a cluster has the key"],
+  [/^NOPERM .*\bto run the\b/, "setting", "the user may not run the command"],
+  [
+    /^(?:NOSCRIPT|ERR (?:unknown (?:sub)?command|wrong number of arg|Error compiling|Function not found))/i,
+    "setting",
+    "the command is wrong"
+  ],
+  [/^NOPERM\b/, "data", "the user may not use the key or channel"]
+]
 
-const failureOf = ({ kind, message }: BackendFailure): SinkFailed =>
-  new SinkFailed({ trouble: kind === "refused" && aboutData.test(message) ? "data" : "passing", message })
+/** All other errors concern one key or value: WRONGTYPE, ERR, BUSYKEY, NOGROUP, CROSSSLOT, and those of scripts. */
+const judge = (hasFixedKey: boolean): Judge => ({ code, text }) => {
+  const [, verdict = "data", meaning = "the server refuses a key or value"] =
+    classes.find(([errors]) => errors.test(text)) ?? []
+  return [code === "NOPERM" && hasFixedKey ? "setting" : verdict, meaning]
+}
 
 /** Words are separated by spaces. A word in double quotes may contain spaces. */
 const wordsOf = (template: string): ReadonlyArray<Template> | string => {
@@ -29,29 +47,49 @@ const wordsOf = (template: string): ReadonlyArray<Template> | string => {
   return parsed.find((one) => typeof one === "string") ?? parsed as ReadonlyArray<Template>
 }
 
+/** These commands have keys after their first argument. */
+const hasLaterKeys = /^(?:EVAL|FCALL|MSET|JSON\.MSET|TS\.MADD|DEL|UNLINK|RENAME|COPY|[LS]MOVE|XGROUP)/i
+
 export const openSink: OpenSink = (settings) =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
+    const name = `sinks.${settings.name}`
     const connections = yield* KeptConnections.make(
       settings,
       Effect.flatMap(
         reach(settings),
-        (destination) => Effect.mapError(openRedis(`sinks.${settings.name}`, destination), failureOf)
+        (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, judge(true)))
       )
     )
     return {
       writer: (template) => {
         const words = wordsOf(template)
         if (typeof words === "string") return words
+        const failureOf = databaseFailure(
+          name,
+          judge(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
+        )
+        // Redis also runs the commands behind one that fails. So after a failure, each command waits for its answer.
+        let isCareful = false
+        const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
+          const all = isCareful
+            ? eachAlone(commands, (one) =>
+              connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf))))
+            : connections.use(({ command }) =>
+              together(commands, (one) =>
+                Effect.asVoid(Effect.mapError(command(one), failureOf)))
+            )
+          return all.pipe(
+            Effect.tap(Effect.sync(() => isCareful = false)),
+            Effect.tapError(({ trouble }) => Effect.sync(() => isCareful = trouble !== "data"))
+          )
+        }
         return {
           write: (results) =>
-            connections.use(({ command }) =>
-              together(results, (result) =>
-                Effect.asVoid(Effect.mapError(
-                  command(words.map((word) => filled(word, templateFields(result), textOf))),
-                  failureOf
-                )))
-            )
+            writeFitting(name, results, (result) => {
+              const fields = templateFields(result)
+              return words.map((word) => filledRaw(word, fields))
+            }, send)
         }
       }
     }

@@ -1,28 +1,19 @@
-// Sends one request of a sink over HTTP and judges the answer by its status. Redirects are not followed, and the text of
-// an answer is only used for one short line.
+// Sends one request of a sink over HTTP and lets the sink judge the answer. Redirects are not followed, and the text of
+// an answer is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a request.
 import { Effect, Redacted, type Scope } from "effect"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { reasonOf } from "../../access/backends/transport.ts"
 import { readPem } from "../../access/readText.ts"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
-import { SinkFailed, type SinkTrouble } from "../Sink.ts"
+import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
+import type { JudgeAnswer } from "./judgeAnswer.ts"
+import { withoutSecrets } from "./withoutSecrets.ts"
 
 export interface HttpSend {
   readonly url: string
   readonly headers: ReadonlyArray<readonly [name: string, value: string]>
-  readonly body: string
-}
-
-/** The credentials, the address or the method are wrong, so no result would be taken. */
-const settingStatus: ReadonlySet<number> = new Set([401, 403, 404, 405, 407])
-
-const troubleOf = (status: number, { url }: SinkSettings): SinkTrouble => {
-  // If the URL has a placeholder, a 404 may only mean that the service does not know one client. That must not block
-  // the results of other clients.
-  if (status === 404 && url.includes("${")) return "data"
-  if (status === 408 || status === 425 || status === 429 || status >= 500) return "passing"
-  return status < 400 || settingStatus.has(status) ? "setting" : "data"
+  readonly body: string | Buffer
 }
 
 /** Retry-After has seconds or a date. */
@@ -32,18 +23,30 @@ const retryAfter = (header: string | null): { readonly retryAfterMillis?: number
   return Number.isFinite(millis) && millis > 0 ? { retryAfterMillis: millis } : {}
 }
 
-const longestReason = 200
+const longestAnswer = 300
+/** Secrets are hidden before the answer is shortened, so none is cut in the middle. */
+const longestRead = 16 * 1024
 
 /** Reads only the first piece of the body, which may have any length. */
 const beginningOf = async ({ body }: Response): Promise<string> => {
   const reader = body?.getReader()
   const first = await reader?.read()
   await reader?.cancel()
-  return new TextDecoder().decode(first?.value?.subarray(0, longestReason)).replace(/\s+/g, " ")
+  return new TextDecoder().decode(first?.value?.subarray(0, longestRead))
+}
+
+/** The runtimes quote a header that they refuse, and Bun would also "send" to a file. */
+const faultOf = ({ headers, url }: HttpSend): string | undefined => {
+  if (!/^\s*https?:/i.test(url)) return "url must begin with http:// or https://"
+  const isValid = headers.every(([name, value]) =>
+    /^[\w!#$%&'*+.^`|~-]+$/.test(name) && !/[\0\r\n\u0100-\uffff]/.test(value)
+  )
+  return isValid ? undefined : "a header or the password has a character that HTTP does not allow"
 }
 
 export const openHttp = (
-  settings: SinkSettings
+  settings: SinkSettings,
+  judge: JudgeAnswer
 ): Effect.Effect<(request: HttpSend) => Effect.Effect<void, SinkFailed>, SinkFailed, Scope.Scope> =>
   Effect.gen(function* () {
     const name = `sinks.${settings.name}`
@@ -72,31 +75,40 @@ export const openHttp = (
       }),
       (opened) => Effect.sync(() => opened.close())
     )
-    return ({ body, headers, url }) =>
-      Effect.tryPromise({
-        try: async (signal) => {
-          const answer = await fetch(url, {
-            ...trusting.optionsFor(url),
-            method: settings.method.toUpperCase(),
-            headers: headers.map(([key, value]) => [key, value] as [string, string]),
-            body,
-            redirect: "manual",
-            signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
-          })
-          const said = answer.ok ? "" : await beginningOf(answer)
-          if (answer.ok) await answer.body?.cancel()
-          return { status: answer.status, isTaken: answer.ok, said, after: answer.headers.get("retry-after") }
-        },
-        catch: (error) => failed("passing", reasonOf(error))
-      }).pipe(Effect.flatMap(({ after, isTaken, said, status }) =>
-        isTaken ? Effect.void : Effect.fail(
-          new SinkFailed({
-            trouble: troubleOf(status, settings),
-            message: `${name}: the answer has status ${status}${said === "" ? "" : `: ${said}`}`,
-            ...retryAfter(after)
-          })
-        )
-      ))
+    const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
+      const answer = await fetch(url, {
+        ...trusting.optionsFor(url),
+        method: settings.method.toUpperCase(),
+        headers: headers.map(([key, value]) => [key, value] as [string, string]),
+        body: typeof body === "string" ? body : new Uint8Array(body),
+        redirect: "manual",
+        signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
+      })
+      if (answer.ok) await answer.body?.cancel()
+      return { url, status: answer.status, headers: answer.headers, text: answer.ok ? "" : await beginningOf(answer) }
+    }
+    return (request) =>
+      Effect.gen(function* () {
+        const fault = faultOf(request)
+        if (fault !== undefined) return yield* failed("setting", fault)
+        const answer = yield* Effect.tryPromise({
+          try: (signal) => exchange(request, signal),
+          // The address may have secrets and values.
+          catch: (error) =>
+            failed("passing", reasonOf(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
+        })
+        const verdict = judge(answer)
+        if (verdict === undefined) return
+        const shown = withoutSecrets(answer.text, settings.url, [
+          ...headersOf(settings),
+          ...request.headers.filter(([key]) => /^authorization$/i.test(key))
+        ]).replace(/\s+/g, " ").trim()
+        return yield* sinkFailed(verdict, {
+          message: `${name}: the answer has status ${answer.status}${answer.status < 300 ? ", but is a web page" : ""}`,
+          answer: shown === "" ? undefined : shown.slice(0, longestAnswer),
+          ...retryAfter(answer.headers.get("retry-after"))
+        })
+      })
   })
 
 /** "name: value", as the settings have them. */

@@ -1,16 +1,10 @@
 // The sinks with the real databases, and with a web service that refuses some requests. Users' text stays text in each.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Redacted, Scope } from "effect"
+import { Effect, Redacted } from "effect"
 import { randomBytes } from "node:crypto"
 import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { defaultSettings, type SinkSettings } from "../../../src/config/Settings.ts"
-import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
-import type { Envelope } from "../../../src/messageRules/Envelope.ts"
-import { openSink } from "../../../src/messageRules/openSink.ts"
-import type { SinkFailed } from "../../../src/messageRules/Sink.ts"
-import type { ValueMap } from "../../../src/messageRules/sql/Value.ts"
 import { canSkipVerification } from "../../../src/platform/fetchAuthority.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
@@ -18,34 +12,10 @@ import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { withService } from "../withService.ts"
-
-const results = (...all: ReadonlyArray<ValueMap>): ReadonlyArray<Envelope> =>
-  all.map((fields, index) => ({ id: `id-${index}`, clientId: "c", topic: "t", hops: 0, fields }))
+import { reasonsOf, results, withSink } from "./withSink.ts"
 
 /** Texts that would break out of their place if they were not escaped. */
 const nasty = [`it's "quoted"`, "'); DROP TABLE t; --", "a,b c=d\\", "line\r\nX-Evil: 1", "ö 🙂", ""]
-
-const withSink = async (
-  given: Partial<SinkSettings> & Pick<SinkSettings, "type">,
-  template: string,
-  run: (write: (rows: ReadonlyArray<Envelope>) => Promise<SinkFailed | undefined>) => Promise<void>
-) => {
-  const scope = Scope.makeUnsafe()
-  try {
-    const settings = { ...sinkDefaults, name: "s", timeoutMillis: 20_000, ...given }
-    const host = { dataDir: defaultSettings.node.dataDir }
-    const sink = await Effect.runPromise(openSink(settings, host).pipe(Effect.provideService(Scope.Scope, scope)))
-    const writer = sink.writer(template)
-    if (typeof writer === "string") throw new Error(writer)
-    await run((rows) =>
-      Effect.runPromise(
-        Effect.match(writer.write(rows), { onFailure: (failure) => failure, onSuccess: () => undefined })
-      )
-    )
-  } finally {
-    await Effect.runPromise(Scope.close(scope, Exit.void))
-  }
-}
 
 describe.skipIf(missingPostgres !== undefined)("PostgreSQL", () => {
   it("takes batches, refuses bad rows only, and tells a missing table from bad data", async () => {
@@ -213,7 +183,7 @@ describe("a web service", () => {
         }
         assert.strictEqual((await write(results({ status: 401 })))?.trouble, "setting")
         const refused = await write(results({ status: 200 }, { status: 422 }, { status: 400 }))
-        assert.deepStrictEqual([...refused?.refused ?? []], [
+        assert.deepStrictEqual(reasonsOf(refused), [
           [1, "sinks.s: the answer has status 422: because"],
           [2, "sinks.s: the answer has status 400: because"]
         ])
@@ -297,19 +267,23 @@ describe("a web service", () => {
 
   it("gets lines of InfluxDB in which a value stays a value", () =>
     withService((_, response) => response.writeHead(204).end(), async (url, seen) => {
-      const settings = { type: "influx", url, password: Redacted.make("secret") } as const
+      const settings = { type: "influx", url: `${url}?precision=ms`, password: Redacted.make("secret") } as const
       const line = 'temps,client=${name},empty=${none} value=${temp},count=${n}i,text="${name}",none=${none} ${at}'
       await withSink(settings, line, async (write) => {
-        const rows = nasty.slice(0, 4).map((name) => ({ name, temp: 20, n: 3.7, at: 1_700_000_000_123 }))
-        assert.isUndefined(await write(results(...rows)))
+        const rows = ["a,b c=d\\e", ...nasty.slice(0, 4)].map((name) => ({
+          name,
+          temp: 20,
+          n: 3,
+          at: 1_700_000_000_123
+        }))
+        assert.deepStrictEqual([...(await write(results(...rows)))?.refused?.keys() ?? []], [3, 4])
         assert.strictEqual((await write(results({ name: "x" })))?.trouble, undefined)
       })
       assert.strictEqual(seen[0]?.headers.authorization, "Token secret")
       assert.deepStrictEqual(seen[0]?.body.split("\n"), [
+        `temps,client=a\\,b\\ c\\=d\\e value=20,count=3i,text="a,b c=d\\\\e" 1700000000123`,
         `temps,client=it's\\ "quoted" value=20,count=3i,text="it's \\"quoted\\"" 1700000000123`,
-        `temps,client=');\\ DROP\\ TABLE\\ t;\\ -- value=20,count=3i,text="'); DROP TABLE t; --" 1700000000123`,
-        `temps,client=a\\,b\\ c\\=d value=20,count=3i,text="a,b c=d\\\\" 1700000000123`,
-        `temps,client=line\\ X-Evil:\\ 1 value=20,count=3i,text="line\\r\\nX-Evil: 1" 1700000000123`
+        `temps,client=');\\ DROP\\ TABLE\\ t;\\ -- value=20,count=3i,text="'); DROP TABLE t; --" 1700000000123`
       ])
     }))
 })

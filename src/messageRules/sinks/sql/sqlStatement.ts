@@ -1,11 +1,14 @@
 // The statement of a rule for a SQL database. The values of a result are parameters, never a part of the text. An INSERT
 // with one row of VALUES takes many results at once. Pure.
-import type { Envelope } from "../Envelope.ts"
-import { textOf, type Value } from "../sql/Value.ts"
-import { parseTemplate, type Template, valueAt } from "../template.ts"
+import type { Envelope } from "../../Envelope.ts"
+import type { Value } from "../../sql/Value.ts"
+import { parseTemplate, type Template, valueAt } from "../../template.ts"
+import { findPlaces, type Place } from "./findPlaces.ts"
 
 export interface SqlStatement {
   readonly template: Template
+  /** One for each placeholder. */
+  readonly places: ReadonlyArray<Place>
   /** The parts of an INSERT: before the row, the row, and after it. Undefined: each result needs a statement of its own. */
   readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
 }
@@ -17,7 +20,7 @@ export const parseStatement = (text: string): SqlStatement | string => {
   if (typeof template === "string") return template
   const isQuoted = text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
   if (isQuoted) return "a placeholder must not stand in quotes, because its value is a parameter"
-  return { template, rows: rowsOf(text) }
+  return { template, places: findPlaces(template), rows: rowsOf(text) }
 }
 
 /** Finds the only row after VALUES by its brackets. */
@@ -42,19 +45,11 @@ const rowsOf = (text: string): SqlStatement["rows"] => {
   return undefined
 }
 
-export interface Query {
-  readonly sql: string
-  readonly parameters: ReadonlyArray<Value>
-}
-
-/** The database converts the text to the type of the column. */
-export const parameterOf = (value: Value): string | null => value === null ? null : textOf(value)
-
 /** `sign` writes the nth parameter, counted from 1: `$1` or `?`. */
 const numbered = ({ texts }: Template, sign: (n: number) => string, from: number): string =>
   texts.reduce((sql, text, index) => sql + sign(from + index - 1) + text)
 
-const valuesOf = ({ paths }: Template, { fields, id }: Envelope): ReadonlyArray<Value> =>
+export const valuesOf = ({ template: { paths } }: SqlStatement, { fields, id }: Envelope): ReadonlyArray<Value> =>
   paths.map((path) => {
     const value = valueAt(fields, path)
     return value === null && path.length === 1 && path[0] === "id" ? id : value
@@ -67,15 +62,10 @@ const mostParameters = 65_535
 export const resultsAtOnce = ({ rows }: SqlStatement): number =>
   rows === undefined ? 1 : Math.floor(mostParameters / Math.max(1, rows.row.paths.length))
 
-export const queryFor = (
-  { rows, template }: SqlStatement,
-  results: ReadonlyArray<Envelope>,
-  sign: (n: number) => string
-): Query => {
-  const [first] = results
-  if (first === undefined) return { sql: "", parameters: [] }
-  if (rows === undefined) return { sql: numbered(template, sign, 1), parameters: valuesOf(template, first) }
+/** Returns the statement for this number of results. */
+export const sqlFor = ({ rows, template }: SqlStatement, results: number, sign: (n: number) => string): string => {
+  if (rows === undefined) return numbered(template, sign, 1)
   const { after, before, row } = rows
-  const texts = results.map((_, index) => numbered(row, sign, 1 + index * row.paths.length))
-  return { sql: before + texts.join(", ") + after, parameters: results.flatMap((result) => valuesOf(row, result)) }
+  const texts = Array.from({ length: results }, (_, index) => numbered(row, sign, 1 + index * row.paths.length))
+  return before + texts.join(", ") + after
 }

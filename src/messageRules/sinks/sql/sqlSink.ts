@@ -1,0 +1,106 @@
+// The common part of the sinks for PostgreSQL and MySQL. Before each batch it asks for the types of the columns, so a
+// changed table needs no reload. Invariant: a value that its column would cut or round is refused, not sent.
+import { Effect, type Scope } from "effect"
+import type { ReachSettings } from "../../../access/backends/transport.ts"
+import type { SinkSettings } from "../../../config/Settings.ts"
+import type { Sink, SinkFailed } from "../../Sink.ts"
+import type { Value } from "../../sql/Value.ts"
+import { eachAlone } from "../eachResult.ts"
+import { type KeptConnection, KeptConnections } from "../KeptConnections.ts"
+import { needsUrl, reach } from "../reach.ts"
+import { Unfit, writeFitting } from "../writeFitting.ts"
+import { parseStatement, resultsAtOnce, sqlFor, type SqlStatement, valuesOf } from "./sqlStatement.ts"
+
+/** The place that the values of one placeholder go to. */
+export interface Slot<Parameter> {
+  /** For reasons, such as "the column temp (numeric(5,2))". */
+  readonly title: string
+  /** Throws Unfit. The value is not null. */
+  readonly parameterOf: (value: Value) => Parameter
+}
+
+/** Says how to write a batch into the tables as they are now. */
+export interface Plan<Connection, Parameter> {
+  /** One for each placeholder. */
+  readonly slots: ReadonlyArray<Slot<Parameter>>
+  /** False if a statement that fails may leave some of its rows behind. */
+  readonly isAtomic: boolean
+  readonly run: (
+    connection: Connection,
+    sql: string,
+    parameters: ReadonlyArray<Parameter | null>
+  ) => Effect.Effect<void, SinkFailed>
+}
+
+/** The parts that differ between the databases. */
+export interface SqlDialect<Connection, Parameter> {
+  readonly open: (settings: ReachSettings) => Effect.Effect<Connection, SinkFailed, Scope.Scope>
+  /** Writes the nth parameter, counted from 1: `$1` or `?`. */
+  readonly sign: (n: number) => string
+  readonly plan: (
+    connection: Connection,
+    statement: SqlStatement,
+    rows: ReadonlyArray<ReadonlyArray<Value>>
+  ) => Effect.Effect<Plan<Connection, Parameter>, SinkFailed>
+}
+
+/** Statements for this many different numbers of rows are remembered. */
+const rememberedTexts = 32
+
+const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: ReadonlyArray<Value>) =>
+  slots.map(({ parameterOf, title }, index) => {
+    const value = row[index] ?? null
+    try {
+      return value === null ? null : parameterOf(value)
+    } catch (error) {
+      throw error instanceof Unfit ? new Unfit(`${title} cannot take a value: ${error.message}`) : error
+    }
+  })
+
+export const openSqlSink = <Connection extends KeptConnection, Parameter>(
+  settings: SinkSettings,
+  { open, plan, sign }: SqlDialect<Connection, Parameter>
+): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
+  Effect.gen(function* () {
+    yield* needsUrl(settings)
+    const name = `sinks.${settings.name}`
+    const connections = yield* KeptConnections.make(settings, Effect.flatMap(reach(settings), open))
+    return {
+      writer: (template) => {
+        const statement = parseStatement(template)
+        if (typeof statement === "string") return statement
+        const atOnce = resultsAtOnce(statement)
+        const texts = new Map<number, string>()
+        const sqlOf = (rows: number): string => {
+          if (texts.size > rememberedTexts) texts.clear()
+          const sql = texts.get(rows) ?? sqlFor(statement, rows, sign)
+          texts.set(rows, sql)
+          return sql
+        }
+        return {
+          // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
+          fitting: (results) => {
+            if (atOnce === 1) return results
+            const most = Math.min(atOnce, settings.batchSize)
+            return results >= most ? most : 2 ** Math.floor(Math.log2(results))
+          },
+          write: (results) =>
+            Effect.gen(function* () {
+              const rows = results.map((result) => valuesOf(statement, result))
+              const { isAtomic, run, slots } = yield* connections.use((connection) => plan(connection, statement, rows))
+              const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
+                const parameters: Array<Parameter | null> = []
+                for (const row of some) parameters.push(...row)
+                return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
+              }
+              yield* writeFitting(
+                name,
+                rows,
+                (row) => parametersOf(slots, row),
+                (all) => isAtomic && all.length <= atOnce ? together(all) : eachAlone(all, (row) => together([row]))
+              )
+            })
+        }
+      }
+    }
+  })

@@ -1,0 +1,47 @@
+// A sink first brings each result into the form of its target. A value that the target would change is refused there,
+// and the other results of the batch are written.
+import { Effect } from "effect"
+import { type Refusal, SinkFailed } from "../Sink.ts"
+
+/** Thrown for a value that would not arrive unchanged. The message reaches the log, so it never quotes the value. */
+export class Unfit extends Error {}
+
+/** UTF-8 has no form for half of a surrogate pair, which JSON can contain. */
+export const wellFormed = (text: string): string => {
+  if (text.isWellFormed()) return text
+  throw new Unfit("the text has half of a surrogate pair, which is no character")
+}
+
+/** `name` is that of the sink. `form` throws Unfit. The positions in the failure of `write` are those of its list. */
+export const writeFitting = <Result, Formed>(
+  name: string,
+  results: ReadonlyArray<Result>,
+  form: (result: Result) => Formed,
+  write: (formed: ReadonlyArray<Formed>) => Effect.Effect<void, SinkFailed>
+): Effect.Effect<void, SinkFailed> => {
+  const formed: Array<Formed> = []
+  const refused = new Map<number, Refusal>()
+  results.forEach((result, index) => {
+    try {
+      formed.push(form(result))
+    } catch (error) {
+      if (!(error instanceof Unfit)) throw error
+      refused.set(index, `${name}: ${error.message}`)
+    }
+  })
+  if (refused.size === 0) return write(formed)
+  const positions = [...results.keys()].filter((index) => !refused.has(index))
+  const unfit = new SinkFailed({ trouble: "data", message: `${name}: some values do not fit`, refused })
+  if (formed.length === 0) return Effect.fail(unfit)
+  return Effect.matchEffect(write(formed), {
+    onSuccess: () => Effect.fail(unfit),
+    onFailure: (failure) => {
+      const { answer, done = 0, message, retryAfterMillis, trouble } = failure
+      if (trouble === "data" && failure.refused === undefined) return Effect.fail(failure)
+      for (const [index, refusal] of failure.refused ?? []) refused.set(positions[index] ?? index, refusal)
+      const rest = { answer, retryAfterMillis, done: done === 0 ? 0 : positions[done] ?? results.length }
+      const inOrder = new Map([...refused].toSorted(([a], [b]) => a - b))
+      return Effect.fail(new SinkFailed({ trouble, message, refused: inOrder, ...rest }))
+    }
+  })
+}
