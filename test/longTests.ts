@@ -18,7 +18,7 @@ const groups = {
     "access/authentication/databaseAuthenticators",
     "{connection,e2e}/databases",
     "bridge/{cloud,loopsMosquitto,peers}",
-    "messageRules/sinks/sinks",
+    "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/dialBrokers",
     "store/Postgres*",
     "web/metrics/observability"
