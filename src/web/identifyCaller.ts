@@ -41,6 +41,16 @@ export type IdentifyCaller = (
 
 export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
   const { authentication, bans, keys, known, settings } = parts
+  // Requests with the same credentials share one check. So one wrong password, which never causes a pause, cannot fill the
+  // queue of checks.
+  const checks = new Map<string, ReturnType<typeof callerWithPassword>>()
+  const check = (chain: Authentication, credentials: Credentials) => {
+    const same = credentialsKey(credentials)
+    const answer = checks.get(same) ??
+      callerWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
+    checks.set(same, answer)
+    return answer
+  }
   return async (request, peer, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
     const haveUsers = usersMayCall(settings())
@@ -84,7 +94,7 @@ export const identifyCaller = (parts: IdentifyParts): IdentifyCaller => {
       return errorAnswer(429, "TooManyFailures", message, { "retry-after": String(seconds) })
     }
     if (key !== undefined) return callerWithKey(key, peer)
-    const user = keys.find(name) === undefined ? await callerWithPassword(chain, credentials, settings()) : undefined
+    const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
       return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
     }

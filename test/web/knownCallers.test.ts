@@ -71,6 +71,14 @@ describe("known callers", () => {
     assert.deepStrictEqual([await statusOf("ann:pencil"), await statusOf("ann:pencil")], [401, 429])
   })
 
+  it("do not wait behind many checks of one wrong password", async () => {
+    const { counters } = broker.broker.services
+    const before = counters.password_checks_total
+    const statuses = await Promise.all(Array.from({ length: 30 }, () => statusOf("bob:wrong")))
+    assert.deepStrictEqual(new Set(statuses), new Set([401]))
+    assert.isBelow(counters.password_checks_total - before, 10)
+  })
+
   it("publish while a stranger holds the memory for bodies", async () => {
     const socket = connect(httpPort(broker), "127.0.0.1").on("error", () => {})
     sockets.push(socket)

@@ -28,6 +28,8 @@ const Stored = Schema.fromJsonString(
 )
 const decode = Schema.decodeUnknownResult(Stored)
 
+const mostKeys = 100
+
 /** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
 /** The distance between rules that are added one after the other, before an older rule. */
@@ -97,6 +99,8 @@ export class RuleDatabase {
    */
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | string {
     if (this.rules.length >= this.maximum()) return "there are authorization.max_built_in_rules rules already"
+    // Each unknown key would get a fault of its own, with a search for similar names.
+    if (Object.keys(table).length > mostKeys) return `a rule has at most ${mostKeys} keys`
     const number = this.lastNumber + 1
     const { faults, rule } = readRuleTable(table, number)
     if (faults.length > 0) return faults.map(({ message }) => message).join("; ")

@@ -4,14 +4,14 @@ import { Buffer } from "node:buffer"
 
 const [percent, plus, space] = [0x25, 0x2b, 0x20]
 
-/** Returns the first value of each of these fields. */
+/** Returns the first value of each of these fields. The names consist of letters. */
 export const readForm = (body: Buffer, names: ReadonlyArray<string>): ReadonlyMap<string, Buffer> => {
-  const fields = new Map<string, Buffer>()
-  for (const [, name = "", value = ""] of body.toString("latin1").matchAll(/([^&=]+)(?:=([^&]*))?/g)) {
-    const plain = name.includes("%") ? decoded(name).toString() : name
-    if (names.includes(plain) && !fields.has(plain)) fields.set(plain, decoded(value))
-  }
-  return fields
+  const text = `&${body.toString("latin1")}&`
+  return new Map(names.flatMap((name) => {
+    const found = text.indexOf(`&${name}=`)
+    const from = found + name.length + 2
+    return found < 0 ? [] : [[name, decoded(text.slice(from, text.indexOf("&", from)))] as const]
+  }))
 }
 
 const digitOf = (byte = 0): number => Number.parseInt(String.fromCharCode(byte), 16)

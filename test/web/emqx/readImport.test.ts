@@ -68,7 +68,7 @@ it.each([
   ["rows", (size: number) => csvUsers(`user_id,password\n${"a,b\n".repeat(size)}`)],
   ["columns", (size: number) => csvUsers(`user_id,password${",c".repeat(size)}\n${"a,b\n".repeat(size)}`)],
   ["quotes", (size: number) => csvUsers(`user_id,password\n"${'""'.repeat(size)}`)],
-  ["fields of a form", (size: number) => readForm(Buffer.from("%=&=%".repeat(size)), ["topic"])],
+  ["fields of a form", (size: number) => readForm(Buffer.from(`topic=${"%41+%".repeat(size)}`), ["topic"])],
   [
     "open placeholders in a rule",
     (size: number) =>
