@@ -1,6 +1,7 @@
 // Measures how long a client has to wait while another client or the operator gives the broker much work. Each cause
 // gets a new broker. A second process sends PINGREQ every millisecond and reports its longest wait for PINGRESP.
-// Settings: RUNS=5, ONLY=deep,groups, EMQTTD=dist/emqttd. The exit code is 1 if a median is above the goal.
+// Settings: RUNS=5, ONLY=deep,groups, EMQTTD=dist/emqttd, MEGABYTES=1 for the messages of rules. The
+// exit code is 1 if a median is above the goal.
 import { execFile, spawn } from "node:child_process"
 import { once } from "node:events"
 import * as fs from "node:fs"
@@ -10,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 import { promisify } from "node:util"
 import { generate, type Packet, parser } from "mqtt-packet"
 import { emqttdCommand, scratchFolder, startEmqttd } from "./brokers.ts"
+import { type RuleLoad, ruleLoads } from "./ruleLoads.ts"
 
 const goalMillis = 20
 /** Some causes keep the broker busy after its last answer, so the measurement continues for this time. */
@@ -78,13 +80,31 @@ interface Stage {
 
 interface Cause {
   readonly title: string
+  /** More lines of the settings. */
+  readonly settings?: ReadonlyArray<string>
+  readonly goalMillis?: number
   /** Returns the action to measure. */
   readonly prepare: (stage: Stage) => Promise<() => unknown>
 }
 
 const manyFilters = (): Array<string> => times(100_000, (n) => `plant/${n}/+`)
 
+const megabytes = Number(process.env["MEGABYTES"] ?? 1)
+
+const causeOfRule = ({ payload, settings, title, topic = "sensors/a" }: RuleLoad): Cause => ({
+  title: `${title}, ${megabytes} MB`,
+  settings,
+  goalMillis: 100 * megabytes,
+  prepare: async ({ connect }) => {
+    const publisher = await connect("publisher")
+    const bytes = Buffer.from(payload(megabytes * 1_000_000))
+    const message = { cmd: "publish", topic, payload: bytes, qos: 1, messageId: 1, dup: false, retain: false } as const
+    return () => publisher.ask(message)
+  }
+})
+
 const causes: Readonly<Record<string, Cause>> = {
+  ...Object.fromEntries(Object.entries(ruleLoads).map(([name, load]) => [name, causeOfRule(load)])),
   idle: { title: "nothing, for comparison", prepare: async () => () => {} },
   deep: {
     title: "10,000 filters of 128 levels, then 132 KB of QoS 0",
@@ -180,12 +200,12 @@ const longestPauseDuring = async (port: number, action: () => unknown): Promise<
   }
 }
 
-const measure = async ({ prepare }: Cause): Promise<number> => {
+const measure = async ({ prepare, settings = [] }: Cause): Promise<number> => {
   const folder = scratchFolder()
   const [data, rulesFile] = [path.join(folder, "data"), path.join(folder, "acl.config")]
   fs.writeFileSync(rulesFile, "{allow, all}.\n")
   const more = ["[authorization]", `sources = [{ type = "acl_config", path = ${JSON.stringify(rulesFile)} }]`]
-  const { port, stop } = await startEmqttd({ data, more })
+  const { port, stop } = await startEmqttd({ data, more: [...more, ...settings] })
   const [program = "", ...args] = emqttdCommand()
   try {
     const action = await prepare({
@@ -210,7 +230,7 @@ const report = async (): Promise<void> => {
     for (let run = 0; run < runs; run++) pauses.push(await measure(cause))
     const median = pauses.toSorted((a, b) => a - b)[runs >> 1] ?? Infinity
     console.log(`| ${cause.title} | ${median.toFixed(1)} | ${Math.max(...pauses).toFixed(1)} |`)
-    if (median > goalMillis) process.exitCode = 1
+    if (median > (cause.goalMillis ?? goalMillis)) process.exitCode = 1
   }
 }
 

@@ -177,7 +177,8 @@ export class MessageRules {
       },
       tell: (event, columns) => {
         const id = newMessageId()
-        const json = new JsonMemo()
+        // `columnsOf` has just seen the message of this event. All its deliveries share the parsed payload.
+        const json = columns.names.includes("payload") ? this.json : new JsonMemo()
         const withId = {
           names: ["id", ...columns.names],
           get: (name: string) => name === "id" ? id : columns.get(name)

@@ -10,7 +10,7 @@ import { RuleLimit } from "./sql/Budget.ts"
 import type { JsonMemo } from "./sql/JsonMemo.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { type Columns, messageSize, type Scope } from "./sql/Scope.ts"
-import { jsonOf, textOf, type ValueMap } from "./sql/Value.ts"
+import { jsonOf, partOf, textOf, type ValueMap } from "./sql/Value.ts"
 import { sourceTest } from "./topicSources.ts"
 
 export interface RuleTally {
@@ -134,13 +134,13 @@ export class RunningRule {
     const messages = results.map((selected, index) => {
       const own = isSingle ? id : `${id}-${index + 1}`
       // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
-      const fields = own !== id && selected["id"] === id ? { ...selected, id: own } : selected
+      const fields = own !== id && partOf(selected, "id") === id ? { ...selected, id: own } : selected
       const message = sealed({ id: own, clientId, topic, hops, fields }, now, maxAgeMillis)
       bytes += message.payloadLength
       if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")
       // The templates are filled later, when nobody knows the message any more.
-      for (const name of this.opened) scope.opened(selected[name])
+      for (const name of this.opened) scope.opened(partOf(selected, name))
       return message
     })
     // Events about connections have no topic.

@@ -1,8 +1,9 @@
 // Finds and replaces the bytes within a result. Pure.
+import { lazyOf } from "../platform/json/LazyJson.ts"
 import { isList, isMap, newMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export const hasBytes = (value: Value | undefined): boolean => {
-  if (typeof value !== "object" || value === null) return false
+  if (typeof value !== "object" || value === null || lazyOf(value) !== undefined) return false
   if (isList(value)) return value.some(hasBytes)
   if (!isMap(value)) return value instanceof Uint8Array
   for (const name in value) if (hasBytes(value[name])) return true

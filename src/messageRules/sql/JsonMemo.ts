@@ -1,8 +1,7 @@
 // Reads the texts of one message as JSON, each only once. All rules of the message share it. Pure.
-import { ExactReader } from "../../platform/json/ExactReader.ts"
-import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { JsonFault } from "../../platform/json/readJson.ts"
 import { type Budget, jsonSteps } from "./Budget.ts"
-import type { Value } from "./Value.ts"
+import { readValue, type Value } from "./Value.ts"
 
 /** V8 gives longer texts of equal length the same hash, so a Map would compare a new one with all others. */
 const longestHashed = 16_000
@@ -22,7 +21,7 @@ export class JsonMemo {
 
   payload(payload: string | Uint8Array): Value | JsonFault {
     if (this.ofPayload === undefined) {
-      this.ofPayload = typeof payload === "string" ? readJson(payload) : faultOfBytes(payload)
+      this.ofPayload = typeof payload === "string" ? readValue(payload) : faultOfBytes(payload)
     }
     return this.ofPayload
   }
@@ -34,8 +33,7 @@ export class JsonMemo {
     if (known !== undefined) return known
     budget.spend(text.length * jsonSteps)
     if (text.length > longestHashed) this.longTexts++
-    // A message can have thousands of bad texts, and the exception of JSON.parse would take long for each.
-    const value = new ExactReader(text, text.startsWith("\ufeff") ? 1 : 0, deepestJson).read()
+    const value = readValue(text)
     this.ofTexts ??= new Map()
     this.ofTexts.set(text, value)
     return value

@@ -1,7 +1,8 @@
 // The values that the SQL of message rules works with: those of JSON with exact numbers, and bytes. Pure. Invariant: no
 // name that a user chooses can change a prototype.
 import { isUtf8 } from "node:buffer"
-import { deepestJson, JsonFault, readJson } from "../../platform/json/readJson.ts"
+import { lazyOf } from "../../platform/json/LazyJson.ts"
+import { deepestJson, JsonFault, readJson, readLazily } from "../../platform/json/readJson.ts"
 import { bytesAsText, writeJson } from "../../platform/json/writeJson.ts"
 import { type Budget, jsonSteps, partSteps, RuleLimit } from "./Budget.ts"
 import { compareNumbers, Decimal, isNumeric, type Numeric, numericOf } from "./numbers.ts"
@@ -25,14 +26,25 @@ export const newMap = (from?: ValueMap): { [name: string]: Value } => {
   return from === undefined ? map : Object.assign(map, from)
 }
 
-/** Undefined: the text is not JSON, or it is nested more than `deepest` levels. */
-export const parseJson = (text: string, deepest = deepestJson): Value | undefined => {
-  const value = readJson(text, deepest)
-  return value instanceof JsonFault ? undefined : value
-}
+/** Up to this length, it is fastest to read all of a text. */
+const longestEager = 4096
 
-/** For JSON that the broker has written itself. A rule can nest a payload more deeply than it came. */
-export const parseOwnJson = (text: string): Value | undefined => parseJson(text, 2_000)
+export const readValue = (text: string): Value | JsonFault =>
+  text.length > longestEager ? readLazily(text) : readJson(text)
+
+const orUndefined = (value: Value | JsonFault): Value | undefined => value instanceof JsonFault ? undefined : value
+
+/** Undefined: the text is not JSON, or it is nested too deeply. */
+export const parseJson = (text: string): Value | undefined => orUndefined(readValue(text))
+
+/** A rule can nest a payload more deeply than it came. */
+const deepestResult = 2_000
+/** Thousands of results are read in one turn, so only short ones are read at once. */
+const longestEagerResult = 400
+
+/** For the results that the broker has stored. */
+export const parseOwnJson = (text: string): Value | undefined =>
+  orUndefined((text.length > longestEagerResult ? readLazily : readJson)(text, deepestResult))
 
 /** Keeps a byte order mark. Undefined: the bytes are not UTF-8. */
 export const textOfBytes = (bytes: Uint8Array): string | undefined =>
@@ -76,10 +88,19 @@ export const sizeOf = (value: Value | undefined): number =>
 /** Steps from one value into a part of it. A number counts from 1, or from the end if it is negative. */
 export type Step = string | number
 
+/** Does not read the elements of a lazy list. */
+export const lengthOf = (list: ReadonlyArray<Value>): number => (lazyOf(list) ?? list).length
+
 /** Undefined: there is no such part. */
 export const partOf = (value: Value | undefined, step: Step): Value | undefined => {
-  if (typeof step === "string") return isMap(value) && Object.hasOwn(value, step) ? value[step] : undefined
-  return isList(value) && step !== 0 && Number.isInteger(step) ? value.at(step > 0 ? step - 1 : step) : undefined
+  if (typeof value !== "object" || value === null) return undefined
+  const lazy = lazyOf(value)
+  if (typeof step === "string") {
+    return lazy !== undefined ? lazy.part(step) : isMap(value) && Object.hasOwn(value, step) ? value[step] : undefined
+  }
+  if (!isList(value) || step === 0 || !Number.isInteger(step)) return undefined
+  const index = step > 0 ? step - 1 : lengthOf(value) + step
+  return lazy === undefined ? value[index] : lazy.part(index)
 }
 
 /** As in EMQX, the index 0 puts a new element before the list, and -0 puts one after it. */

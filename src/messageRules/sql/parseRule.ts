@@ -9,7 +9,7 @@ import { Parser } from "./Parser.ts"
 import { type Columns, Scope } from "./Scope.ts"
 import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
 import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
-import { isList, isMap, newMap, type ValueMap } from "./Value.ts"
+import { isList, isMap, lengthOf, newMap, partOf, type ValueMap } from "./Value.ts"
 
 export type { RuleFault } from "./tokens.ts"
 
@@ -108,12 +108,14 @@ const looping = (each: Each, compiler: Compiler): Run => {
   return (scope, maxElements) => {
     const elements = scope.opened(list(scope))
     if (!isList(elements)) return none
-    if (elements.length > maxElements) {
-      throw new RuleLimit(`the list of FOREACH has ${elements.length} elements, and max_elements is ${maxElements}`)
+    const length = lengthOf(elements)
+    if (length > maxElements) {
+      throw new RuleLimit(`the list of FOREACH has ${length} elements, and max_elements is ${maxElements}`)
     }
-    scope.budget.allow(elements.length * stepsPerElement)
+    scope.budget.allow(length * stepsPerElement)
     const results: Array<ValueMap> = []
-    for (const element of elements) {
+    for (let number = 1; number <= length; number++) {
+      const element = partOf(elements, number) ?? null
       scope.slots[slot] = element
       if (condition !== undefined && condition(scope) !== true) continue
       for (const varying of compiler.varyingSlots) scope.slots[varying] = undefined

@@ -1,14 +1,16 @@
 // Writes JSON with all digits of its numbers. Pure. Invariant: `readJson` reads the same values back, except for bytes.
 import { isUtf8 } from "node:buffer"
 import { Decimal } from "./Json.ts"
+import { lazyOf } from "./LazyJson.ts"
 
 /** JSON has no bytes. They become text if they are UTF-8, and base64 otherwise. */
 export const bytesAsText = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(isUtf8(bytes) ? "utf8" : "base64")
 
-/** True if JSON.stringify writes the value correctly. */
+/** True if JSON.stringify writes the value correctly and fast. */
 export const isOrdinary = (value: unknown): boolean => {
   if (typeof value !== "object" || value === null) return typeof value !== "bigint"
+  if (lazyOf(value) !== undefined) return false
   if (Array.isArray(value)) return value.every(isOrdinary)
   if (value instanceof Decimal || value instanceof Uint8Array) return false
   for (const name in value) if (!isOrdinary((value as Record<string, unknown>)[name])) return false
@@ -19,6 +21,8 @@ const exactly = (value: unknown): string => {
   if (typeof value === "bigint" || value instanceof Decimal) return value.toString()
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null"
   if (value instanceof Uint8Array) return JSON.stringify(bytesAsText(value))
+  const lazy = lazyOf(value)
+  if (lazy !== undefined) return lazy.text
   if (Array.isArray(value)) return `[${value.map(exactly).join(",")}]`
   let parts = ""
   for (const name of Object.keys(value)) {
