@@ -58,7 +58,7 @@ export const ruleLoads: Readonly<Record<string, RuleLoad>> = {
     title: "FOREACH repeats as much in 10,000 results as it may",
     settings: toFile(each),
     payload: (bytes) =>
-      `{"device":[${filling(480 + bytes / 2_600, () => "[]")}],${sensors("1")},"more":"${"a".repeat(bytes - 25_000)}"}`
+      `{"device":[${filling(190 + bytes / 5_200, () => "[]")}],${sensors("1")},"more":"${"a".repeat(bytes - 25_000)}"}`
   },
   ruleSquare: {
     title: "FOREACH would repeat the whole payload in 10,000 results",

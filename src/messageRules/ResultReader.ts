@@ -1,6 +1,5 @@
 // Takes the results of a rule out of its session and hands them on. A result stays in the session until its `done` is
 // called, even across a restart of the broker. Invariant: at most `window` results are in flight at a time.
-import { outletFor } from "../connection/ConnectionServices.ts"
 import { limitQueue } from "../consumer/limitQueue.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { Counters } from "../metrics/Counters.ts"
@@ -9,7 +8,7 @@ import { FrameReader } from "../mqtt/FrameReader.ts"
 import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
 import { publishPropertiesOf } from "../mqtt/propertyList.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
-import type { OutletSocket } from "../session/outgoing/Outlet.ts"
+import { Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import { type Envelope, opened } from "./Envelope.ts"
 import { RuleSession } from "./RuleSession.ts"
 
@@ -35,16 +34,39 @@ export interface ReaderParts extends ConsumerParts {
   readonly ended: (reason: string) => void
 }
 
-/** The session writes packets, as for a client. They are read at once, because their buffer is used again. */
+/** One message can have 10,000 results. Above this many bytes the session pauses, so that clients get their turn. */
+const bytesPerTurn = 128 * 1024
+
+/** The session writes packets, as for a client. Small writes are read at once, and large ones in a later turn. */
 class PacketSocket implements OutletSocket {
-  readonly bufferedBytes = 0
+  bufferedBytes = 0
   private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly unread: Array<Buffer> = []
   acknowledge: (packetIdentifier: number) => void = () => {}
   take: ReaderParts["take"] = () => {}
+  drained: () => void = () => {}
 
   write(buffer: Buffer, start: number, end: number): boolean {
+    if (this.unread.length === 0 && end - start <= bytesPerTurn) {
+      this.read(buffer.subarray(start, end))
+      return true
+    }
+    if (this.unread.length === 0) setTimeout(() => this.readLater(), 1)
+    // The session uses its buffer again.
+    this.unread.push(Buffer.from(buffer.subarray(start, end)))
+    this.bufferedBytes += end - start
+    return false
+  }
+
+  private readLater(): void {
+    this.bufferedBytes = 0
+    for (const bytes of this.unread.splice(0)) this.read(bytes)
+    this.drained()
+  }
+
+  private read(bytes: Buffer): void {
     const taken: Array<Taken> = []
-    this.reader.push(buffer.subarray(start, end))
+    this.reader.push(bytes)
     while (this.reader.next()) {
       if (this.reader.header >> 4 !== PacketType.Publish) continue
       const { packetIdentifier, payload, properties } = new Delivery(this.reader, 5)
@@ -54,7 +76,6 @@ class PacketSocket implements OutletSocket {
       taken.push({ done, bytes: payload.length, result: opened(payload), expiresAt })
     }
     if (taken.length > 0) this.take(taken)
-    return true
   }
 }
 
@@ -66,10 +87,17 @@ export class ResultReader extends SessionClient {
 
   constructor(parts: ReaderParts) {
     const socket = new PacketSocket()
+    const { arena, memory, scheduler } = parts.services
     // Results are no traffic of clients, so the counters of the broker do not get them.
-    super("rule reader", outletFor(socket, { ...parts.services, counters: new Counters() }), parts)
+    super("rule reader", new Outlet(socket, scheduler, arena, new Counters(), bytesPerTurn, memory), parts)
+    socket.drained = () => {
+      if (this.ended) return
+      this.outlet.drained()
+      this.session?.wake()
+    }
     socket.acknowledge = (packetIdentifier) => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
     socket.take = (taken) => {
+      if (this.ended) return
       this.held.push({ batch: this.session instanceof RuleSession ? this.session.qos2Batch : 0, taken })
       this.handOn()
     }

@@ -45,10 +45,10 @@ export const newMessageId = (): string => {
 
 /**
  * The results of FOREACH may have this many bytes. Without this limit, a rule that repeats a part of the payload in each
- * result would need the square of the message's size.
+ * result would need the square of the message's size. `labelBytes` is the room for names, topic and client id.
  */
-const proportionalBytes = (messageBytes: number, results: number, sqlLength: number): number =>
-  1024 * 1024 + 4 * messageBytes + results * (512 + sqlLength)
+const proportionalBytes = (messageBytes: number, results: number, labelBytes: number): number =>
+  1024 * 1024 + 2 * messageBytes + results * (256 + labelBytes)
 
 const originOf = (columns: Columns): Origin => ({
   topic: textOf(columns.get("topic") ?? null),
