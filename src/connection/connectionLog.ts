@@ -24,6 +24,7 @@ interface Logged {
 
 interface Followed extends Logged {
   readonly listenerAddress: string
+  readonly mountpoint: string
   /** A time of the broker's clock. 0: the connection has not written its CONNACK yet. */
   readonly connectedAt: number
 }
@@ -88,7 +89,7 @@ const connected = (
     return { client_id: clientId, peer, version, session_present: sessionPresent }
   })
   const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
-  counters.follower?.connected(followedClient(connection), terms)
+  counters.follower?.connected(followedClient(connection), { ...terms, connect, mountpoint: connection.mountpoint })
   if (presence === null || !presence.isWanted) return
   presence.connected(presentClient(connection), terms)
 }

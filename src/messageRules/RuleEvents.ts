@@ -4,6 +4,7 @@ import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.t
 import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { EventName } from "./eventSources.ts"
+import { connectFields } from "./messageColumns.ts"
 import { type Columns, columnsOf } from "./sql/Scope.ts"
 import { type Value, type ValueMap } from "./sql/Value.ts"
 
@@ -64,6 +65,10 @@ export class RuleEvents implements EventFollower {
   connected(client: FollowedClientFacts, terms: Parameters<EventFollower["connected"]>[1]): void {
     this.tell("client_connected", sessionIdOf(client.clientId), () => ({
       ...factsOf(client),
+      is_bridge: terms.connect.bridge,
+      mountpoint: terms.mountpoint === "" ? null : terms.mountpoint,
+      receive_maximum: terms.connect.receiveMaximum,
+      conn_props: connectFields(terms.connect),
       clean_start: terms.cleanStart,
       keepalive: terms.keepAliveSeconds,
       expiry_interval: terms.expiryMillis === Infinity ? 0xffff_ffff : Math.round(terms.expiryMillis / 1000)

@@ -2,7 +2,7 @@
 // rule reads it. The other rules reuse it.
 import { shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
-import type { UserProperties } from "../mqtt/Packet.ts"
+import type { Connect, UserProperties } from "../mqtt/Packet.ts"
 import type { Columns } from "./sql/Scope.ts"
 import { newMap, textOrBytes, type Value, type ValueMap } from "./sql/Value.ts"
 
@@ -36,11 +36,17 @@ const dupFlag = 8
 const isDuplicate = ({ buffer, start }: Message): boolean => (buffer.readUInt8(start) & dupFlag) !== 0
 
 /** The map has the last value of a repeated name, and the pairs have all. */
-export const userPropertyFields = (pairs: UserProperties | undefined): ValueMap =>
+const userPropertyFields = (pairs: UserProperties | undefined): ValueMap =>
   pairs === undefined || pairs.length === 0 ? {} : {
     "User-Property": newMap(Object.fromEntries(pairs)),
     "User-Property-Pairs": pairs.map(([key, value]) => ({ key, value }))
   }
+
+/** The properties of a CONNECT, for `conn_props`. */
+export const connectFields = ({ sessionExpiryInterval: expiry, userProperties }: Connect): ValueMap => ({
+  ...(expiry === undefined ? {} : { "Session-Expiry-Interval": expiry }),
+  ...userPropertyFields(userProperties)
+})
 
 const propertiesOf = ({ properties }: Message): Value => {
   if (properties === null) return newMap()

@@ -1,6 +1,7 @@
 // Message rules can be about events, such as a client that connects. The code that causes an event tells the follower,
 // if there is one. Without such a rule this costs one comparison. Invariant: a follower never throws and never waits.
 import type { Message } from "../mqtt/Message.ts"
+import type { Connect } from "../mqtt/Packet.ts"
 
 /** The facts about a client that connects or disconnects. */
 export interface FollowedClientFacts {
@@ -19,7 +20,13 @@ export interface FollowedClientFacts {
 export interface EventFollower {
   connected(
     client: FollowedClientFacts,
-    terms: { readonly cleanStart: boolean; readonly keepAliveSeconds: number; readonly expiryMillis: number }
+    terms: {
+      readonly cleanStart: boolean
+      readonly keepAliveSeconds: number
+      readonly expiryMillis: number
+      readonly connect: Connect
+      readonly mountpoint: string
+    }
   ): void
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
   disconnected(client: FollowedClientFacts, reason: string): void
