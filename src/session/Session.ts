@@ -16,6 +16,7 @@ import type { StoredSession } from "../store/Engine.ts"
 import { applyRules, type JudgedSession } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ClientIdentity.ts"
 import { awaitedPermissions, deniedSubscriptions } from "./access/deniedSubscriptions.ts"
+import { refusedByPlugins } from "./access/refusedByPlugins.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import {
   AdministratorRequest,
@@ -388,13 +389,16 @@ export class Session extends Actor
       this.connection.post(sentAway(connection))
       this.loseConnection()
     }
-    const permissions = awaitedPermissions(connection)
-    const denied = deniedSubscriptions(connection, this.subscriptions, permissions, "the session was resumed", () => {
+    const goOn = (): void => {
       if (this.resuming === connection) this.command({ ...command, takenOver })
-    })
+    }
+    const refused = this.isOfClient ? refusedByPlugins(this, connection, goOn) : []
+    if (refused === undefined) return
+    const permissions = awaitedPermissions(connection)
+    const denied = deniedSubscriptions(connection, this.subscriptions, permissions, "the session was resumed", goOn)
     if (denied === undefined) return
     this.resuming = null
-    applyRules(this, connection, denied, permissions)
+    applyRules(this, connection, refused.length === 0 ? denied : [...new Set([...denied, ...refused])], permissions)
     const formerWill = takenOver ? this.lastWill : null
     invariant(this.connection === null, "at most one connection is attached to a session")
     this.connection = connection

@@ -17,6 +17,7 @@ import type { Journal } from "../store/Journal.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
+import type { SubscribingHook } from "./access/SubscribingHook.ts"
 import type { Reconciler } from "./move/Reconciler.ts"
 import type { PendingEnds } from "./PendingEnds.ts"
 
@@ -27,6 +28,7 @@ export interface SessionServices {
   readonly rules: InForce
   /** Says whether a client that was a superuser at its CONNECT would be one now. */
   readonly isStillSuperuser: (subject: Subject) => boolean
+  readonly clientHooks: { readonly subscribing: SubscribingHook | null }
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   readonly topics: TopicTable

@@ -12,7 +12,7 @@ import { brokerSource } from "../../src/publish/Source.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
-import { TestClient } from "../support/TestClient.ts"
+import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 
 export interface Setup {
   /** `directory` has the files. */
@@ -67,8 +67,12 @@ export const readUntil = async (subscriber: TestClient, last: string): Promise<R
 }
 
 /** Connects a superuser without a mount point. */
-export const connectObserver = async ({ broker }: InnerBroker, clientId: string): Promise<TestClient> =>
-  (await TestClient.open(broker.addresses[1]?.port ?? 0, 5)).connect({ ...ann, username: "root", clientId })
+export const connectObserver = async (
+  { broker }: InnerBroker,
+  clientId: string,
+  more: ConnectOptions = {}
+): Promise<TestClient> =>
+  (await TestClient.open(broker.addresses[1]?.port ?? 0, 5)).connect({ ...ann, username: "root", clientId, ...more })
 
 export class Site {
   readonly at: HttpBroker

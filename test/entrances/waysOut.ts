@@ -6,7 +6,7 @@ import { eventually } from "../support/eventually.ts"
 import { answered, type Connect, overDashboard, overListener } from "./clients.ts"
 import { type Attempt, type Entrance, repeat, type Way } from "./Entrance.ts"
 import { mountpoint } from "./guards.ts"
-import { inject, readUntil, type Site } from "./Site.ts"
+import { ann, connectObserver, inject, readUntil, type Site } from "./Site.ts"
 
 const offer = async ({ at }: Site, { text, times, topic }: Attempt, retain = false): Promise<void> => {
   for (const prefix of ["", mountpoint]) {
@@ -54,6 +54,27 @@ const byAdministrator: Way = async (site, attempt) => {
   await offer(site, attempt)
   await finish(site)
   const seen = isConnected ? await readUntil(client, "the last one") : []
+  client.drop()
+  return found(seen.map(({ payload }) => payload).join(" "), attempt)
+}
+
+/** ann takes the session of a superuser, in which the messages wait already. */
+const resuming: Way = async (site, attempt) => {
+  const { at } = site
+  const clientId = "heir"
+  const properties = { sessionExpiryInterval: 60 }
+  await (await connectObserver(at, clientId, { properties })).disconnect()
+  const prefix = at.broker.currentSettings.listeners[0]?.mountpoint ?? ""
+  for (const topic_filter of new Set([`${prefix}last`, ballast(attempt), attempt.topic, prefix + attempt.topic])) {
+    await adminCall(at, "POST", "/api/v1/subscriptions/", { client_id: clientId, topic_filter, qos: 1 })
+  }
+  await offer(site, attempt)
+  await finish(site)
+  await attempt.ready(clientId)
+  const client = await at.open(5)
+  client.sendConnect({ ...ann, clientId, clean: false, properties })
+  const isAccepted = (await client.nextOrClosed())?.[3] === 0
+  const seen = isAccepted ? await readUntil(client, "the last one") : []
   client.drop()
   return found(seen.map(({ payload }) => payload).join(" "), attempt)
 }
@@ -138,6 +159,7 @@ const toPeer: Way = async (site, attempt) => {
 
 export const waysOut: ReadonlyArray<Entrance> = [
   { name: "MQTT SUBSCRIBE", ways: [subscribing(overListener)] },
+  { name: "resumed session of another client", ways: [resuming] },
   { name: "test client, subscribing", ways: [subscribing(overDashboard)] },
   { name: "stream of a user", ways: [streaming("user")] },
   { name: "stream with a key", ways: [streaming("administrator")] },

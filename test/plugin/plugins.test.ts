@@ -3,6 +3,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { readdirSync } from "node:fs"
+import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { inProcess, withPlugins } from "./support.ts"
 
@@ -111,6 +112,38 @@ for (const [where, own] of [["in a thread", []], ["in process", [inProcess("judg
         const messageId = 9
         good.send({ cmd: "subscribe", messageId, subscriptions: [{ topic: "a", qos: 1 }, { topic: "secret", qos: 1 }] })
         assert.deepStrictEqual([...(await good.receive("suback", { messageId })).granted], [1, 0x87])
+      }))
+
+    it("decides what a client keeps of a session that it takes from another user", () =>
+      withPlugins({
+        files: {
+          "judge.js": `export default { api: 1, hooks: { onSubscribe: ({ topicFilter, userName }) =>
+            topicFilter.startsWith("private") && userName !== "ann" ? { refuse: "no" } : undefined } }`
+        },
+        own,
+        change: (settings) => ({
+          ...settings,
+          authentication: { ...settings.authentication, links: ["users", "anonymous"] }
+        })
+      }, async (at) => {
+        await adminCall(at, "POST", "/api/v1/users/", { name: "ann", password: "secret" })
+        const session = { clientId: "kept", clean: false }
+        const asAnn = () => at.connect(4, { ...session, username: "ann", password: Buffer.from("secret") })
+        const first = await asAnn()
+        for (let index = 0; index < 200; index++) await first.subscribe(`public/${index}`, 1)
+        await first.subscribe("private/#", 1)
+        await first.disconnect()
+        await (await asAnn()).disconnect()
+        assert.deepInclude(at.status("judge").results, { passed: 201, refused: 0 })
+
+        const publisher = await at.connect(4)
+        for (const topic of ["private/waits", "public/1"]) await publisher.publish(topic, "", { qos: 1 })
+        const guest = await at.connect(4, session)
+        assert.isTrue(guest.connack.sessionPresent)
+        for (const topic of ["private/new", "public/2"]) await publisher.publish(topic, "", { qos: 1 })
+        assert.deepStrictEqual((await guest.receivePublishes(2)).map(({ topic }) => topic), ["public/1", "public/2"])
+        await guest.expectNothing()
+        assert.strictEqual(at.session("kept").subscriptions?.size, 200)
       }))
   })
 }

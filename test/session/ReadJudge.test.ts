@@ -41,7 +41,7 @@ describe("messages of a client whose subscriptions are wider than Mosquitto's ac
     const connection = {
       mountpoint: "",
       subject,
-      services: { rules, counters: new Counters() }
+      services: { clientHooks: { subscribing: null }, rules, counters: new Counters() }
     } as unknown as ClientConnection
     const subscriptions = new CountedSubscriptions()
     for (let n = 0; n < 20_000; n++) {

@@ -5,6 +5,7 @@
 // exactly its topic, or if the rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
 import type { Permissions } from "../../access/rules/Permissions.ts"
+import { isOfClient } from "../../config/sessionIds.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Route, Share } from "../../router/Route.ts"
@@ -72,7 +73,7 @@ export class ReadJudge {
    */
   refuses(message: Message, qos: number, route: Route | null): boolean {
     const { topic } = message
-    if (this.mayRead(topic, qos)) return false
+    if (this.mayRead(topic, qos) && this.passesPlugins(message)) return false
     const { services: { counters, drops, log }, sessionId } = this.connection
     countDrop(drops, "denied")
     if (!this.checksAll) {
@@ -112,6 +113,22 @@ export class ReadJudge {
     if (this.answers.size >= remembered) this.answers.clear()
     this.answers.set(key, answer)
     return answer
+  }
+
+  /** Plugins judge only filters. So a message from before this connection needs a subscription that has stayed. */
+  private passesPlugins({ receivedAt, topic }: Message): boolean {
+    const { connectedAt, services, sessionId } = this.connection
+    if (services.clientHooks.subscribing === null || !isOfClient(sessionId)) return true
+    if (this.removed && receivedAt > connectedAt) return true
+    const key = `s${topic}`
+    const answer = this.answers.get(key) ?? this.isSubscribed(topic)
+    this.answers.set(key, answer)
+    return answer
+  }
+
+  private isSubscribed(topic: string): boolean {
+    for (const { filter } of this.subscriptions()?.values() ?? []) if (matchesName(filter, topic)) return true
+    return false
   }
 
   private isBrought(topic: string, qos: number): boolean {
