@@ -2,7 +2,6 @@
 // The peer sees it as a client, and the session of the bridge sees it as its connection. So the session writes its
 // messages straight to the peer's socket, and messages of the peer enter the broker as those of clients do.
 // Invariants: the peer's messages are acknowledged like those of clients. Packets are handled in their order.
-import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import type { OtherAnswer } from "../connection/RuleAsking.ts"
@@ -10,9 +9,6 @@ import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consum
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
 import { encodeDisconnect, pingreq } from "../mqtt/encodeClient.ts"
-import { publishSize, writePublish } from "../mqtt/encodePublish.ts"
-import { FrameReader } from "../mqtt/FrameReader.ts"
-import { Message } from "../mqtt/Message.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
@@ -22,20 +18,15 @@ import type { TcpSocket } from "../platform/Tcp.ts"
 import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
-import type { BridgeTally } from "./BridgeTally.ts"
 import type { BridgeTranslation } from "./BridgeTranslation.ts"
-import { OversizedPackets } from "./OversizedPackets.ts"
-import type { PeerHabits } from "./PeerHabits.ts"
-import { connectPacket, type PeerLogin, statusPayload } from "./peerLogin.ts"
+import { type InputParts, PeerInput } from "./PeerInput.ts"
+import { connectPacket, statusPacket } from "./peerLogin.ts"
 import { blamingReasons, disconnectReason, passingReasons, receiptReason } from "./peerReasons.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { PeerSubscriptions, type WantedSubscriptions } from "./PeerSubscriptions.ts"
 
-export interface PeerParts extends ConsumerParts, WantedSubscriptions {
-  readonly login: PeerLogin
+export interface PeerParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
   readonly translation: BridgeTranslation
-  readonly tally: BridgeTally
-  readonly habits: PeerHabits
   readonly connectTimeoutMillis: number
   readonly answerTimeoutMillis: number
   /** The peer gets one message at a time, because one of them may end the connection. */
@@ -64,15 +55,6 @@ export interface PeerOwner {
 const Phase = { AwaitingConnack: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4 } as const
 type Phase = (typeof Phase)[keyof typeof Phase]
 
-const statusHop = {
-  qos: 0,
-  dup: false,
-  packetIdentifier: 0,
-  subscriptionIdentifiers: undefined,
-  remainingExpiry: 0,
-  topicAlias: 0,
-  omitTopic: false
-} as const
 const framesPerTurn = 512
 const stepsPerFrame = 8
 /** A peer that does not close its half of the connection is cut off after this time, in ms. */
@@ -90,11 +72,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
   protected override readonly parts: PeerParts
   private readonly socket: TcpSocket
   private readonly owner: PeerOwner
-  private readonly reader: FrameReader
-  private readonly chunks: ChunkMailbox
-  private readonly packets: OversizedPackets
-  /** The peer has sent a message above the Maximum Packet Size. The connection ends after its acknowledgement. */
-  private breach: string | undefined = undefined
+  private readonly input: PeerInput
   /** The store takes no messages. Those of the peer get no answer, so it sends them again on the next connection. */
   private isDeferring = false
   private phase: Phase = Phase.AwaitingConnack
@@ -125,13 +103,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     this.version = login.version
     this.subscriptions = new PeerSubscriptions(parts, login.version)
     this.translation = parts.translation
-    this.chunks = new ChunkMailbox(socket, services.settings.connection.mailboxBytes)
-    this.reader = new FrameReader(login.maximumPacketSize)
-    this.packets = new OversizedPackets({
-      ...login,
-      take: () => this.takeChunk(),
-      onSkipped: (topic, bytes) => this.onOversized(topic, bytes)
-    })
+    this.input = new PeerInput(socket, parts)
     this.begunAt = services.scheduler.refresh()
     this.outlet.appendBytes(connectPacket(login))
     this.setTimer(this.begunAt + parts.connectTimeoutMillis)
@@ -153,7 +125,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   onChunk(chunk: Buffer): void {
     if (this.phase === Phase.Closed) return
-    this.chunks.push(chunk)
+    this.input.chunks.push(chunk)
     this.wake()
   }
 
@@ -196,8 +168,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     // `takeEvents` and `takeChunks` may have ended the connection.
     if (this.isOver) return
     if (this.socketGone && isAllRead && !this.isBusy) return this.endedByPeer("the peer closed the connection")
-    if (this.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
-      return this.reject(this.breach, ReasonCode.PacketTooLarge)
+    if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
+      return this.reject(this.input.breach, ReasonCode.PacketTooLarge)
     }
     if (this.isDeferring && this.incoming?.isStoreClosed !== true) {
       return this.disconnect("the store takes messages again")
@@ -235,34 +207,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   /** Part of `FrameSource`. */
   nextFrame(): boolean {
-    while (!this.reader.next()) {
-      const chunk = this.breach === undefined ? this.packets.take() : undefined
-      if (chunk === undefined) return false
-      this.reader.push(chunk)
-    }
-    this.services.counters.packetReceived(this.reader.header >> 4)
-    return true
-  }
-
-  private takeChunk(): Buffer | undefined {
-    const chunk = this.chunks.take()
-    if (chunk === undefined) this.chunks.workedOff()
-    else this.services.counters.bytes_received_total += chunk.length
-    return chunk
-  }
-
-  /**
-   * Section 3.1.2.11.4 of MQTT 5 demands DISCONNECT. The bridge sends it only once, because each new subscription may
-   * bring the same retained message.
-   */
-  private onOversized(topic: string, bytes: number): void {
-    const { habits, login, tally } = this.parts
-    const fault =
-      `the peer sent a packet of ${bytes} bytes, and connection.max_packet_size is ${login.maximumPacketSize}`
-    tally.drop("too_large", topic, fault)
-    if (this.version !== 5 || habits.ignoresPacketSize) return
-    habits.ignoresPacketSize = true
-    this.breach = fault
+    return this.input.next()
   }
 
   /** A refusal would make the peer drop its message. The connection stays, so that the queue for the peer can shrink. */
@@ -275,33 +220,33 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   /** Part of `FrameSource`. */
   onFrame(): void {
-    const type = this.reader.header >> 4
+    const type = this.input.reader.header >> 4
     if (this.phase === Phase.AwaitingConnack) {
-      if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.reader, this.version))
+      if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.input.reader, this.version))
       return this.reject("the peer answered CONNECT with another packet", ReasonCode.ProtocolError)
     }
     switch (type) {
       case PacketType.Publish:
-        if (!this.isDeferring) this.publishing.onPublish(this.reader)
-        else if ((this.reader.header & 6) === 0) this.parts.tally.count("refused")
+        if (!this.isDeferring) this.publishing.onPublish(this.input.reader)
+        else if ((this.input.reader.header & 6) === 0) this.parts.tally.count("refused")
         return
       case PacketType.Puback:
       case PacketType.Pubrec:
       case PacketType.Pubcomp:
-        return this.onAcknowledgement(type, decodeAcknowledgement(this.reader, this.version))
+        return this.onAcknowledgement(type, decodeAcknowledgement(this.input.reader, this.version))
       case PacketType.Pubrel:
-        return this.publishing.onPubrel(decodeAcknowledgement(this.reader, this.version))
+        return this.publishing.onPubrel(decodeAcknowledgement(this.input.reader, this.version))
       case PacketType.Suback:
-        return this.warnOf(this.subscriptions.onSuback(this.reader))
+        return this.warnOf(this.subscriptions.onSuback(this.input.reader))
       case PacketType.Unsuback:
-        return this.subscriptions.onUnsuback(this.reader)
+        return this.subscriptions.onUnsuback(this.input.reader)
       case PacketType.Pingresp:
         if (this.pingedAt !== 0) this.roundTripMillis = this.scheduler.refresh() - this.pingedAt
         this.pingedAt = 0
         if (!this.accepting) this.accept()
         return
       case PacketType.Disconnect: {
-        const { bodyStart, buffer, end } = this.reader
+        const { bodyStart, buffer, end } = this.input.reader
         const code = end > bodyStart ? buffer[bodyStart] ?? 0 : 0
         return this.endedByPeer(`the peer ended the connection: ${reasonName(code)}`, code)
       }
@@ -430,26 +375,12 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
 
   /** Publishes the status of the bridge at the peer. If the connection breaks, the will does this. */
   private tellStatus(isConnected: boolean): void {
-    const { will } = this.parts.login
+    const { login: { version, will }, tally } = this.parts
     if (will === undefined) return
-    const { output } = this.outlet.arena
-    const message = Message.make({
-      topic: will.topic,
-      payload: statusPayload(isConnected),
-      qos: 0,
-      retain: true,
-      publisher: "",
-      properties: null,
-      now: this.scheduler.now
-    })
     // [MQTT5-3.2.2-14] [MQTT5-3.2.2-15]
-    const hop = { ...statusHop, retain: this.translation.sendsRetain, version: this.version }
-    const size = publishSize(message, hop)
-    if (size > this.maximumPacketSize) return this.parts.tally.drop("too_large", will.topic, "its topic is too long")
-    output.reserve(size)
-    const start = output.position
-    writePublish(output, message, hop, this.scheduler.now)
-    this.outlet.append(output.buffer, start, output.position)
+    const packet = statusPacket(will.topic, isConnected, { version, retain: this.translation.sendsRetain })
+    if (packet.length <= this.maximumPacketSize) this.outlet.append(packet, 0, packet.length)
+    else tally.drop("too_large", will.topic, "its topic is too long for the packets of the peer")
   }
 
   protected lost(reason: string): void {
@@ -554,7 +485,7 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
       if (this.accepting) this.tellStatus(false)
       if (wasAccepted) this.outlet.appendBytes(encodeDisconnect(this.version, reasonCode, []))
       this.outlet.flush()
-      this.chunks.discard()
+      this.input.chunks.discard()
       this.socket.end()
       this.setTimer(this.scheduler.now + lingerMillis)
     }

@@ -1,10 +1,12 @@
-// Makes the CONNECT for a peer from the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
+// Makes the CONNECT and the status for a peer from the settings of the bridge. The bridge and `emqttd bridge test` use it. Pure.
 import { Redacted } from "effect"
 import type { BridgeSettings, ConnectionSettings } from "../config/Settings.ts"
 import { markName } from "../mqtt/bridgeMark.ts"
 import { type ClientWill, encodeConnect } from "../mqtt/encodeClient.ts"
-import { noMaximumPacketSize } from "../mqtt/Packet.ts"
+import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
 import { Property } from "../mqtt/Properties.ts"
+import { lengthPrefixed } from "../mqtt/propertyList.ts"
+import { variableByteInteger } from "../mqtt/variableByteInteger.ts"
 import type { PeerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 
@@ -58,6 +60,17 @@ export const waysTo = (settings: BridgeSettings): ReadonlyArray<PeerWay> => {
 
 /** The payload of the status topics, as Mosquitto's bridges write it. */
 export const statusPayload = (isConnected: boolean): Buffer => Buffer.from(isConnected ? "1" : "0")
+
+/** The PUBLISH with the status for the peer. It has QoS 0, because the session owns the window for higher ones. */
+export const statusPacket = (
+  topic: string,
+  isConnected: boolean,
+  { retain, version }: { readonly retain: boolean; readonly version: PeerLogin["version"] }
+): Buffer => {
+  const noProperties = version === 5 ? Buffer.of(0) : Buffer.of()
+  const body = Buffer.concat([lengthPrefixed(topic), noProperties, statusPayload(isConnected)])
+  return Buffer.concat([Buffer.of(PacketType.Publish << 4 | Number(retain)), variableByteInteger(body.length), body])
+}
 
 /** False if the settings or the service allow no RETAIN. */
 export const sendsRetain = ({ outgoingRetain, peer }: BridgeSettings): boolean =>

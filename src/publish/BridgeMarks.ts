@@ -7,7 +7,7 @@
 import { randomBytes, randomFillSync, randomInt } from "node:crypto"
 import type { ClientEvents } from "../metrics/ClientEvents.ts"
 import type { Counters } from "../metrics/Counters.ts"
-import { type Mark, MarkWay, seal, seriesLength } from "../mqtt/bridgeMark.ts"
+import { fittingMark, type Mark, MarkWay, seal, seriesLength } from "../mqtt/bridgeMark.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Marks } from "../router/Router.ts"
 import { fnv1a, mixed } from "../router/textHash.ts"
@@ -93,8 +93,8 @@ export class BridgeMarks implements Marks {
     const { mark } = message
     // Messages that begin in this cluster have crossed no other broker.
     if (mark === undefined || mark.way.hops < 2) return true
-    // A node of an earlier version neither makes nor checks seals.
-    seal(mark, message)
+    // Nobody has checked the seal if the message comes from a node of an earlier release, or over HTTP.
+    if ((message.mark = fittingMark(mark, message)) === undefined) return true
     return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
   }
 
