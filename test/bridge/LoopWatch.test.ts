@@ -42,6 +42,12 @@ describe("LoopWatch", () => {
     assert.strictEqual(rounds(), 50)
   })
 
+  it("ends a loop of a message that has begun at the peer", () => {
+    const { comes, rounds } = setUp()
+    comes()
+    assert.strictEqual(rounds(), 50)
+  })
+
   it("drops nothing but copies of the publisher that closes the loop", () => {
     const { goes, rounds } = setUp()
     goes("client")

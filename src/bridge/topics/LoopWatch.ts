@@ -97,8 +97,9 @@ export class LoopWatch {
     const ofOthers = content.out - count
     if (ofOthers + content.in > 0) this.looksUntil = Math.max(this.looksUntil, now + windowMillis)
     if (!this.isLooping(publisher, now)) {
-      const returnsOften = ofOthers > 0 && count >= ofOthers * returnsForEach
-      if (count < mostReturns || !(returnsOften || content.in >= mostReturns)) return true
+      // If messages go round in both directions, those of the peer are returns too.
+      const originals = content.in >= mostReturns ? Math.max(1, ofOthers) : ofOthers + content.in
+      if (originals === 0 || count < Math.max(mostReturns, originals * returnsForEach)) return true
       this.found({ entry, topic, publisher }, now)
     }
     // Each message of another publisher returns once. A message whose start the watch has missed gets some rounds.
