@@ -85,8 +85,9 @@ export class RuleDatabase {
     return true
   }
 
+  /** Later changes do not affect the result. */
   get list(): ReadonlyArray<KeptRule> {
-    return this.rules
+    return [...this.rules]
   }
 
   get file(): RuleFile {
