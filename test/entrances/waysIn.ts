@@ -88,13 +88,13 @@ const fromPeer: Way = observed((site, { ready, text, times, topic }) => {
     await eventually("the bridge has subscribed", () => peer.broker.sessions.get(name)?.subscriptions?.size === 1)
     await ready(`bridge:${name}`)
     const { counters } = peer.broker.services
-    const before = { lines: at.lines.length, sent: counters.messages_sent_qos1_total }
+    const left = () => counters.messages_sent_qos1_total + counters.deliveries_dropped_too_large_total
+    const slowed = () => at.broker.services.counters.publishers_rate_exceeded_total
+    const before = { left: left(), slowed: slowed() }
     await repeat(times, () => inject(peer, topic, text))
     await eventually(
-      "the bridge has answered the peer, or has lost it",
-      () =>
-        (counters.messages_sent_qos1_total >= before.sent + times && peer.session(name).owed === 0) ||
-        at.lines.slice(before.lines).some((line) => line.startsWith("bridge not connected"))
+      "the peer has nothing left, or the bridge reads slowly",
+      () => (left() >= before.left + times && peer.session(name).owed === 0) || slowed() > before.slowed
     )
   })
 })
