@@ -12,6 +12,8 @@ export const otherBrokerNames: { readonly [Kind in OtherBroker]: string } = {
 
 const signs: ReadonlyArray<readonly [kind: OtherBroker, sign: RegExp]> = [
   ["emqttd", /^\s*\[\s*\{\s*(?:kernel|sasl|emqttd|lager|esockd|mnesia|ssl)\s*,/],
+  ["emqx", /^[ \t]*(?:rule_engine|connectors|actions|sources|bridges)(?:\.[\w"-]+)*[ \t]*(?:=[ \t]*)?\{/m],
+  ["emqx", /^[ \t]*(?:rule_engine\.rules|(?:connectors|actions|sources)\.\w+)\.[\w"-]+\.\w/m],
   [
     "emq",
     /^[ \t]*(?:listener\.(?:tcp|ssl|ws|wss)\.\w+|mqtt\.\w+(?:\.\w+)*|node\.cookie|cluster\.discovery|allow_anonymous|acl_nomatch)[ \t]*=/m

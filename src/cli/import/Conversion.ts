@@ -1,9 +1,10 @@
-// Collects the result of `emqttd import`: the converted settings, and notes on lines that were not converted. Plain
-// code without I/O.
+// Collects the result of `emqttd import`: the converted settings, and notes on what was not converted or has another
+// effect now. Plain code without I/O.
 // Invariant: the settings are valid. A value that emqttd would refuse becomes a note.
 import { Result } from "effect"
 import { decodeSettings } from "../../config/decodeSettings.ts"
 import { treeToToml } from "../../config/renderSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../config/SettingsSource.ts"
 
 /** A line of the other broker's settings. */
@@ -13,16 +14,31 @@ export interface ForeignLine {
   readonly text: string
 }
 
-interface Note extends ForeignLine {
+interface Alternative {
+  readonly path: string
+  readonly value: unknown
+  readonly line: ForeignLine
   readonly why: string
 }
 
 export class Conversion {
   #tree: Tree = {}
-  readonly #notes: Array<Note> = []
+  readonly #title: string
+  /** The text of each note, and its location. */
+  readonly #notes = new Map<string, string>()
+  readonly #alternatives: Array<Alternative> = []
   readonly #sources = new Map<string, ForeignLine>()
   readonly #listeners = new Set<string>()
-  readonly #bridges = new Set<string>()
+  readonly #names = new Set<string>()
+
+  /** `title` names the converted file. */
+  constructor(title: string) {
+    this.#title = title
+  }
+
+  get(path: string): unknown {
+    return valueAt(this.#tree, path.split("."))
+  }
 
   /**
    * `path` is a settings key, such as "session.max_inflight". `source` is the line that it was converted from, if there
@@ -50,13 +66,14 @@ export class Conversion {
     }
   }
 
-  /** Returns a valid name for a new bridge. It is as close as possible to the given name. */
-  bridgeName(given: string): string {
-    const valid = given.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, 60) || "bridge"
+  /** Returns a valid name that is new among those of its kind, such as "bridges". It is close to the given name. */
+  tableName(kind: string, given: string): string {
+    const valid = given.replace(/[^A-Za-z0-9_-]+/g, "-").slice(0, 56) || "unnamed"
     for (let number = 1;; number++) {
       const name = number === 1 ? valid : `${valid}-${number}`
-      if (this.#bridges.has(name.toLowerCase())) continue
-      this.#bridges.add(name.toLowerCase())
+      const key = `${kind}.${name.toLowerCase()}`
+      if (this.#names.has(key)) continue
+      this.#names.add(key)
       return name
     }
   }
@@ -66,42 +83,91 @@ export class Conversion {
     if (!this.#listeners.has("tcp")) this.set("listeners.tcp.enabled", false)
   }
 
+  /** `text` must not contain a secret. */
   note({ location, text }: ForeignLine, why: string): void {
-    this.#notes.push({ location, text, why })
+    this.#notes.set(`${location}: ${text}  (${why})`, location)
   }
 
-  /** Returns the text of a TOML file. `title` names the converted file. */
-  toToml(title: string): string {
-    this.#removeFaults(title)
+  /** Stands for an option that the file lacks. */
+  absent(option: string): ForeignLine {
+    return { location: this.#title, text: `without ${option}` }
+  }
+
+  /** Makes a note at the line from which this setting was converted. */
+  noteAbout(path: string, why: string): void {
+    this.note(this.#sourceOf(path) ?? { location: this.#title, text: path }, why)
+  }
+
+  leaveOut(path: string, why: string): void {
+    this.noteAbout(path, why)
+    this.#tree = withoutPaths(this.#tree, [path.split(".")])
+  }
+
+  /** Offers a second value for a setting. It is used, with the note, only if emqttd then refuses less. */
+  ifRefused(path: string, value: unknown, line: ForeignLine, why: string): void {
+    this.#alternatives.push({ path, value, line, why })
+  }
+
+  /** Returns the text of a TOML file. */
+  toToml(): string {
+    this.validSettings()
+    const notes = [...this.#notes].toSorted(([, a], [, b]) => a.localeCompare(b, "en", { numeric: true }))
     const lines = [
-      `# Made by "emqttd import" from ${title}.`,
+      `# Made by "emqttd import" from ${this.#title}.`,
       "# Try it with: emqttd check --config FILE",
-      ...(this.#notes.length === 0 ? [] : ["#", "# These lines were not converted:"]),
-      ...this.#notes.map(({ location, text, why }) => `#   ${location}: ${text}  (${why})`)
+      ...(notes.length === 0 ? [] : ["#", "# These lines were not converted, or have another effect now:"]),
+      ...notes.map(([note]) => `#   ${note}`)
     ]
     // TOML allows no control characters in comments.
     return `${lines.map((line) => line.replace(/\p{Cc}/gu, " ")).join("\n")}\n\n${treeToToml(this.#tree)}`
   }
 
-  #removeFaults(title: string): void {
+  /** Turns every value that emqttd refuses into a note. Undefined: a fault remains that no line has caused. */
+  validSettings(): Settings | undefined {
+    this.#tryAlternatives()
     for (;;) {
-      const originOf = (path: ReadonlyArray<string>) =>
-        valueAt(this.#tree, path) === undefined ? undefined : path.join(".")
-      const decoded = decodeSettings([{ tree: this.#tree, originOf }])
-      if (Result.isSuccess(decoded)) return
+      const decoded = this.#decode()
+      if (Result.isSuccess(decoded)) return decoded.success
       const paths = decoded.failure.flatMap(({ message, origin }) => {
         if (origin === undefined) return []
-        this.note(this.#sourceOf(origin) ?? { location: title, text: origin }, message)
+        this.noteAbout(origin, message)
         return [origin.split(".")]
       })
-      if (paths.length === 0) return
-      this.#tree = withoutPaths(this.#tree, paths.filter(([table]) => table !== "bridges"))
+      if (paths.length === 0) return undefined
+      // A rule or a sink without one of its settings would write something else, or to another place.
+      const wholes = paths.map((path) => path[0] === "message_rules" || path[0] === "sinks" ? path.slice(0, 2) : path)
+      this.#tree = withoutPaths(this.#tree, wholes.filter(([table]) => table !== "bridges"))
       this.#removeFromBridges(paths.filter(([table]) => table === "bridges"))
       // A removed listener or access setting would fall back to its default, which may admit more clients than before.
-      for (const [table, name] of paths) {
-        if (table === "listeners") this.set(`listeners.${name}.enabled`, false)
+      for (const path of paths) {
+        const [table, name] = path
         if (table === "authorization") this.set("authorization.no_match", "deny")
+        if (table !== "listeners") continue
+        this.set(`listeners.${name}.enabled`, false)
+        this.noteAbout(
+          `listeners.${name}.port`,
+          `listeners.${name} is disabled, because one of its settings is refused`
+        )
       }
+    }
+  }
+
+  #decode() {
+    const originOf = (path: Path) => valueAt(this.#tree, path) === undefined ? undefined : path.join(".")
+    return decodeSettings([{ tree: this.#tree, originOf }])
+  }
+
+  #tryAlternatives(): void {
+    const countFaults = () => Result.match(this.#decode(), { onSuccess: () => 0, onFailure: ({ length }) => length })
+    let faults = countFaults()
+    for (const { line, path, value, why } of this.#alternatives.splice(0)) {
+      if (faults === 0) return
+      const before = this.#tree
+      this.set(path, value)
+      const left = countFaults()
+      if (left < faults) this.note(line, why)
+      else this.#tree = before
+      faults = Math.min(faults, left)
     }
   }
 
@@ -119,6 +185,7 @@ export class Conversion {
       } else if (key !== "topics") {
         removed.push(path)
         this.set(`${table}.${name}.start`, "manual")
+        this.noteAbout(`${table}.${name}`, `the bridge lacks a setting, so it has start = "manual"`)
       } else {
         const given = valueAt(this.#tree, [table, name, key])
         const topics = lists.get(name) ?? (Array.isArray(given) ? [...given] : [])

@@ -5,7 +5,9 @@ import { Argument, Command, Flag } from "effect/cli"
 
 export const importCommand = Command.make("import", {
   file: Argument.String("file").pipe(
-    Argument.withDescription("The other broker's settings: mosquitto.conf, emq.conf, emqttd.config or emqx.conf")
+    Argument.withDescription(
+      "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, emqx.conf or cluster.hocon"
+    )
   ),
   output: Flag.String("output").pipe(
     Flag.withAlias("o"),

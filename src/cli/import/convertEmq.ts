@@ -1,6 +1,6 @@
 // Converts settings of the original emqttd, EMQ and EMQX for `emqttd import`. Plain code without I/O.
 // These brokers renamed their settings over the years. One pattern covers all names of a setting.
-import { Conversion } from "./Conversion.ts"
+import type { Conversion } from "./Conversion.ts"
 import type { FlatSetting } from "./flatSettings.ts"
 
 type Convert = (value: string) => unknown
@@ -83,7 +83,7 @@ const needless =
   /\b(?:acceptors|acceptor_pool|recbuf|sndbuf|buffer|tune_buffer|nodelay|reuseaddr|cookie|send_timeout\w*|enable_stats|force_gc\w*|smp|kernel_poll|async_threads|process_limit|max_ports|dist_\w+|max_ets_tables|fullsweep_after|crash_dump|pool_size|by_clientid|async)$/
 
 /** These parts have settings with the same names as the broker's settings. The values apply only to the part itself. */
-const ofOtherPart = /^(?:mqtt\.)?(?:bridges?|connectors|actions|sources|gateway|cluster|dashboard|rpc|listeners?)\./
+const ofOtherPart = /^(?:mqtt\.)?(?:bridges?|gateway|cluster|dashboard|rpc|listeners?)\./
 /** Ordinary clients are in the zone "external" or "default". EMQX 4 comes with a zone "internal" that admits everybody. */
 const ofOtherZone = /^zones?\.(?!(?:external|default)\.)/
 
@@ -91,7 +91,7 @@ const listenerKey = /^(?:emqttd\.)?listeners?\.(tcp|ssl|wss?|mqtts?|https?)(?:\.
 /** EMQ 2.0 has one listener of each type, without a name. */
 const namelessKey = /^mqtt\.listener\.(tcp|ssl|https?)(?:\.(.+))?$/
 
-export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to = new Conversion()): Conversion => {
+export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): Conversion => {
   const links: Array<string> = []
   const listeners = new Map<string, Listener>()
   let admitsAnonymous = true
@@ -132,6 +132,11 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to = new Conversio
   // By default, these brokers admit anonymous clients.
   if (!lines.some(({ key }) => /\b(?:allow_anonymous|auth|authentication)\b/.test(key))) {
     to.set("access.anonymous", "anywhere")
+  }
+  const [authenticator] = lines.filter(({ key }) => /^(?:listeners\..*\.)?authentication\./.test(key))
+  if (authenticator !== undefined) {
+    to.set("access.anonymous", "nowhere")
+    to.note(authenticator, "no client can connect until you write authentication.links")
   }
   for (const { allow, deny, isClosed, isRequired, isVerified, name } of listeners.values()) {
     if (allow.length > 0) to.set(`listeners.${name}.allow`, allow)

@@ -1,13 +1,27 @@
 // Reads the settings files of the original emqttd and its successors into one list of dotted keys, for convertEmq.ts.
 // Plain code without I/O. emq.conf already has dotted keys, EMQX 5 has nested ones (HOCON), and the first versions have
 // Erlang terms.
+// Invariant: the text for notes has a value only if that cannot be a secret.
 import { readTerms, type Term } from "../../access/rules/ErlangTerms.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
 import type { ForeignLine } from "./Conversion.ts"
+import type { Hocon } from "./emqx/parseHocon.ts"
 
 /** An example of a key is "listener.tcp.external.max_clients". The last part of a list item's key is its number. */
 export interface FlatSetting extends ForeignLine {
   readonly key: string
   readonly value: string
+}
+
+const mayBeSecret =
+  /pass|pwd|secret|token|cookie|credential|header|license|key(?!file)|user|client(?!_?id_len|s)|pin\b|psk/i
+const isMeasure = /^(?:true|false|on|off|infinity|\d+(?:\.\d+)?(?:[a-z]{1,2}|%)?)$/i
+const isOpen = /(?:type|backend|mechanism|level|file|dir|bind|mountpoint|zone|strategy|action|match|verify)$/
+
+const flatSetting = (location: string, key: string, value: string): FlatSetting => {
+  const isShown = !mayBeSecret.test(key) && (isMeasure.test(value) || isOpen.test(key))
+  const shown = /\b(?:url|server)$/.test(key) ? shownAddress(value) : isShown ? value : undefined
+  return { location, text: shown === undefined ? key : `${key} = ${shown}`, key, value }
 }
 
 /** Reads emq.conf: lines of the form `key = value`, with an optional comment after the value. */
@@ -17,16 +31,14 @@ export const flattenLines = (file: string, text: string): ReadonlyArray<FlatSett
     const at = line.indexOf("=")
     if (line.startsWith("#") || at === -1) return []
     const value = line.slice(at + 1).replace(/\s#.*$/, "").trim().replace(/^"(.*)"$/, "$1")
-    return [{ location: `${file}:${index + 1}`, text: line, key: line.slice(0, at).trim(), value }]
+    return [flatSetting(`${file}:${index + 1}`, line.slice(0, at).trim(), value)]
   })
 
 /** Reads emqttd.config, which has `{name, Value}` for a setting and `{mqtt, 1883, [Option, ...]}` for a listener. */
 export const flattenTerms = (file: string, text: string): ReadonlyArray<FlatSetting> => {
   const found: Array<FlatSetting> = []
-  const push = (key: string, term: Term): void => {
-    const value = textOf(term)
-    found.push({ location: `${file}:${term.line}`, text: `${key} = ${value}`, key, value })
-  }
+  const push = (key: string, term: Term): void =>
+    void found.push(flatSetting(`${file}:${term.line}`, key, textOf(term)))
   const visit = (term: Term, path: string): void => {
     if (term._tag === "List") return term.items.forEach((item) => visit(item, path))
     if (term._tag !== "Tuple") return
@@ -65,81 +77,10 @@ const textOf = (term: Term): string => {
   }
 }
 
-/** Reads emqx.conf of EMQX 5 and later. */
-export const flattenHocon = (file: string, text: string): ReadonlyArray<FlatSetting> => {
-  const reader = new HoconReader(file, text)
-  reader.table("", 0)
-  return reader.found
-}
-
-const deepest = 32
-
-class HoconReader {
-  readonly found: Array<FlatSetting> = []
-  readonly #file: string
-  readonly #text: string
-  #at = 0
-  #line = 1
-
-  constructor(file: string, text: string) {
-    this.#file = file
-    this.#text = text
-  }
-
-  /** Reads up to the closing bracket of the table, or to the end of the text. */
-  table(path: string, depth: number): void {
-    while (this.#skipBlank(), this.#at < this.#text.length) {
-      if (this.#take("}")) return
-      const key = this.#match(/"[^"\n]*"|[^\s{}[\]=:,"]+/y)?.replaceAll('"', "")
-      if (key === undefined) {
-        this.#at++ // This character begins no key. Skip it, because the rest may be readable.
-        continue
-      }
-      this.#match(/[ \t]*\+?[=:]?\s*/y)
-      this.#value(path === "" ? key : `${path}.${key}`, depth + 1)
-    }
-  }
-
-  #value(key: string, depth: number): void {
-    if (depth > deepest) this.#at = this.#text.length
-    else if (this.#take("{")) this.table(key, depth)
-    else if (this.#take("[")) this.#list(key, depth)
-    else {
-      const location = `${this.#file}:${this.#line}`
-      const value =
-        this.#match(/"""[^]*?"""|"(?:[^"\\\n]|\\.)*"|[^\n,}\]#]*/y)?.replace(/\s\/\/.*$/, "").trim().replace(
-          /^"+|"+$/g,
-          ""
-        ) ?? ""
-      this.found.push({ location, text: `${key} = ${value}`, key, value })
-    }
-  }
-
-  #list(key: string, depth: number): void {
-    for (let index = 0; this.#skipBlank(), this.#at < this.#text.length; index++) {
-      if (this.#take("]")) return
-      const before = this.#at
-      this.#value(`${key}.${index}`, depth + 1)
-      if (this.#at === before) this.#at++
-    }
-  }
-
-  #skipBlank(): void {
-    while (this.#match(/[\s,]+|(?:#|\/\/)[^\n]*/y) !== undefined);
-  }
-
-  #take(character: string): boolean {
-    if (this.#text[this.#at] !== character) return false
-    this.#at++
-    return true
-  }
-
-  #match(pattern: RegExp): string | undefined {
-    pattern.lastIndex = this.#at
-    const found = pattern.exec(this.#text)?.[0]
-    if (found === undefined || found === "") return undefined
-    this.#at += found.length
-    this.#line += found.split("\n").length - 1
-    return found
-  }
+/** Lists the values of EMQX 5 and later. `key` is that of the value, and "" for a whole file. */
+export const flattenHocon = (value: Hocon, key = ""): ReadonlyArray<FlatSetting> => {
+  if (value._tag === "Null") return []
+  if (value._tag === "Text") return [flatSetting(value.location, key, value.text)]
+  const parts = value._tag === "Table" ? [...value.entries] : [...value.items.entries()]
+  return parts.flatMap(([name, part]) => flattenHocon(part, key === "" ? String(name) : `${key}.${name}`))
 }

@@ -1,0 +1,211 @@
+// Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O.
+// Invariant: a text is read completely or not at all. A fault names its line and quotes no value.
+
+export interface HoconTable {
+  readonly _tag: "Table"
+  readonly location: string
+  readonly entries: ReadonlyMap<string, Hocon>
+}
+
+export type Hocon =
+  | HoconTable
+  | { readonly _tag: "List"; readonly location: string; readonly items: ReadonlyArray<Hocon> }
+  /** Also a number or a truth value. */
+  | { readonly _tag: "Text"; readonly location: string; readonly text: string }
+  /** Removes an earlier value. */
+  | { readonly _tag: "Null"; readonly location: string }
+
+export class HoconFault extends Error {}
+
+/** Returns the content of an included file, or undefined if there is none. */
+export type Include = (path: string) => HoconTable | undefined
+
+/** `file` is the name in locations. */
+export const parseHocon = (file: string, text: string, include: Include = () => undefined): HoconTable | HoconFault => {
+  try {
+    return new Reader(file, text, include).root()
+  } catch (error) {
+    if (error instanceof HoconFault) return error
+    throw error
+  }
+}
+
+/** Later values replace earlier ones, and tables are joined. The keys 1, 2, … of a table change the items of a list. */
+export const mergeHocon = (earlier: Hocon | undefined, later: Hocon): Hocon => {
+  if (later._tag !== "Table") return later
+  if (earlier?._tag === "Table") return mergeTables(earlier, later)
+  if (earlier?._tag !== "List" || ![...later.entries.keys()].every((key) => /^[1-9]\d*$/.test(key))) return later
+  const items = [...earlier.items]
+  for (const [key, value] of later.entries) {
+    const index = Math.min(items.length, Number(key) - 1)
+    items[index] = mergeHocon(items[index], value)
+  }
+  return { ...earlier, items }
+}
+
+export const mergeTables = (earlier: HoconTable, later: HoconTable): HoconTable => {
+  const entries = new Map(earlier.entries)
+  mergeInto(entries, later)
+  return { ...earlier, entries }
+}
+
+const mergeInto = (entries: Map<string, Hocon>, later: HoconTable): void => {
+  for (const [key, value] of later.entries) entries.set(key, mergeHocon(entries.get(key), value))
+}
+
+export const hoconAt = (value: Hocon | undefined, keys: ReadonlyArray<string>): Hocon | undefined =>
+  keys.reduce((above, key) => above?._tag === "Table" ? above.entries.get(key) : undefined, value)
+
+const deepest = 32
+const quoted = /"(?:[^"\\\n]|\\.)*"/y
+const keyPart = /[^\s{}[\]=:,"#.$]+/y
+/** A further key on the line of a value. A colon does not count here, because addresses have one. */
+const nextKey = /(?:"(?:[^"\\\n]|\\.)*"|[A-Za-z_][\w.-]*)[ \t]*[={]/y
+const escapes = new Map([["n", "\n"], ["t", "\t"], ["r", "\r"], ["b", "\b"], ["f", "\f"], ["\\", "\\"], [`"`, `"`]])
+
+/** EMQX keeps a backslash before any other character. */
+const unquote = (text: string): string =>
+  text.slice(1, -1).replace(
+    /\\(?:u([\da-fA-F]{4})|(.))/g,
+    (whole, code: string | undefined, letter: string) =>
+      code === undefined ? escapes.get(letter) ?? whole : String.fromCharCode(Number.parseInt(code, 16))
+  )
+
+/** A text between `"""~` and `~"""` loses the indentation that all its lines have. */
+const unindent = (text: string): string => {
+  if (!text.startsWith("~\n")) return text
+  const lines = text.slice(2).replace(/~$/, "").split("\n")
+  const counted = lines.filter((line, index) => line !== "" && (index < lines.length - 1 || /[^ ]/.test(line)))
+  const indent = counted.reduce((least, line) => Math.min(least, line.search(/[^ ]|$/)), Infinity)
+  return lines.map((line) => line.slice(indent)).join("\n")
+}
+
+class Reader {
+  readonly #file: string
+  readonly #text: string
+  readonly #include: Include
+  /** The values of the outermost table so far, for substitutions. */
+  #known: HoconTable | undefined
+  #at = 0
+  #line = 1
+
+  constructor(file: string, text: string, include: Include) {
+    this.#file = file
+    this.#text = text
+    this.#include = include
+  }
+
+  root(): HoconTable {
+    this.#skipBlank()
+    const table = this.#table(this.#match(/\{/y) !== undefined, 0)
+    this.#skipBlank()
+    return this.#at < this.#text.length ? this.#fail("expected the end of the file") : table
+  }
+
+  get #location(): string {
+    return `${this.#file}:${this.#line}`
+  }
+
+  #table(hasBrace: boolean, depth: number): HoconTable {
+    const entries = new Map<string, Hocon>()
+    const table: HoconTable = { _tag: "Table", location: this.#location, entries }
+    this.#known ??= table
+    for (;;) {
+      this.#skipBlank()
+      if (hasBrace && this.#match(/\}/y) !== undefined) return table
+      if (this.#at >= this.#text.length) return hasBrace ? this.#fail("this { is not closed", table.location) : table
+      mergeInto(
+        entries,
+        this.#match(/include[ \t]+(?="|required\()/y) === undefined ? this.#entry(depth) : this.#included()
+      )
+    }
+  }
+
+  #included(): HoconTable {
+    const isRequired = this.#match(/required\(/y) !== undefined
+    const path = unquote(this.#match(quoted) ?? this.#fail("expected the name of a file"))
+    if (isRequired) this.#match(/\)/y)
+    return this.#include(path) ?? this.#fail(`cannot read the included file ${path}. Put it there, or remove this line`)
+  }
+
+  /** Reads `a.b = value`, and returns it as a table with the key `a`. */
+  #entry(depth: number): HoconTable {
+    const location = this.#location
+    const keys: Array<string> = []
+    do {
+      const text = this.#match(quoted)
+      keys.push(text === undefined ? this.#match(keyPart) ?? this.#fail("expected a key") : unquote(text))
+    } while (this.#match(/\./y) !== undefined)
+    this.#skipBlank()
+    if (this.#match(/[=:]|(?=[{[])/y) === undefined) this.#fail("expected =, : or { after a key", location)
+    this.#skipBlank()
+    const tableOf = (value: Hocon, key: string): HoconTable => ({
+      _tag: "Table",
+      location,
+      entries: new Map([[key, value]])
+    })
+    const [first = "", ...rest] = keys
+    return tableOf(rest.reduceRight<Hocon>(tableOf, this.#value(depth + keys.length)), first)
+  }
+
+  #value(depth: number): Hocon {
+    const location = this.#location
+    if (depth > deepest) return this.#fail(`the settings have more than ${deepest} levels`)
+    if (this.#match(/\{/y) !== undefined) return this.#table(true, depth)
+    if (this.#match(/null(?![^\s,}\]#])/y) !== undefined) return { _tag: "Null", location }
+    if (this.#match(/\[/y) === undefined) return this.#scalar()
+    const items: Array<Hocon> = []
+    while (this.#skipBlank(), this.#match(/\]/y) === undefined) {
+      if (this.#at >= this.#text.length) this.#fail("this [ is not closed", location)
+      items.push(this.#value(depth + 1))
+    }
+    return { _tag: "List", location, items }
+  }
+
+  /** The pieces on one line are joined. */
+  #scalar(): Hocon {
+    const location = this.#location
+    const first = this.#piece() ?? this.#fail("expected a value")
+    if (typeof first !== "string") return first
+    let text = first
+    for (;;) {
+      const wasQuoted = this.#text[this.#at - 1] === `"`
+      const space = this.#match(/[ \t]*/y) ?? ""
+      nextKey.lastIndex = this.#at
+      const piece = nextKey.test(this.#text) ? undefined : this.#piece()
+      if (typeof piece !== "string") return { _tag: "Text", location, text }
+      text += (wasQuoted ? "" : space) + piece
+    }
+  }
+
+  #piece(): Hocon | string | undefined {
+    const long = this.#match(/"""[^]*?"{3,}/y)
+    if (long !== undefined) return unindent(long.slice(3, -3))
+    if (this.#text[this.#at] === `"`) {
+      const text = this.#text.startsWith(`"""`, this.#at) ? undefined : this.#match(quoted)
+      return unquote(text ?? this.#fail("the text that begins here has no closing quotes"))
+    }
+    const name = this.#match(/\$\{[^}\n]*\}/y)
+    if (name === undefined) return this.#match(/(?!\/\/)(?:[^\s,{}[\]#"$]|\$(?!\{))+/y)
+    const value = hoconAt(this.#known, name.slice(2, -1).replace(/^\?/, "").split("."))
+    if (value === undefined) return this.#fail(`${name} is not set before this line. A placeholder needs quotes`)
+    return value._tag === "Text" ? value.text : value
+  }
+
+  #skipBlank(): void {
+    while (this.#match(/[\s,]+|(?:#|\/\/)[^\n]*/y) !== undefined);
+  }
+
+  #match(pattern: RegExp): string | undefined {
+    pattern.lastIndex = this.#at
+    const found = pattern.exec(this.#text)?.[0]
+    if (found === undefined) return undefined
+    this.#at += found.length
+    this.#line += found.split("\n").length - 1
+    return found
+  }
+
+  #fail(message: string, location = this.#location): never {
+    throw new HoconFault(`${location}: ${message}`)
+  }
+}

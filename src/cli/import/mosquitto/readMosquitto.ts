@@ -1,0 +1,60 @@
+// Reads what mosquitto.conf refers to, and converts the whole: the files of `include_dir`, the file of the plugin
+// "dynamic security", and facts about this machine.
+import { Effect, FileSystem, Result } from "effect"
+import { hostname, networkInterfaces } from "node:os"
+import { join } from "node:path"
+import { type DynamicSecurity, parseDynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
+import { atOnce } from "../../../access/rules/steps.ts"
+import { readTextFile } from "../../../config/readTextFile.ts"
+import { fileErrorReason } from "../../fileErrorReason.ts"
+import type { Conversion } from "../Conversion.ts"
+import { convertMosquitto } from "../convertMosquitto.ts"
+import { type MosquittoLine, mosquittoLines } from "./Options.ts"
+import { pluginOptionOf } from "./sectionsOf.ts"
+
+export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<MosquittoLine>, to: Conversion) {
+  const lines: Array<MosquittoLine> = []
+  for (const line of main) lines.push(...(line.option === "include_dir" ? yield* included(line, to) : [line]))
+  const dynamicSecurity = new Map<string, DynamicSecurity | string>()
+  for (const { value: path } of lines.filter((line) => pluginOptionOf(line) === "config_file")) {
+    const text = yield* Effect.result(readTextFile(path))
+    dynamicSecurity.set(
+      path,
+      Result.isSuccess(text) ? atOnce(parseDynamicSecurity(path, text.success)) : text.failure.message
+    )
+  }
+  const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === "IPv6"))
+  return convertMosquitto(lines, { hostName: hostname(), hasIpv6, dynamicSecurity }, to)
+})
+
+const compare = (a: string, b: string): number => Number(a > b) - Number(a < b)
+
+/** Mosquitto sorts the files by their letters, and puts a capital letter before the same small one. */
+const inOrder = (a: string, b: string): number => {
+  const at = [...a].findIndex((letter, index) => letter !== b[index])
+  const [left = "", right = ""] = at === -1 ? [a, b] : [a[at], b[at]]
+  return compare(left.toUpperCase(), right.toUpperCase()) || compare(left, right)
+}
+
+const included = Effect.fnUntraced(function* (line: MosquittoLine, to: Conversion) {
+  const fs = yield* FileSystem.FileSystem
+  const found = yield* Effect.result(fs.readDirectory(line.value))
+  if (Result.isFailure(found)) {
+    to.note(
+      line,
+      `cannot read this directory: ${fileErrorReason(found.failure.reason.cause)}. Its settings are missing`
+    )
+    return []
+  }
+  const lines: Array<MosquittoLine> = []
+  for (const name of found.success.filter((one) => one.endsWith(".conf")).toSorted(inOrder)) {
+    const file = join(line.value, name)
+    for (const one of mosquittoLines(name, yield* readTextFile(file))) lines.push({ ...one, file })
+  }
+  return lines
+})
+
+/** The lines of a Mosquitto that has only the plugin "dynamic security" with this file. */
+export const linesForDynamicSecurity = (name: string, path: string): ReadonlyArray<MosquittoLine> =>
+  mosquittoLines(name, `listener 1883\nplugin mosquitto_dynamic_security.so\nplugin_opt_config_file ${path}`)
+    .map((line) => ({ ...line, location: name }))
