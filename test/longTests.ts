@@ -7,7 +7,7 @@ const groups = {
   "commands, with a process for each": [
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
     "cli/{passwd,releasedAnswers,reload,ruleTest,start,store,systemd}",
-    "cli/{bridge/bridgeTest,import/importSettings}",
+    "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemAuthorities}",
     "cli/client/{clients,measuring,sameAsMosquitto}",
     "docs/examples",

@@ -34,6 +34,11 @@ const inTopic = (value: Value): string => {
   return textOf(value)
 }
 
+/** A missing value gives QoS 0 and no RETAIN, as in EMQX. */
+const inFlag = (value: Value): string => value === null ? "0" : textOf(value)
+const qosOfText = new Map<string, 0 | 1 | 2>([["0", 0], ["1", 1], ["2", 2]])
+const retainOfText = new Map([["0", false], ["false", false], ["1", true], ["true", true]])
+
 /** JSON can hold half of a surrogate pair, as in "\ud800". UTF-8 cannot. */
 const hasBrokenText = (template: Template, fields: ValueMap): boolean =>
   template.paths.some((path) => {
@@ -50,7 +55,7 @@ const encodesBytes = (template: Template | undefined, fields: ValueMap): boolean
 
 /** Returns an error text if the settings have a fault. */
 export const republishing = (settings: MessageRuleSettings, parts: RepublishParts): Writer | string => {
-  const { name, publishQoS: qos, publishRetain: retain, template } = settings
+  const { name, template } = settings
   const templates = republishTemplates(settings)
   if (typeof templates === "string") return templates
   const { payload, topic } = templates
@@ -59,6 +64,10 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
     const { hops } = result
     const fields = templateFields(result)
     if (hops >= mostHops) return `${mostHops} rules have published it already`
+    const qos = qosOfText.get(filled(templates.qos, fields, inFlag))
+    const retain = retainOfText.get(filled(templates.retain, fields, inFlag))
+    if (qos === undefined) return "its QoS is not 0, 1 or 2"
+    if (retain === undefined) return "its RETAIN is not true or false"
     if (hasBrokenText(topic, fields) || (!isJsonTemplate(payload) && hasBrokenText(payload, fields))) {
       return "a text has half of a surrogate pair, which UTF-8 cannot hold"
     }

@@ -1,5 +1,6 @@
 // `[message_rules.<name>]`: SQL that picks messages and events, and what happens with its results.
-import { choice, duration, integer, mqttText, size, text, truth } from "../settingCodecs.ts"
+import { Option, Schema } from "effect"
+import { choice, codec, duration, integer, mqttText, type SettingCodec, size, text, truth } from "../settingCodecs.ts"
 import type { Fields } from "../table.ts"
 import type { WhenQueueFull } from "./queue.ts"
 
@@ -21,8 +22,9 @@ export interface MessageRuleSettings {
    */
   readonly bytes: "auto" | "raw" | "base64"
   readonly publishTopic: string
-  readonly publishQoS: 0 | 1 | 2
-  readonly publishRetain: boolean
+  /** A text is one placeholder, such as "${qos}". */
+  readonly publishQoS: 0 | 1 | 2 | string
+  readonly publishRetain: boolean | string
   /** If true, a matching message is stored before it is acknowledged. It stays on disk until its result is written. */
   readonly keep: boolean
   /** Only results that differ from the last one of the same topic. */
@@ -66,6 +68,15 @@ export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
 
 const anyText = text("a text", (value) => !value.includes("\0"))
 
+const isPlaceholder = (value: unknown): value is string => typeof value === "string" && /^\$\{[^{}]+\}$/.test(value)
+
+const orPlaceholder = <A>(expected: string, fixed: SettingCodec<A>): SettingCodec<A | string> => {
+  const read = (input: unknown) =>
+    isPlaceholder(input) ? input : Option.getOrUndefined(Schema.decodeUnknownOption(fixed)(input))
+  const is = (value: unknown): value is A | string => read(value) === value
+  return codec(`${expected} or a placeholder such as "\${qos}"`, is, read, (value) => value)
+}
+
 export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
   enabled: ["enabled", truth],
   sql: ["sql", anyText],
@@ -73,8 +84,8 @@ export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
   template: ["template", anyText],
   bytes: ["bytes", choice(["auto", "raw", "base64"])],
   publishTopic: ["publish_topic", mqttText],
-  publishQoS: ["publish_qos", choice([0, 1, 2])],
-  publishRetain: ["publish_retain", truth],
+  publishQoS: ["publish_qos", orPlaceholder("0, 1, 2", choice([0, 1, 2]))],
+  publishRetain: ["publish_retain", orPlaceholder("true, false", truth)],
   keep: ["keep", truth],
   onChange: ["on_change", truth],
   everyMillis: ["every", duration({ minimum: "10ms", maximum: "30d", zero: true })],
