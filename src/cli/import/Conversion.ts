@@ -145,7 +145,7 @@ export class Conversion {
         if (table !== "listeners") continue
         this.set(`listeners.${name}.enabled`, false)
         this.noteAbout(
-          `listeners.${name}.port`,
+          path.join("."),
           `listeners.${name} is disabled, because one of its settings is refused`
         )
       }

@@ -173,6 +173,7 @@ describe("Mosquitto's settings", () => {
     )
     assert.deepStrictEqual(tree.listeners.tcp, { address: "::", port: 1883, enabled: false })
     assert.match(notes[0] ?? "", /m\.conf:2: mount_point a\/#\/ {2}\(expected a topic/)
+    assert.match(notes[1] ?? "", /m\.conf:2: .*listeners\.tcp is disabled/)
     assert.match(notes[2] ?? "", /m\.conf:4: max_keepalive 99999 {2}\(expected a whole number/)
   })
 

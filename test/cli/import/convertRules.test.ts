@@ -127,6 +127,22 @@ describe("actions of EMQX", () => {
     assert.deepStrictEqual(tree.message_rules.w, { sql: all, sink: "w", bytes: "raw" })
   })
 
+  it("each source has a bridge of its own, with the next fixed client id", async () => {
+    const { tree } = await emqx(
+      `connectors.mqtt.c { server = "peer.invalid", static_clientids = [{ node = "a@b", ids = [one, two] }] }`,
+      `sources.mqtt.a { connector = c, parameters.topic = "$share/g/a/#" }`,
+      `sources.mqtt.b { connector = c, parameters { topic = b, qos = 2 } }`
+    )
+    assert.deepInclude(tree.bridges.c, {
+      client_id: "one",
+      topics: [{ filter: "a/#", direction: "in", qos: 1, local_prefix: "$incoming/a/" }]
+    })
+    assert.deepInclude(tree.bridges["c-b"], {
+      client_id: "two",
+      topics: [{ filter: "b", direction: "in", qos: 2, local_prefix: "$incoming/b/" }]
+    })
+  })
+
   it("an MQTT connector has the defaults of EMQX, and what is not converted is named", async () => {
     const { notes, tree } = await emqx(
       `connectors.mqtt.c { server = "peer.invalid", ssl.enable = true, password = hush, username = u, max_inflight = 5 }`,

@@ -38,6 +38,9 @@ const ofRepublish: Defaults = { qos: "${qos}", retain: "${retain}", payload: "${
 const ofMqttAction: Defaults = { qos: "1", retain: "false", payload: "" }
 const ofMqttSource: Defaults = { ...ofRepublish, payload: "" }
 
+/** The prefix of a source after FROM. */
+const ofSource = /^\$(?:bridges|sources)\//
+
 export const convertRules = (to: Conversion, root: Section): void => new Converter(to, root).convert()
 
 class Converter {
@@ -62,6 +65,7 @@ class Converter {
     for (const rule of rules) this.#write(this.#ruleOf(rule))
     for (const rule of this.#impliedRules()) this.#write(rule)
     for (const rule of rules) rule.noteRest(this.#to)
+    this.#keepIdle(rules.map((rule) => rule.get("sql") ?? ""))
     const all = [...this.#actions.values(), ...this.#sources.values()]
     for (const { connector, own } of this.#used) for (const section of [own, connector]) section.noteRest(this.#to)
     const used = new Set([...this.#used].flatMap(({ connector, own }) => [own.text, connector.text]))
@@ -72,6 +76,24 @@ class Converter {
       if (!used.has(section.text)) section.noteAll(this.#to, "no converted rule uses it")
     }
     for (const key of tablesOfRules) this.#root.at(key).noteRest(this.#to)
+  }
+
+  /**
+   * EMQX connects also for MQTT actions and sources without a rule. A source whose rule is left out is not kept, because
+   * it would take messages from the peer and drop them.
+   */
+  #keepIdle(statements: ReadonlyArray<string>): void {
+    const isIdle = (one: Action) =>
+      one.type === "mqtt" && one.connector.exists && isEnabled(one) && !this.#used.has(one)
+    for (const action of [...this.#actions.values()].filter(isIdle)) {
+      this.#used.add(action)
+      this.#bridges.outgoing(action, action.parameters.get("topic") ?? "#")
+    }
+    for (const [reference, source] of this.#sources) {
+      if (!isIdle(source) || statements.some((sql) => sql.includes(reference))) continue
+      this.#used.add(source)
+      this.#bridges.incoming(source)
+    }
   }
 
   #ruleOf(rule: Section): Rule {
@@ -105,8 +127,8 @@ class Converter {
       return to.note(rule.line, `the rule is left out. Line ${parsed.line}, column ${parsed.column}: ${parsed.message}`)
     }
     if (rule.actions.length === 0) return to.note(rule.line, "the rule is left out, because it has no action")
-    const sources = parsed.sources.filter((name) => name.startsWith("$bridges/")).map((name) => {
-      return [name, this.#sources.get(name.slice("$bridges/".length))] as const
+    const sources = parsed.sources.filter((name) => ofSource.test(name)).map((name) => {
+      return [name, this.#sources.get(name.replace(ofSource, ""))] as const
     })
     const [missing] = sources.find(([, source]) => source?.type !== "mqtt" || !source.connector.exists) ?? []
     if (missing !== undefined) return to.note(rule.line, `the rule is left out, because ${missing} is no MQTT source`)
@@ -134,7 +156,7 @@ class Converter {
         )
       }
     }
-    const filters = parsed.sources.filter((source) => !isEventSource(source) && !source.startsWith("$bridges/"))
+    const filters = parsed.sources.filter((source) => !isEventSource(source) && !ofSource.test(source))
     if (
       filters.some((filter) => filter.startsWith("$SYS")) && this.#root.isOn("rule_engine.ignore_sys_message", true)
     ) {

@@ -21,6 +21,7 @@ export const convertEmqx = Effect.fnUntraced(function* (settings: HoconTable, to
 
 export const readEmqx = Effect.fnUntraced(function* (file: string, to: Conversion) {
   const main = yield* readHocon(file, [])
+  if (file.endsWith(".hocon")) to.note(to.absent("emqx.conf"), "it may set listeners and logins; import it to get both")
   if (basename(file) !== "emqx.conf") return yield* convertEmqx(main, to)
   const fs = yield* FileSystem.FileSystem
   const exists = (path: string) => Effect.orElseSucceed(fs.exists(path), () => false)
