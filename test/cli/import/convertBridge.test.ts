@@ -156,6 +156,10 @@ describe("Mosquitto's bridges", () => {
     })
   })
 
+  it("a lazy bridge keeps messages with QoS 0, as in Mosquitto", () => {
+    assert.isTrue(mosquitto("connection c", peer, "topic a", "start_type lazy").tree.queue.store_qos0)
+  })
+
   it("the state is shown under the same topics as before", () => {
     const topic = "notification_topic state/plant-1"
     const topicsWith = (...lines: ReadonlyArray<string>) => {

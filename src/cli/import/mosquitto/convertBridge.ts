@@ -193,6 +193,11 @@ const convertStart = ({ options, set, to }: Target): void => {
   const [threshold, idle] = [options.whole("threshold"), options.whole("idle_timeout")]
   if (start === "lazy") {
     set("start", "lazy")
+    // Mosquitto always keeps QoS 0 for a lazy bridge. Without that, these messages would never start it.
+    if (line !== undefined && to.get("queue.store_qos0") === false) {
+      to.set("queue.store_qos0", true)
+      to.note(line, "the bridge needs queue.store_qos0, so absent clients now keep messages with QoS 0 too")
+    }
     set("lazy_messages", threshold === undefined ? 10 : options.within(threshold, { least: 1, most: 10_000_000 }))
     if (idle !== undefined) set("lazy_idle", `${options.within(idle, { least: 1, most: 86_400 })}s`)
   }
