@@ -67,6 +67,22 @@ describe("the writer of a rule", () => {
     writer.stop()
   })
 
+  it("reports a defect of its sink as trouble, and sets the result aside once others are written", async () => {
+    const { seen, writer } = start((results) => {
+      if (results.some(({ id }) => id === "c0")) throw new TypeError("private")
+      return Effect.void
+    })
+    writer.push(taken(1))
+    await eventually("the sink is in trouble", () => seen.trouble.length > 0)
+    assert.match(seen.trouble[0] ?? "", /^the sink has failed with a defect \(TypeError at ResultWriter.test.ts:\d+\)$/)
+    assert.isEmpty(seen.refused)
+    writer.push(taken(4).slice(1))
+    await eventually("it is set aside", () => seen.refused.length > 0)
+    await eventually("the others are written", () => seen.written.length === 3)
+    assert.deepEqual([seen.written, seen.refused, seen.trouble.at(-1)], [["c1", "c2", "c3"], ["c0"], undefined])
+    writer.stop()
+  })
+
   it("makes smaller batches of large results", async () => {
     const sizes: Array<number> = []
     const { seen, writer } = start((results) => Effect.sync(() => void sizes.push(results.length)))

@@ -75,14 +75,10 @@ const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
   const code = stateOf(error)
   if (code === undefined) return {}
   const fields: ErrorFields = Object.assign({}, error.reason.cause)
-  const { internalQuery, position, routine, where = "" } = fields
+  const { position, routine, where = "" } = fields
   // The context is in the server's language, but only that of a parameter names it as $1.
   const isParameter = /^[^\n"]*\$\d+(?: = '[^]*')?$/.test(where.slice(where.lastIndexOf("\n") + 1))
-  const source = position !== undefined || internalQuery !== undefined
-    ? "statement"
-    : isParameter
-    ? "parameter"
-    : undefined
+  const source = position !== undefined ? "statement" : isParameter ? "parameter" : undefined
   return { reported: { code, text: messageOf(error), source, routine } }
 }
 

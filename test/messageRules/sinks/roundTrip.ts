@@ -4,7 +4,7 @@ import { assert } from "@effect/vitest"
 import { isUtf8 } from "node:buffer"
 import { Random } from "../../mqtt/generators.ts"
 import { eventually } from "../../support/eventually.ts"
-import { type GivenSink, withRulesFor } from "./withSink.ts"
+import { type GivenSink, publishAtOnce, withRulesFor } from "./withSink.ts"
 
 const seed = Number(process.env["SINK_SEED"] ?? 1)
 
@@ -108,11 +108,10 @@ export const roundTrip = async (
     `SELECT nth(2, split(topic, '/')) AS k, CASE WHEN topic =~ 'raw/+' THEN payload ELSE payload.v END AS v FROM "+/+"`
   const rules = places.map(({ template }, index) => ({ name: `r${index}`, sql, template, bytes: "raw" as const }))
   await withRulesFor({ ...sink, poolSize: 1 }, rules, async (at, statuses) => {
-    const client = await at.connect(5)
-    for (const [k, value] of values.entries()) {
-      const isJson = typeof value === "string"
-      await client.publish(`${isJson ? "json" : "raw"}/${k}`, isJson ? `{"v":${value}}` : value, { qos: 0 })
-    }
+    await publishAtOnce(
+      at,
+      values.map((value, k) => typeof value === "string" ? [`json/${k}`, `{"v":${value}}`] : [`raw/${k}`, value])
+    )
     const isSettled = () => statuses().every(({ setAside, written }) => setAside + written === values.length)
     // A long run of refusals shows as trouble in sinks over HTTP, but it does not block them.
     const isBlocked = () => sink.type !== "influx" && statuses().some(({ retried }) => retried > 0)

@@ -70,3 +70,15 @@ export const withRulesFor = async (
     await broker.stop()
   }
 }
+
+/** Sends all messages in one write, so that their results meet in a batch. */
+export const publishAtOnce = async (
+  at: DurableBroker,
+  all: ReadonlyArray<readonly [topic: string, string | Buffer]>
+) => {
+  const client = await at.connect(5)
+  client.send(
+    ...all.map(([topic, payload]) => ({ cmd: "publish", topic, payload, qos: 0, dup: false, retain: false }) as const)
+  )
+  await client.ping()
+}

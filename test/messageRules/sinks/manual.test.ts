@@ -1,0 +1,58 @@
+// docs/sinks.md: its settings are valid, and its examples work with real databases.
+import { assert, describe, it } from "@effect/vitest"
+import { Effect, Redacted, Result } from "effect"
+import { readFileSync } from "node:fs"
+import { decodeSettings } from "../../../src/config/decodeSettings.ts"
+import { parseSettings } from "../../../src/config/parseSettings.ts"
+import { checkRules } from "../../../src/messageRules/checkRules.ts"
+import { eventually } from "../../support/eventually.ts"
+import { InfluxServer, missingInflux } from "../../support/InfluxServer.ts"
+import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
+import { publishAtOnce, withRulesFor } from "./withSink.ts"
+
+const manual = readFileSync("docs/sinks.md", "utf8")
+
+const examples = [...manual.matchAll(/```toml\n([^]*?)```/g)].map(([, text = ""]) =>
+  Result.getOrThrow(decodeSettings([Result.getOrThrow(parseSettings("x.toml", text))]))
+)
+
+/** Publishes a burst of 50 messages to the example for this type of sink, and waits until they are written. */
+const sendBurst = async (type: string, address: (documented: string) => string) => {
+  const { message_rules: rules = [], sinks: [sink] = [] } = examples.find(({ sinks }) => sinks[0]?.type === type) ?? {}
+  if (sink === undefined) throw new Error(`no example for ${type}`)
+  await withRulesFor({ ...sink, url: address(sink.url), password: Redacted.make("") }, rules, async (at, statuses) => {
+    await publishAtOnce(at, Array.from({ length: 50 }, (_, n) => ["sensors/a", `{"temp": ${n}.5}`]))
+    await eventually("all are written", () => statuses()[0]?.written === 50)
+  })
+}
+
+describe("docs/sinks.md", () => {
+  it("has settings without a fault", async () => {
+    assert.lengthOf(examples, 4)
+    for (const settings of examples) assert.isEmpty(await Effect.runPromise(checkRules(settings, { dataDir: "." })))
+  })
+
+  it.skipIf(missingPostgres !== undefined)("has a table that takes the results of its rule", async () => {
+    const server = PostgresServer.start()
+    try {
+      server.query(/```sql\n([^]*?)```/.exec(manual)?.[1] ?? "")
+      await sendBurst("postgres", () => server.url("public"))
+      assert.strictEqual(server.query("SELECT count(*), sum(temp) FROM temps WHERE now() - at < '1 hour'"), "50|1250")
+    } finally {
+      server.stop()
+    }
+  })
+
+  it.skipIf(missingInflux !== undefined)("has a rule for InfluxDB that keeps every point of a burst", async () => {
+    const server = await InfluxServer.start()
+    try {
+      await sendBurst("influx", (url) => url.replace(/^http:\/\/[^/]+/, server.origin).replace("plant", "d"))
+      assert.include(
+        await server.query("SELECT count(value), sum(value) FROM temps WHERE time > now() - 1h"),
+        ",50,1250]"
+      )
+    } finally {
+      await server.stop()
+    }
+  })
+})
