@@ -41,11 +41,6 @@ export const ensureRoom = (length: number, budget: Budget): void => {
   if (length > budget.left) budget.spend(length)
 }
 
-export const joined = (parts: ReadonlyArray<string>, separator: string, budget: Budget): string => {
-  ensureRoom(parts.reduce((sum, part) => sum + part.length + separator.length, 0), budget)
-  return parts.join(separator)
-}
-
 /** Charges for going through a value with all its parts. */
 export const chargeWhole = (value: Value, budget: Budget): void => {
   if (typeof value === "string" || value instanceof Uint8Array) budget.spend(partSteps + value.length)

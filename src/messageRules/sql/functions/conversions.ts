@@ -2,7 +2,7 @@
 import { type Budget, partSteps } from "../Budget.ts"
 import { Decimal, doubleOf, isNumeric } from "../numbers.ts"
 import { isList, isMap, textOrBytes, type Value } from "../Value.ts"
-import { asStrings, type Binary, joined, jsonText } from "./binary.ts"
+import { asStrings, type Binary, jsonText } from "./binary.ts"
 import { type Answer, define, type Functions, lookup, ofAny, optional, overloaded } from "./define.ts"
 import { compactText, fixedText } from "./floatText.ts"
 import { wholeBy } from "./math.ts"
@@ -30,14 +30,15 @@ export const stringOf = (value: Answer, budget: Budget): Binary => {
 
 /** Joins the texts of values. Bytes stay bytes. */
 export const concatenated = (values: ReadonlyArray<Answer>, budget: Budget, separator: Binary = ""): Binary => {
-  budget.spend(values.length * partSteps * 2)
+  budget.spend(values.length * (partSteps * 2 + separator.length))
   const parts = values.map((value) => {
     const part = stringOf(value, budget)
     budget.spend(part.length)
     return part
   })
-  const { back, strings } = asStrings([separator].concat(parts), budget)
-  return back(joined(strings.slice(1), strings[0] ?? "", budget))
+  if (typeof separator === "string" && parts.every((part) => typeof part === "string")) return parts.join(separator)
+  const { back, strings: [between, ...strings] } = asStrings([separator, ...parts], budget)
+  return back(strings.join(between))
 }
 
 const is = (test: (value: Answer) => boolean) => ({ ...ofAny(1, 1, ([value]) => test(value)), ...lookup })

@@ -1,6 +1,7 @@
 // Finds a text within another in linear time. The runtime's own search can take the product of both lengths, and a
 // client may choose both. Pure.
 import { type Budget, partSteps } from "../Budget.ts"
+import { ensureRoom } from "./binary.ts"
 
 /** "leading" is the first occurrence, and "trailing" the last. */
 export type Which = "all" | "leading" | "trailing"
@@ -43,15 +44,36 @@ export const occurrences = (text: string, part: string, which: Which, budget: Bu
   return found
 }
 
-export const splitAt = (text: string, part: string, which: Which, budget: Budget): Array<string> => {
-  const places = occurrences(text, part, which, budget)
-  if (which === "all" && places.length > 0 && part.length <= longestShortPart) return text.split(part)
+const piecesBetween = (text: string, places: ReadonlyArray<number>, gap: number): Array<string> => {
   let start = 0
   const pieces = places.map((at) => {
     const piece = text.slice(start, at)
-    start = at + part.length
+    start = at + gap
     return piece
   })
   pieces.push(text.slice(start))
   return pieces
+}
+
+/** The runtime is faster for many places. */
+const suitsRuntime = (places: ReadonlyArray<number>, part: string): boolean =>
+  places.length > 1 && part.length <= longestShortPart
+
+export const splitAt = (text: string, part: string, which: Which, budget: Budget): Array<string> => {
+  const places = occurrences(text, part, which, budget)
+  return suitsRuntime(places, part) ? text.split(part) : piecesBetween(text, places, part.length)
+}
+
+export const replaceAt = (
+  text: string,
+  [part, by]: readonly [string, string],
+  which: Which,
+  budget: Budget
+): string => {
+  const places = occurrences(text, part, which, budget)
+  ensureRoom(text.length + places.length * (by.length - part.length), budget)
+  // The runtime reads "$" in the replacement as a reference.
+  return suitsRuntime(places, part) && !by.includes("$")
+    ? text.replaceAll(part, by)
+    : piecesBetween(text, places, part.length).join(by)
 }

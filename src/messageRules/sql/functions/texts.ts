@@ -1,10 +1,10 @@
 // The functions of the rules for texts. Those that only cut and join work on bytes too.
 import { type Budget, partSteps } from "../Budget.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
-import { asStrings, type Binary, ensureRoom, joined } from "./binary.ts"
+import { asStrings, type Binary, ensureRoom } from "./binary.ts"
 import { type Answer, define, type Functions, optional } from "./define.ts"
 import { afterCharacters, characterCount, reversed } from "./graphemes.ts"
-import { occurrences, splitAt } from "./occurrences.ts"
+import { occurrences, replaceAt, splitAt } from "./occurrences.ts"
 import { binary, count, integer, oneOf, text } from "./parameters.ts"
 
 /** Each character of a set, by its code point. */
@@ -135,7 +135,7 @@ export const textFunctions: Functions = {
     [binary, binary, binary, optional(oneOf("all", "leading", "trailing"), "all")],
     ([value, part, replacement, which], { budget }) => {
       const { back, strings: [string, from, to] } = asStrings([value, part, replacement], budget)
-      return back(joined(splitAt(string, from, which, budget), to, budget))
+      return back(replaceAt(string, [from, to], which, budget))
     }
   ),
   find: define(

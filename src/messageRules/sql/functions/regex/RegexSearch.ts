@@ -8,7 +8,7 @@ import { anchors } from "./parseRegex.ts"
 
 const { check, fork, mark, read, run } = stateKinds
 const stepsPerState = 4
-const stepsPerFork = 7
+const stepsPerFork = 9
 const stepsPerMatch = 10
 const newline = 10
 
