@@ -36,6 +36,14 @@ describe("HOCON", () => {
     })
   })
 
+  it("joins the lines of a text, but not the next key", () => {
+    assert.deepStrictEqual(valuesOf(`a = "x "`, `  "y"`, `"b" = "z"`, `"c"`, "{ d = 1 }"), {
+      "a": "x y",
+      "b": "z",
+      "c.d": "1"
+    })
+  })
+
   it("lets later values replace earlier ones", () => {
     assert.deepStrictEqual(
       valuesOf("a {b = 1, c = 2, d = 3}", "a.b = 4", "a.d = null", "l = [{x = 1, y = 2}]", "l.1.x = 5", "s = ${a.c}"),

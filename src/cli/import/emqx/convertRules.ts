@@ -75,6 +75,8 @@ class Converter {
     for (const section of [...all.map(({ own }) => own), ...connectors]) {
       if (!used.has(section.text)) section.noteAll(this.#to, "no converted rule uses it")
     }
+    // A rule that these concern has its own note.
+    for (const key of ["ignore_sys_message", "jq_function_default_timeout"]) this.#root.at(`rule_engine.${key}`).skip()
     for (const key of tablesOfRules) this.#root.at(key).noteRest(this.#to)
   }
 

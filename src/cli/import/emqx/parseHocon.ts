@@ -61,6 +61,7 @@ const quoted = /"(?:[^"\\\n]|\\.)*"/y
 const keyPart = /[^\s{}[\]=:,"#.$]+/y
 /** A further key on the line of a value. A colon does not count here, because addresses have one. */
 const nextKey = /(?:"(?:[^"\\\n]|\\.)*"|[A-Za-z_][\w.-]*)[ \t]*[={]/y
+const beforeContinuation = /\s+(?="(?:[^"\\\n]|\\.)*"[ \t]*(?:[,}"#]|\n(?!\s*[=:{])|$))/y
 const escapes = new Map([["n", "\n"], ["t", "\t"], ["r", "\r"], ["b", "\b"], ["f", "\f"], ["\\", "\\"], [`"`, `"`]])
 
 /** EMQX keeps a backslash before any other character. */
@@ -145,31 +146,32 @@ class Reader {
       entries: new Map([[key, value]])
     })
     const [first = "", ...rest] = keys
-    return tableOf(rest.reduceRight<Hocon>(tableOf, this.#value(depth + keys.length)), first)
+    return tableOf(rest.reduceRight<Hocon>(tableOf, this.#value(depth + keys.length, true)), first)
   }
 
-  #value(depth: number): Hocon {
+  #value(depth: number, isOfKey: boolean): Hocon {
     const location = this.#location
     if (depth > deepest) return this.#fail(`the settings have more than ${deepest} levels`)
     if (this.#match(/\{/y) !== undefined) return this.#table(true, depth)
     if (this.#match(/null(?![^\s,}\]#])/y) !== undefined) return { _tag: "Null", location }
-    if (this.#match(/\[/y) === undefined) return this.#scalar()
+    if (this.#match(/\[/y) === undefined) return this.#scalar(isOfKey)
     const items: Array<Hocon> = []
     while (this.#skipBlank(), this.#match(/\]/y) === undefined) {
       if (this.#at >= this.#text.length) this.#fail("this [ is not closed", location)
-      items.push(this.#value(depth + 1))
+      items.push(this.#value(depth + 1, false))
     }
     return { _tag: "List", location, items }
   }
 
-  /** The pieces on one line are joined. */
-  #scalar(): Hocon {
+  /** The pieces on one line are joined. Outside of lists, a text in quotes may go on in the next line. */
+  #scalar(isOfKey: boolean): Hocon {
     const location = this.#location
     const first = this.#piece() ?? this.#fail("expected a value")
     if (typeof first !== "string") return first
     let text = first
     for (;;) {
       const wasQuoted = this.#text[this.#at - 1] === `"`
+      if (isOfKey && wasQuoted) this.#match(beforeContinuation)
       const space = this.#match(/[ \t]*/y) ?? ""
       nextKey.lastIndex = this.#at
       const piece = nextKey.test(this.#text) ? undefined : this.#piece()
