@@ -11,6 +11,7 @@ import type { JsonMemo } from "./sql/JsonMemo.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { type Columns, messageSize, type Scope } from "./sql/Scope.ts"
 import { jsonOf, partOf, textOf, type ValueMap } from "./sql/Value.ts"
+import type { Template } from "./template.ts"
 import { sourceTest } from "./topicSources.ts"
 
 export interface RuleTally {
@@ -80,8 +81,8 @@ export class RunningRule {
   }
   /** By topic: the last result, and when it came. */
   private last = new Map<string, { readonly at: number; readonly json: string }>()
-  /** The fields of a result whose parts the templates read, as `${payload.temp}` does. */
-  private opened: ReadonlyArray<string> = []
+  /** The placeholders of the rule's templates. */
+  private paths: Template["paths"] = []
 
   constructor(definition: RuleDefinition, notices: RuleNotices) {
     this.settings = definition.settings
@@ -95,8 +96,7 @@ export class RunningRule {
     this.rule = rule
     this.isAbout = sourceTest(rule.sources)
     this.warnings = ruleWarnings(settings, rule, sink)
-    const paths = templatesOf(settings, sink).flatMap(([, template]) => template.paths)
-    this.opened = [...new Set(paths.flatMap((path) => path.length > 1 ? [String(path[0])] : []))]
+    this.paths = templatesOf(settings, sink).flatMap(([, template]) => template.paths)
     this.last = new Map()
   }
 
@@ -131,7 +131,8 @@ export class RunningRule {
       ? Infinity
       : proportionalBytes(messageSize(scope.columns), results.length, sql.length + topic.length + clientId.length)
     let bytes = 0
-    const messages = results.map((selected, index) => {
+    const messages = results.map((result, index) => {
+      const selected = this.rule.forTemplates(result, this.paths, scope)
       const own = isSingle ? id : `${id}-${index + 1}`
       // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
       const fields = own !== id && partOf(selected, "id") === id ? { ...selected, id: own } : selected
@@ -139,8 +140,6 @@ export class RunningRule {
       bytes += message.payloadLength
       if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")
-      // The templates are filled later, when nobody knows the message any more.
-      for (const name of this.opened) scope.opened(partOf(selected, name))
       return message
     })
     // Events about connections have no topic.

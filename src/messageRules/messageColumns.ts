@@ -1,6 +1,6 @@
 // The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is computed when the first
 // rule reads it. The other rules reuse it.
-import { shownId } from "../config/sessionIds.ts"
+import { kindOf, shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../mqtt/Packet.ts"
 import type { Columns } from "./sql/Scope.ts"
@@ -27,8 +27,10 @@ const names: ReadonlyArray<string> = [
   "timestamp",
   "publish_received_at",
   "pub_props",
-  "node"
+  "node",
+  "event"
 ]
+const namesOfBridge = [...names, "retain", "dup", "message_received_at"]
 
 /** DUP in the first byte of a PUBLISH. */
 const dupFlag = 8
@@ -37,7 +39,7 @@ const isDuplicate = ({ buffer, start }: Message): boolean => (buffer.readUInt8(s
 
 /** The map has the last value of a repeated name, and the pairs have all. */
 const userPropertyFields = (pairs: UserProperties | undefined): ValueMap =>
-  pairs === undefined || pairs.length === 0 ? {} : {
+  pairs === undefined || pairs.length === 0 ? { "User-Property": {} } : {
     "User-Property": newMap(Object.fromEntries(pairs)),
     "User-Property-Pairs": pairs.map(([key, value]) => ({ key, value }))
   }
@@ -49,7 +51,7 @@ export const connectFields = ({ sessionExpiryInterval: expiry, userProperties }:
 })
 
 const propertiesOf = ({ properties }: Message): Value => {
-  if (properties === null) return newMap()
+  if (properties === null) return userPropertyFields(undefined)
   const { contentType, correlationData, messageExpiryInterval, payloadFormatIndicator, responseTopic, userProperties } =
     properties
   const found: Readonly<Record<string, Value | undefined>> = {
@@ -105,7 +107,7 @@ const fieldOf = (message: Message, facts: MessageFacts, name: string): Value | u
 export const messageColumns = (message: Message, facts: MessageFacts): Columns => {
   const known = new Map<string, Value | undefined>()
   return {
-    names,
+    names: kindOf(message.publisher) === "bridge" ? namesOfBridge : names,
     size: message.end - message.start + message.publisher.length,
     get: (name) => {
       if (!known.has(name)) known.set(name, fieldOf(message, facts, name))

@@ -30,13 +30,7 @@ const mistakeOf = (path: ReadonlyArray<Step>, statement: Statement): string | un
   if (path.includes(0)) return "lists count from 1"
   if (name === undefined || (name === "id" && path.length === 1)) return undefined
   const given = givenPaths(statement)
-  if (given === undefined) {
-    const isOfMessage = ["clientid", "payload", "peerhost", "pub_props"].includes(String(name))
-    return isOfMessage || (name === statement.each?.name && typeof path[1] === "string")
-      ? `without DO a result has only the keys of its element. Write DO ${name}`
-      : undefined
-  }
-  if (given.some((one) => overlap(one, path))) return undefined
+  if (given === undefined || given.some((one) => overlap(one, path))) return undefined
   const all = [...new Set(given.map(shown))]
   const near = all.find((one) => one.endsWith(`.${shown(path)}`) || one === path.at(-1)) ?? nearest(shown(path), all)
   const advice = near === undefined ? "" : `. Did you mean \${${near}}?`

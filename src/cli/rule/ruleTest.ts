@@ -49,21 +49,19 @@ const messageOf = (given: RuleTest, topic: string): ValueMap => {
     peerhost: "127.0.0.1",
     timestamp: now,
     publish_received_at: now,
-    pub_props: {},
+    pub_props: { "User-Property": {} },
     node: "emqttd@127.0.0.1"
   }
 }
 
-/** The fields that the broker has, but `*` leaves out. */
-const unlistedFields = ({ sources: [first = ""] }: ParsedRule): ValueMap => ({
-  event: isEventSource(first) ? eventOf(first)?.replace("_", ".") ?? null : "message.publish",
-  retain: false,
-  dup: false,
-  message_received_at: Date.now()
+/** The fields that depend on the source. */
+const fieldsOfSource = (source: string): ValueMap => ({
+  event: isEventSource(source) ? eventOf(source)?.replace("_", ".") ?? null : "message.publish",
+  ...(bridgeOf(source) === undefined ? {} : { retain: false, dup: false, message_received_at: Date.now() })
 })
 
 const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: ValueMap, template: Template | undefined) {
-  const scope = rule.scopeFor({ ...columnsOf({ ...unlistedFields(rule), ...fields }), names: Object.keys(fields) })
+  const scope = rule.scopeFor(columnsOf(fields))
   const results = yield* Effect.sync(() => {
     try {
       return rule.run(scope)
@@ -77,8 +75,9 @@ const printResults = Effect.fnUntraced(function* (rule: ParsedRule, fields: Valu
   for (const result of results) {
     yield* Console.log(jsonOf(result))
     if (template === undefined) continue
-    for (const path of template.paths) if (path.length > 1) scope.opened(result[String(path[0])])
-    yield* Console.log(filledText(template, { id: fields["id"] ?? null, ...result }))
+    yield* Console.log(
+      filledText(template, { id: fields["id"] ?? null, ...rule.forTemplates(result, template.paths, scope) })
+    )
   }
   if (scope.unreadable === undefined) return
   const { fault } = scope.unreadable
@@ -102,7 +101,7 @@ export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
   const more = given.fields === undefined ? {} : parseJson(given.fields)
   if (!isMap(more)) return yield* usageError(`--fields: expected an object in JSON, as in {"reason": "normal"}`)
   if (rule.sources.some((one) => isEventSource(one) || bridgeOf(one) !== undefined || matches(one, topic))) {
-    yield* printResults(rule, { ...messageOf(given, topic), ...more }, template)
+    yield* printResults(rule, { ...messageOf(given, topic), ...fieldsOfSource(first), ...more }, template)
   } else yield* Console.error(`No result: the rule is not about the topic ${JSON.stringify(topic)}.`)
   // The message can settle what the rule alone leaves open.
   const isWrong = ({ field, isCertain, key }: RuleMistake): boolean =>

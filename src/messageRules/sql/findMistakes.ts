@@ -229,7 +229,7 @@ class Checker {
   private name({ at, name }: ExpressionOf<"name">, mayBeMissing: boolean): void {
     if (this.names.has(name) || this.fields.has(name)) return
     const { each, selections } = this.statement
-    const near = nearest(name, [...this.names.keys(), ...this.fields.keys()])
+    const near = name.length < 3 ? undefined : nearest(name, [...this.names.keys(), ...this.fields.keys()])
     const isGiven = [...selections, ...each?.selections ?? []].some((one) =>
       one !== "*" && one.naming !== "none" && one.path[0] === name
     )

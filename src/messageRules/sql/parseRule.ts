@@ -9,7 +9,7 @@ import { Parser } from "./Parser.ts"
 import { type Columns, Scope } from "./Scope.ts"
 import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
 import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
-import { isList, isMap, lengthOf, newMap, partOf, type ValueMap } from "./Value.ts"
+import { isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } from "./Value.ts"
 
 export type { RuleFault } from "./tokens.ts"
 
@@ -25,6 +25,11 @@ export interface ParsedRule {
   readonly scopeFor: (columns: Columns, json?: JsonMemo) => Scope
   /** SELECT gives one result or none, FOREACH one for each element. Throws RuleLimit. */
   readonly run: (message: Columns | Scope, maxElements?: number) => ReadonlyArray<ValueMap>
+  /**
+   * Returns the result as these templates need it. After FOREACH without DO they can also read the element by its name
+   * and the fields of the message, as in EMQX. A text that they step into is read now, so `scope` notes if it is not JSON.
+   */
+  readonly forTemplates: (result: ValueMap, paths: ReadonlyArray<ReadonlyArray<Step>>, scope: Scope) => ValueMap
 }
 
 const longestRule = 64 * 1024
@@ -61,9 +66,29 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
     sources: sources.map(({ text }) => text),
     mistakes: findMistakes(statement, sql).map(({ at, ...one }) => ({ ...one, ...faultAt(sql, at, one.message) })),
     scopeFor,
+    forTemplates: (result, paths, scope) => {
+      const complete = each?.selections.length === 0 ? withNames(result, paths, each.name, scope) : result
+      for (const path of paths) if (path.length > 1) scope.opened(partOf(complete, String(path[0])))
+      return complete
+    },
     run: (message, maxElements = messageRuleDefaults.maxElements) =>
       run(message instanceof Scope ? message : scopeFor(message), maxElements)
   }
+}
+
+const withNames = (
+  element: ValueMap,
+  paths: ReadonlyArray<ReadonlyArray<Step>>,
+  own: string,
+  scope: Scope
+): ValueMap => {
+  let more: ReturnType<typeof newMap> | undefined
+  for (const [name] of paths) {
+    if (typeof name !== "string" || name === "id" || partOf(element, name) !== undefined) continue
+    const value = name === own ? element : scope.columns.get(name)
+    if (value !== undefined) (more ??= newMap(element))[name] = value
+  }
+  return more ?? element
 }
 
 type Run = (scope: Scope, maxElements: number) => ReadonlyArray<ValueMap>
