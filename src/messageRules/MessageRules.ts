@@ -14,7 +14,6 @@ import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
-import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import { readRule } from "./checkRules.ts"
 import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
@@ -29,6 +28,7 @@ import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
 import type { RuleSession } from "./RuleSession.ts"
 import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
+import { type RuleHealth, RuleStatuses } from "./RuleStatuses.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import { type RefusedResult, SetAside } from "./SetAside.ts"
 import type { SinkFailed, Writer } from "./Sink.ts"
@@ -45,17 +45,11 @@ export interface MessageRulesParts {
 }
 
 /** One rule with the parts that bring its results to the sink. */
-interface Active {
-  readonly rule: RunningRule
+interface Active extends RuleHealth {
   readonly sink: SinkSettings | undefined
   readers: RuleReaders | undefined
   writer: ResultWriter | undefined
   scope: Scope.Closeable | undefined
-  /** Why the sink fails. Undefined while it works. */
-  trouble: string | undefined
-  /** The words of the sink about its trouble. */
-  answer?: string | undefined
-  fault: string | undefined
 }
 
 /** The number of batches in flight for each connection of the sink. Together they have at most `mostOut` results. */
@@ -63,7 +57,6 @@ const batchesOut = 2
 const mostOut = 20_000
 /** Results in flight do not count for `queue_messages`, so they are limited to this share of it. */
 const partOut = 0.1
-const storePatienceMillis = 1_000
 /** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
 const publishCapacity = 100_000
 
@@ -99,7 +92,7 @@ export class MessageRules {
   private lastColumns: Columns | undefined
   /** Belongs to `lastMessage`. */
   private json = new JsonMemo()
-  private readonly waiting = new WeakMap<RuleSession, WaitingMessages>()
+  private readonly statuses: RuleStatuses
   /** The hops of the message that is being routed. A plugin may have replaced the message object. */
   private currentHops = 0
   private limits: MessageLimits
@@ -109,6 +102,7 @@ export class MessageRules {
     const { ruleSessions, services } = parts
     this.limits = messageLimitsOf(services.settings)
     this.setAside = new SetAside(services.journal)
+    this.statuses = new RuleStatuses(ruleSessions, this.setAside, services.zoneDrops)
     const publish = (message: Message, source: Source) => {
       this.currentHops = this.hops.get(message) ?? 0
       try {
@@ -416,54 +410,10 @@ export class MessageRules {
 
   /** Completes when `list` knows the ages of all results that wait, or after a second without an answer of the store. */
   get readWaiting(): Effect.Effect<void> {
-    const reads = this.parts.ruleSessions.all().map((session) => this.waitingIn(session).read(session))
-    return Effect.all(reads, { concurrency: "unbounded", discard: true }).pipe(
-      Effect.timeoutOption(storePatienceMillis),
-      Effect.asVoid
-    )
+    return this.statuses.readWaiting
   }
 
   list(): ReadonlyArray<RuleStatus> {
-    return [...this.active.values()].map((active) => this.statusOf(active))
-  }
-
-  private waitingIn(session: RuleSession): WaitingMessages {
-    const waiting = this.waiting.get(session) ?? new WaitingMessages()
-    this.waiting.set(session, waiting)
-    return waiting
-  }
-
-  private statusOf({ answer, fault, rule: { notices, settings, tally, warnings }, trouble }: Active): RuleStatus {
-    const state = fault !== undefined
-      ? "faulty"
-      : !settings.enabled
-      ? "disabled"
-      : trouble === undefined
-      ? "running"
-      : "troubled"
-    const waiting = this.parts.ruleSessions.all().filter(({ ruleName }) => ruleName === settings.name)
-      .map((session) => this.waitingIn(session).look(session))
-    const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
-    const { discarded, tooLarge, ...counts } = tally
-    return {
-      name: settings.name,
-      state,
-      reason: fault ?? trouble ?? "",
-      sink: settings.sink,
-      sinkAnswer: answer,
-      warnings,
-      ...counts,
-      unreadable: notices.unreadable,
-      lastUnreadable: notices.lastUnreadable,
-      setAside: this.setAside.count(settings.name),
-      dropped: {
-        ...this.parts.services.zoneDrops.of(ruleZone(settings.name)),
-        ...(discarded === 0 ? {} : { discarded }),
-        ...(tooLarge === 0 ? {} : { too_large: tooLarge })
-      },
-      stored: waiting.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0),
-      storedBytes: waiting.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0),
-      oldestMillis: ages.length === 0 ? undefined : Math.max(...ages)
-    }
+    return [...this.active.values()].map((active) => this.statuses.of(active))
   }
 }

@@ -52,7 +52,7 @@ describe("a new message", () => {
   )("keeps its value with %j", async ([rule, sent, expected], context) => {
     const { client } = await start(context, { publishTopic: "copy", ...rule })
     await client.subscribe("copy", 0)
-    await client.publish("t", sent, { qos: 1 })
+    await client.publish("t", sent, { qos: 0 })
     const { payload } = await client.receive("publish")
     assert.strictEqual(Buffer.from(payload).toString("hex"), Buffer.from(expected).toString("hex"))
   })

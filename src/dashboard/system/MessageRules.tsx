@@ -22,6 +22,9 @@ const actionFor = ({ name, set_aside }: ListedMessageRule) =>
     />
   )
 
+const reasonOf = ({ reason, sink_answer: answer }: ListedMessageRule): string =>
+  answer === undefined ? reason : `${reason}: ${answer}`
+
 export const MessageRules = () => {
   const answer = useLive<MessageRulesList>("message-rules")
   return (
@@ -35,7 +38,7 @@ export const MessageRules = () => {
         empty={t.none}
         columns={[
           { title: c.name, cell: (row) => row.name },
-          { title: c.state, cell: (row) => <State {...row} /> },
+          { title: c.state, cell: (row) => <State state={row.state} reason={reasonOf(row)} /> },
           { title: t.sink, kind: "minor", cell: (row) => row.sink || t.republish },
           { title: t.matched, kind: "number minor", cell: (row) => row.matched },
           { title: t.written, kind: "number minor", cell: (row) => row.written },

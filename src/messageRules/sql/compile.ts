@@ -4,7 +4,7 @@ import { negated, numericOf } from "./numbers.ts"
 import { calculating, comparing, isEqual, rangeOf } from "./operators.ts"
 import type { Scope } from "./Scope.ts"
 import { allWithin, constantOf, type Expression, type ExpressionOf, type Selection } from "./Syntax.ts"
-import { isList, newMap, partOf, setPart, sizeOf, type Value, withPart } from "./Value.ts"
+import { isList, lengthOf, newMap, partOf, setPart, sizeOf, type Value, withPart } from "./Value.ts"
 
 export type Evaluate = (scope: Scope) => Value | undefined
 type Result = ReturnType<typeof newMap>
@@ -227,7 +227,7 @@ export class Compiler {
       const result = "call" in called
         ? called.call(values.map((value) => value ?? null), scope) ?? undefined
         : called.callExactly(values, scope)
-      if (isCharged) scope.budget.spend(isList(result) ? result.length : sizeOf(result))
+      if (isCharged) scope.budget.spend(isList(result) ? lengthOf(result) : sizeOf(result))
       return result
     }
   }

@@ -2,18 +2,17 @@
 // nearest double. Pure.
 import { Decimal, exactNumber, type JsonNumber, mostDigits, scientificOf } from "../../platform/json/Json.ts"
 import { RuleLimit } from "./Budget.ts"
-import type { Value } from "./Value.ts"
 
 export { Decimal }
 export type Numeric = JsonNumber
 
-export const isNumeric = (value: Value | undefined): value is Numeric =>
+export const isNumeric = (value: unknown): value is Numeric =>
   typeof value === "number" || typeof value === "bigint" || value instanceof Decimal
 
 const numericText = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d+)?$/i
 
 /** Keeps all digits. Undefined: the value is not a number, and not the text of one. */
-export const numericOf = (value: Value): Numeric | undefined => {
+export const numericOf = (value: unknown): Numeric | undefined => {
   if (typeof value !== "string") return isNumeric(value) ? value : undefined
   const parts = numericText.exec(value.trim())
   if (parts === null) return undefined

@@ -2,7 +2,7 @@
 import { type Budget, partSteps } from "../Budget.ts"
 import { isNumeric } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
-import { areEqual, isList, newMap, setPart, type Value, type ValueMap } from "../Value.ts"
+import { areEqual, isList, lengthOf, newMap, partOf, setPart, type Value, type ValueMap } from "../Value.ts"
 import { type Answer, define, type Functions, lookup, optional, overloaded, type Parameter } from "./define.ts"
 import { anything, count, list, map, position, text } from "./parameters.ts"
 
@@ -26,9 +26,7 @@ const keysOf = (from: ValueMap, budget: Budget): ReadonlyArray<string> => {
   return names.sort()
 }
 
-const valueAt = (from: ValueMap, name: string): Answer => Object.hasOwn(from, name) ? from[name] : undefined
-
-export const elementAt = (from: ReadonlyArray<Value>, at: number): Answer => from.at(at > 0 ? at - 1 : at)
+export const elementAt = (from: ReadonlyArray<Value>, at: number): Answer => partOf(from, at)
 
 /** A text along the path is read as JSON. */
 export const valueBy = (path: ReadonlyArray<string>, from: Answer, scope: Scope): Answer => {
@@ -36,7 +34,7 @@ export const valueBy = (path: ReadonlyArray<string>, from: Answer, scope: Scope)
   for (const name of path) {
     const inner = map.read(found, scope)
     if (inner === undefined) return undefined
-    found = valueAt(inner, name)
+    found = partOf(inner, name)
   }
   return found
 }
@@ -94,9 +92,9 @@ export const collectionFunctions: Functions = {
     mistake: (literals) => nthFor(literals).mistake?.(literals),
     callExactly: (values, scope) => nthFor(values).callExactly(values, scope)
   },
-  length: define([list], ([from]) => from.length, lookup),
-  first: define([list], ([from]) => from[0], lookup),
-  last: define([list], ([from]) => from.at(-1), lookup),
+  length: define([list], ([from]) => lengthOf(from), lookup),
+  first: define([list], ([from]) => partOf(from, 1), lookup),
+  last: define([list], ([from]) => partOf(from, -1), lookup),
   sublist: overloaded(
     define([count(0), list], ([length, from]) => from.slice(0, length)),
     define([count(1), count(0), list], ([start, length, from]) => from.slice(start - 1, start - 1 + length))
