@@ -8,18 +8,20 @@ export interface EncodingFault {
   readonly message: string
 }
 
+const unmarkedUtf16 = "not text in UTF-8. It is probably UTF-16 without a byte-order mark; save it as UTF-8."
+
 /** In the result every line ends in "\n". */
 export const decodeText = (bytes: Uint8Array): Result.Result<string, EncodingFault> => {
   const form = binaryForm(bytes)
   if (form !== undefined) return Result.fail({ line: 1, message: form })
   const text = isUtf16(bytes) ? decodeUtf16(bytes) : decodeUtf8(bytes)
-  if (Result.isFailure(text)) return text
+  // UTF-16 with a letter such as "ü" is invalid as UTF-8. Its first characters show that it is not Windows-1252.
+  const isUnmarked = !isUtf16(bytes) && [0, 1].some((at) => bytes[at] === 0 && bytes[at + 2] === 0)
+  if (Result.isFailure(text)) return isUnmarked ? Result.fail({ line: 1, message: unmarkedUtf16 }) : text
   const nul = text.success.indexOf("\0")
   return nul === -1 ? Result.succeed(text.success.replace(/\r\n?/g, "\n")) : Result.fail({
     line: text.success.slice(0, nul).split(/\r\n?|\n/).length,
-    message: bytes[nul + 2] === 0 || nul === 0
-      ? "not text in UTF-8. It is probably UTF-16 without a byte-order mark; save it as UTF-8."
-      : "a NUL character. Remove it."
+    message: bytes[nul + 2] === 0 || nul === 0 ? unmarkedUtf16 : "a NUL character. Remove it."
   })
 }
 

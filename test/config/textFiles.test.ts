@@ -112,6 +112,7 @@ describe("a file that is not text in UTF-8 is named", () => {
   it.each([
     ["UTF-16 without a byte-order mark", Buffer.from(ascii, "utf16le"), 1, /UTF-16 without a byte-order mark/],
     ["the same, big endian", Buffer.from(ascii, "utf16le").swap16(), 1, /UTF-16 without a byte-order mark/],
+    ["the same, with an umlaut", Buffer.from("# Küche\n", "utf16le"), 1, /UTF-16 without a byte-order mark/],
     ["half a UTF-16 character", utf16(ascii).subarray(0, -1), 1, /half a character/],
     ["half a pair in UTF-16", utf16("a\uD800b"), 1, /damaged UTF-16/],
     ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), 1, /UTF-32/],
