@@ -41,9 +41,10 @@ export const openPostgres = (
     const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
       // Without a type, the server converts each value to the type of its column: uuid, integer, citext.
       connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters, isKept)
+    let isOpen = true
     return {
-      // A closed connection fails at its next query, which is then repeated on a new one.
-      isOpen: () => true,
+      // A connection that the server has closed fails at its next query, which is then repeated on a new one.
+      isOpen: () => isOpen,
       query: (sql, parameters, most, isKept = true) =>
         ask(sql, parameters, isKept).pipe(
           Effect.catch((error) => {
@@ -56,6 +57,7 @@ export const openPostgres = (
             )
           }),
           Effect.map(({ rows }) => rows.slice(0, most)),
+          Effect.tapError((error) => Effect.sync(() => isOpen &&= kindOf(error) !== "away")),
           Effect.mapError((error) => ({
             ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
             isBadValue: badValue.has(stateOf(error) ?? ""),
@@ -73,6 +75,8 @@ const hostOf = (url: string): string | undefined => {
 
 const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
   const code = stateOf(error)
+  // The library ends the connection if it cannot decode a row of the answer. 0A000 is "feature not supported".
+  if (error.reason.cause instanceof PgTypes.CodecError) return { reported: { code: "0A000", text: messageOf(error) } }
   if (code === undefined) return {}
   const fields: ErrorFields = Object.assign({}, error.reason.cause)
   const { position, routine, where = "" } = fields

@@ -7,7 +7,7 @@ import { jsonOf } from "../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
 import { eachAlone } from "./eachResult.ts"
 import { plainOrJson } from "./formats/filledRaw.ts"
-import { bodyWriter, filledHeader, filledUrl } from "./formats/webPlaces.ts"
+import { asOneField, bodyWriter, filledHeader, filledUrl, isForm } from "./formats/webPlaces.ts"
 import { webJudge } from "./judgeAnswer.ts"
 import { needsUrl } from "./reach.ts"
 import { headersOf, type HttpSend, openHttp } from "./sendHttp.ts"
@@ -67,7 +67,7 @@ export const openSink: OpenSink = (settings) =>
             ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
             ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
           ],
-          body: content
+          body: isJson && isForm(contentType ?? "") ? asOneField(content.toString()) : content
         })
         return {
           adviceIfAllRefused: "check url, headers and template",

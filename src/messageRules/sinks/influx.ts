@@ -40,10 +40,10 @@ export const openSink: OpenSink = (settings) =>
       writer: (template) => {
         const line = parseLine(template)
         if (typeof line === "string") return line
-        const url = line.time === undefined ? settings.url.replace(/(?<=[?&])precision=[^&]*&?/, "") : settings.url
-        const precision = precisionOf(new URL(url))
-        if (typeof precision === "string") {
-          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message: `${name}: ${precision}` })) }
+        const precision = precisionOf(settings.url, line.time !== undefined)
+        if (precision === undefined) {
+          const message = `${name}: precision in url must be ns, us, ms or s`
+          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
         }
         const clashes = new PointClashes()
         const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
@@ -54,7 +54,7 @@ export const openSink: OpenSink = (settings) =>
         const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
           const { password } = yield* reach(settings)
           yield* send({
-            url,
+            url: precision.url,
             headers: [
               ["content-type", "text/plain; charset=utf-8"],
               ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),

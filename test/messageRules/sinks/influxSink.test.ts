@@ -26,7 +26,9 @@ describe.skipIf(missingInflux !== undefined)("the sink for InfluxDB", () => {
     assert.deepStrictEqual(positions(failure), [2, 3, 4, 5])
     assert.deepStrictEqual(await points("times"), [[1740816000e9, 0], [1740816001e9, 1]])
     assert.strictEqual(verdictOf(await writeOnce(sink(), "times v=1 ${at}", { at: 1740816005000 })), "data")
-    assert.strictEqual(verdictOf(await writeOnce(sink("&precision=us"), "times v=1 ${at}", { at: 1 })), "setting")
+    assert.strictEqual(verdictOf(await writeOnce(sink("&precision=sec"), "times v=1 ${at}", { at: 1 })), "setting")
+    await writeOnce(sink("&precision=us"), "micro v=1 ${at}", { at: 1740816000e6 })
+    assert.deepStrictEqual(await points("micro"), [[1740816000e9, 1]])
   })
 
   it("refuses the points that InfluxDB would lose, also in the next batch", () =>

@@ -34,6 +34,7 @@ describe("a value in a request", () => {
     assert.strictEqual(await bodyFor(form, "a=${v}", Uint8Array.of(0xfa, 0)), "a=%FA%00")
     assert.strictEqual(await bodyFor(form, "a=${v}", "\ud800"), "data")
     assert.strictEqual(await bodyFor(form, "${v}", "a=1&b=2"), "a=1&b=2")
+    assert.strictEqual(await bodyFor(form, "", "&b=2"), `{"v":"\\u0026b=2"}`)
   })
 
   it("is text in XML, JSON, CSV and a part of a multipart body", async () => {
@@ -61,8 +62,8 @@ describe("a value in a request", () => {
       const headers = ["Cookie: a=${v}; b=1", "X-V: ${v}"].map((one) => Redacted.make(one))
       const failure = await writeOnce({ type: "http", url: `${url}/a/\${v}/b`, headers }, "", { v: null }, {
         v: " 5%; b=🙂"
-      })
-      assert.deepStrictEqual(reasonsOf(failure).map(([index]) => index), [0])
+      }, { v: "x".repeat(100_000) })
+      assert.deepStrictEqual(reasonsOf(failure).map(([index]) => index), [0, 2])
       assert.deepStrictEqual(seen.map((one) => [one.headers.cookie, one.headers["x-v"]]), [
         ["a=%205%25%3B%20b=%F0%9F%99%82; b=1", "%205%25; b=%F0%9F%99%82"]
       ])

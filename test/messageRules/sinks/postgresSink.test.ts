@@ -87,6 +87,8 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
         ["data", "INSERT INTO words (n) VALUES (${v})", "x".repeat(17 * 1024 * 1024)],
         ["data", "SELECT ${v}::jsonb", "{\n$1"],
         ["data", "SELECT ${v}::jsonb", "[".repeat(100_000)],
+        ["doubtful", "SELECT ${v}::int[]", "{{1},{2}}"],
+        ["written", "INSERT INTO words (v) VALUES (${v}) RETURNING *", "a:200"],
         ["doubtful", "SELECT to_tsquery(${v})", "a b"],
         ["setting", "INSERT INTO words (v) VALUS (${v})", "a"],
         ["setting", "INSERT INTO words (v, n) VALUES (${v}, 'one')", "a"],

@@ -11,6 +11,14 @@ const percent = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex"
 const inUrl = (value: Value): string =>
   value instanceof Uint8Array ? percent(value) : encodeURIComponent(exactText(value))
 
+/** Servers end the connection of a longer request without an answer, which would look like an outage. */
+const longestHead = 60_000
+
+const withinHead = (text: string): string => {
+  if (text.length <= longestHead) return text
+  throw new Unfit(`a value makes url or a header longer than ${longestHead} characters`)
+}
+
 const pathOf = (url: string): string => url.replace(/[?#].*/s, "")
 
 export const filledUrl = (url: Template, fields: ValueMap): string => {
@@ -21,7 +29,7 @@ export const filledUrl = (url: Template, fields: ValueMap): string => {
   if (pathOf(address).split("/").some((level, index) => /^\.{0,2}$/.test(level) && level !== written[index])) {
     throw new Unfit(`a value in the path of url is empty, "." or ".."`)
   }
-  return address
+  return withinHead(address)
 }
 
 /** A line end would begin another header, and spaces at the ends are dropped. */
@@ -32,12 +40,12 @@ const unsafeInParts = /[^\x21-\x7e]|[",;\\]/
 /** A value that a header cannot hold is written as in a URL. */
 export const filledHeader = (header: Template, fields: ValueMap): string => {
   const unsafe = header.texts.some((text) => /[",;=]/.test(text)) ? unsafeInParts : unsafeInHeader
-  return filled(header, fields, (value) => {
+  return withinHead(filled(header, fields, (value) => {
     if (value instanceof Uint8Array) return percent(value)
     const text = exactText(value)
     if (!unsafe.test(text)) return text
     return text.replace(new RegExp(`%|${unsafe.source}`, "gu"), (found) => percent(Buffer.from(found)))
-  })
+  }))
 }
 
 /** Returns for each placeholder the text of the template before it. */
@@ -58,6 +66,11 @@ const formWriter = (template: Template) => {
       return inUrl(/^[^=]*=\{/.test(before) ? inJson(value, endsInString(before)) : value)
     })
 }
+
+export const isForm = (contentType: string): boolean => /^\s*application\/x-www-form-urlencoded/i.test(contentType)
+
+/** A service may read a body of JSON as the form that its type announces. JSON has "&" only within texts. */
+export const asOneField = (json: string): string => json.replaceAll("&", "\\u0026")
 
 const xmlWriter = (template: Template) => {
   const isInCdata = textsBefore(template).map((text) => text.lastIndexOf("<![CDATA[") > text.lastIndexOf("]]>"))
@@ -108,7 +121,7 @@ export const bodyWriter = (
     return (fields) => csvLine(cells, fields)
   }
   if (isJsonTemplate(template) || isOnlyValue(template)) return finished((fields) => plainOrJson(template, fields))
-  if (type === "application/x-www-form-urlencoded") return finished(formWriter(template))
+  if (isForm(type)) return finished(formWriter(template))
   if (/[/+](?:xml|html)$/.test(type)) return finished(xmlWriter(template))
   if (/[/+-](?:nd)?json$/.test(type)) {
     const isInString = textsBefore(template).map(endsInString)

@@ -5,31 +5,39 @@ import { Unfit } from "../writeFitting.ts"
 
 const second = 1_000_000_000n
 
-/** The names of all versions. Version 1 reads an unknown name, and also "us", as nanoseconds. */
-const units: ReadonlyMap<string, bigint> = new Map([
-  ...["", "n", "ns", "nanosecond", "auto"].map((name) => [name, 1n] as const),
-  ...["u", "us", "microsecond"].map((name) => [name, 1_000n] as const),
-  ...["ms", "millisecond"].map((name) => [name, 1_000_000n] as const),
-  ...["s", "second"].map((name) => [name, second] as const),
-  ["m", 60n * second],
-  ["h", 3_600n * second]
-])
+/** The names of all versions. The first one is that of version 1, which reads any other as nanoseconds. */
+const units: ReadonlyArray<readonly [nanoseconds: bigint, ...names: ReadonlyArray<string>]> = [
+  [1n, "n", "", "ns", "nanosecond", "auto"],
+  [1_000n, "u", "us", "µ", "microsecond"],
+  [1_000_000n, "ms", "millisecond"],
+  [second, "s", "second"],
+  [60n * second, "m"],
+  [3_600n * second, "h"]
+]
 
 export interface Precision {
   readonly nanoseconds: bigint
   /** True if the receiver may guess the unit of each time, as version 3 does. */
   readonly isGuessed: boolean
+  /** The address, with the name for the unit that its receiver knows. */
+  readonly url: string
 }
 
-/** Returns an error text if the receiver would misread the times. */
-export const precisionOf = ({ pathname, searchParams }: URL): Precision | string => {
+const parameter = /(?<=[?&])precision=[^&]*/
+
+/** Without `hasTime`, the sink gives the times, in nanoseconds. Undefined: the unit is unknown. */
+export const precisionOf = (url: string, hasTime: boolean): Precision | undefined => {
+  const { pathname, searchParams } = new URL(url)
+  if (!hasTime) return { nanoseconds: 1n, isGuessed: false, url: url.replace(parameter, "precision=ns") }
   const name = searchParams.get("precision") ?? ""
-  const nanoseconds = units.get(name)
+  const [nanoseconds, oldName] = units.find((unit) => unit.includes(name)) ?? []
+  if (nanoseconds === undefined) return undefined
   const isVersion1 = pathname.endsWith("/write") && !pathname.includes("/api/v")
-  if (nanoseconds === undefined || (isVersion1 && /^us$|second$/.test(name))) {
-    return `precision in url must be ns, ${isVersion1 ? "u" : "us"}, ms or s`
+  return {
+    nanoseconds,
+    isGuessed: name === "auto" || (name === "" && pathname.endsWith("/write_lp")),
+    url: isVersion1 && nanoseconds > 1n ? url.replace(parameter, `precision=${oldName}`) : url
   }
-  return { nanoseconds, isGuessed: name === "auto" || (name === "" && pathname.endsWith("/write_lp")) }
 }
 
 const rfc3339 = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:\.(\d{1,9})0*)?(Z|[+-]\d\d:?\d\d)$/i

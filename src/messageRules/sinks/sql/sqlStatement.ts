@@ -13,8 +13,12 @@ export interface SqlStatement {
   readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
 }
 
+/** The sink reads no rows, and the library cannot decode every type. A function in RETURNING may have an effect. */
+const plainReturning = /\sreturning\s+[\w\s,.*]+;?\s*$/i
+
 /** Returns an error text if the statement has a fault. */
-export const parseStatement = (text: string): SqlStatement | string => {
+export const parseStatement = (given: string): SqlStatement | string => {
+  const text = given.replace(plainReturning, "")
   if (text.trim() === "") return "a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})"
   const template = parseTemplate(text)
   if (typeof template === "string") return template
