@@ -3,6 +3,7 @@
 import { describe, expect, it, onTestFinished } from "vitest"
 import { TopicMappings } from "../../src/bridge/topics/TopicMappings.ts"
 import { bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
+import { MarkWay } from "../../src/mqtt/bridgeMark.ts"
 import { matches } from "../../src/mqtt/Topic.ts"
 import { SeenMessages } from "../../src/publish/SeenMessages.ts"
 import { BridgeSpread } from "../../src/session/bridges/BridgeSpread.ts"
@@ -52,9 +53,11 @@ describe.each([1, 2, 3])("bridges, seed %i", (seed) => {
     const [small, large] = [new SeenMessages(4_096), new SeenMessages(1_000_000)]
     const known = new Set<string>()
     for (let step = 0; step < 1_000; step++) {
-      const message = [`series${random(3)}`, random(50) * 100, 4 + 4 * random(3), 1] as const
-      const isNew = !known.has(message.join())
-      known.add(message.join())
+      const [series, number, fingerprint] = [`series-${random(3)}`, random(50) * 100, 4 + 4 * random(3)]
+      const mark = { way: new MarkWay(series, " far"), number, salt: 0, high: 0, low: 0 }
+      const message = [mark, fingerprint, { publisher: `bridge ${random(2)}`, qos: 1, retain: false }] as const
+      const isNew = !known.has(`${series} ${number} ${fingerprint}`)
+      known.add(`${series} ${number} ${fingerprint}`)
       expect([large.add(...message), small.add(...message) || !isNew, small.blockCount <= 4]).toEqual([
         isNew,
         true,

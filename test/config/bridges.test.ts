@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Redacted, Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { bridgeWarnings } from "../../src/config/bridgeWarnings.ts"
 import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
@@ -10,7 +11,7 @@ import { peerLimits } from "../../src/config/peerLimits.ts"
 import { formatDuration, formatSize } from "../../src/config/Quantity.ts"
 import { renderJson, renderToml } from "../../src/config/renderSettings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
-import type { Settings } from "../../src/config/Settings.ts"
+import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 
 const decode = (
   text: string,
@@ -373,6 +374,14 @@ describe("cloud services", () => {
       `filter = "a/#"; direction = "in"`
     ]
   ])("%s", (fault, lines, topic) => assert.deepStrictEqual(faultsOf(...bridge(lines, topic)), [fault]))
+
+  it("a module of Azure IoT Hub receives all topics below its name, and a status needs the topic of its events", () => {
+    const lines = [...hub, `client_id = "d/m"`, `remote_status_topic = "online"`]
+    const bridges = bridgesOf(bridge(lines, `filter = "devices/d/modules/m/#"; direction = "in"`).join("\n"))
+    assert.deepStrictEqual(bridgeWarnings({ ...defaultSettings, bridges }), [
+      `bridges.b.remote_status_topic: Azure IoT Hub only accepts messages to "devices/d/modules/m/messages/events/"`
+    ])
+  })
 
   it("Azure IoT Hub needs the device only once", () => {
     const topic = `filter = ""; local_prefix = "plant"; remote_prefix = "devices/d/messages/events/"`

@@ -14,6 +14,7 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import type { Connect, Will } from "../../src/mqtt/Packet.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
+import { noMarks, Router } from "../../src/router/Router.ts"
 import { Journal } from "../../src/store/Journal.ts"
 
 const will: Will = {
@@ -102,7 +103,9 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   }
   const scram = new Scram(settings.auth_scram, () => undefined, new Uint8Array(32))
   const clientHooks = { connecting: scene.hook, subscribing: null }
-  const services = { authentication: { chain }, bans, clientHooks, counters, log, scheduler, scram, settings }
+  const marks = { ...noMarks, isOwnName: (name: string) => name === "7f3a9c01" }
+  const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })
+  const services = { authentication: { chain }, bans, clientHooks, counters, log, router, scheduler, scram, settings }
   const { refusal, socket } = scene
   return new ConnectAttempt({ ...scene.connect, will: scene.will }, scene.listener, { services, socket, refusal, wake })
 }
@@ -200,6 +203,12 @@ const faults: ReadonlyArray<Fault> = [
     put: answering({ ...allowed, clientId: "" }),
     reasonCode: 0x85,
     reason: /^test gives it a client id that is empty/
+  },
+  {
+    check: "checkOwnBridge",
+    put: (scene) => ({ ...scene, connect: { ...scene.connect, userProperties: [["emqttd-bridge", "7f3a9c01"]] } }),
+    reasonCode: 0x9c,
+    reason: /^the bridge has reached its own broker/
   },
   {
     check: "checkBans",

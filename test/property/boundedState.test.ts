@@ -13,6 +13,7 @@ import { Traffic } from "../../src/app/admin/traffic/Traffic.ts"
 import { ChunkMailbox } from "../../src/connection/ChunkMailbox.ts"
 import { bucketMillis, Histogram } from "../../src/metrics/Histogram.ts"
 import { LastLines } from "../../src/metrics/LastLines.ts"
+import { MarkWay } from "../../src/mqtt/bridgeMark.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { RestartLimit } from "../../src/otp/RestartLimit.ts"
 import { SeenMessages } from "../../src/publish/SeenMessages.ts"
@@ -188,14 +189,19 @@ describe("the path of packets", () => {
   })
 
   history("SeenMessages recognises copies until their block is the oldest one above the limit", (random) => {
-    const seen = new SeenMessages(3 * 1_024)
+    const seen = new SeenMessages(4 * 1_024)
     let blocks = []
     return () => {
       const [series, block, offset] = [random.one(["a", "b"]), random.below(3), random.below(3)]
       const key = `${series} ${block}`
-      if (!blocks.some((one) => one.key === key)) blocks = [...blocks, { key, offsets: new Set() }].slice(-3)
+      if (!blocks.some((one) => one.key === key)) blocks = [...blocks, { key, offsets: new Set() }].slice(-4)
       const { offsets } = blocks.find((one) => one.key === key)
-      same(seen.add(series, block * 1_024 + offset, 8, 1), !offsets.has(offset), "the decision that a message is new")
+      const mark = { way: new MarkWay(series, " far"), number: block * 1_024 + offset, salt: 0, high: 0, low: 0 }
+      same(
+        seen.add(mark, 8, { publisher: "c", qos: 1, retain: false }),
+        !offsets.has(offset),
+        "the decision that a message is new"
+      )
       offsets.add(offset)
       same(seen.blockCount, blocks.length, "the number of blocks")
     }

@@ -113,7 +113,7 @@ export class PeerDialogue {
       while (this.reader.next()) this.onPacket()
     } catch (error) {
       if (error instanceof ProtocolError && error.reasonCode === ReasonCode.PacketTooLarge) {
-        return this.close(`the peer sent ${error.message} (connection.max_packet_size)`, error.reasonCode)
+        return this.close(`the peer sent ${error.message}`, error.reasonCode)
       }
       this.close(`the peer sent a packet that is not valid: ${error instanceof Error ? error.message : String(error)}`)
     }

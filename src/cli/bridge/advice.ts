@@ -43,7 +43,7 @@ export const adviceFor = (failure: StepFailed, trial: Tried): string => {
   const { code, step } = failure
   const table = `bridges.${trial.settings.name}`
   if (code === reasonName(ReasonCode.PacketTooLarge)) {
-    return "Raise the limit of the packet size on the side that refuses. The bridge drops larger messages."
+    return "Raise connection.max_packet_size here, or the limit of the peer. The bridge drops larger messages."
   }
   switch (step) {
     case "settings":

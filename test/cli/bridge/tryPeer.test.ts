@@ -108,6 +108,21 @@ describe("tryPeer", () => {
     assert.deepInclude(good.last, { step: "publish", topic: publish, qos: 0 })
   })
 
+  it("names a packet above connection.max_packet_size without waiting for its end", async () => {
+    const connection = { ...defaultSettings.connection, maxPacketSize: 1_000 }
+    const { advice, failed } = await tried({ "connect 5": accepted5, "82": "30 80 80 80 60" }, { connection })
+    assert.deepStrictEqual(failed, [
+      "suback",
+      "in/#: the peer sent a packet of 201326597 bytes where 1000 is the limit (Packet Too Large, MQTT5-3.2.2.3.6)"
+    ])
+    assert.include(advice, "Raise connection.max_packet_size")
+  })
+
+  it("does not ask for wildcards if the peer has none", async () => {
+    const { failed } = await tried({ "connect 5": "20 05 00 00 02 28 00" })
+    assert.deepStrictEqual(failed, ["suback", "the peer refuses in/#: Wildcard Subscriptions Not Supported"])
+  })
+
   it("does not wait forever for an answer", async () => {
     const settings = {
       ...bridgeDefaults,
