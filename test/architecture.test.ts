@@ -55,6 +55,7 @@ const readsOwnJson = [
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
   "app/cluster/adoption/MemberStores.ts",
+  "messageRules/storedJson.ts",
   "session/will/storedSubject.ts",
   "store/transfer/lines.ts",
   // Answers of the management API.

@@ -5,7 +5,8 @@ import { createHash } from "node:crypto"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import { hasBytes, withSequences } from "./bytesIn.ts"
-import { isList, isMap, jsonOf, newMap, parseOwnJson, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { isList, isMap, newMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { storedJson, storedRecord } from "./storedJson.ts"
 
 export interface Envelope {
   /** Stays the same if the result is written again, so the target can remove duplicates. */
@@ -66,7 +67,7 @@ const resultTopic = new TopicName("rule/result", 2)
 export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Message =>
   Message.make({
     topic: resultTopic,
-    payload: Buffer.from(jsonOf(storedForm(result))),
+    payload: storedJson(storedForm(result)),
     qos: 1,
     retain: false,
     publisher: result.clientId,
@@ -74,8 +75,7 @@ export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Mes
     now
   })
 
-/** Invalid bytes become an empty result, so that they do not block the other results. */
-export const opened = (payload: Buffer): Envelope => envelopeOf(parseOwnJson(payload.toString("utf8")) ?? null)
+export const opened = (payload: Buffer): Envelope => envelopeOf(storedRecord(payload))
 
 export const envelopeOf = (value: Value): Envelope => {
   const { bytes, clientId, fields: given, hops, id, topic } = isMap(value) ? value : newMap()

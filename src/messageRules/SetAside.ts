@@ -1,11 +1,11 @@
 // Results that a sink refuses permanently, for example because a value does not fit its column. They are kept in the
 // store, so that an operator can look at them, fix the cause and try them again. Invariant: each rule has a limited
 // number of them; the oldest one goes first.
-import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Envelope, envelopeOf, storedForm } from "./Envelope.ts"
-import { isMap, jsonOf, parseOwnJson, textOf } from "./sql/Value.ts"
+import { textOf } from "./sql/Value.ts"
+import { storedJson, storedRecord } from "./storedJson.ts"
 
 export const setAsideKind = "set aside"
 
@@ -38,7 +38,7 @@ export class SetAside {
   /** Returns the number of older results that were dropped to make room. */
   add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
     const { at, reason, result } = refused
-    const value = Buffer.from(jsonOf({ at, reason, result: storedForm(result) }))
+    const value = storedJson({ at, reason, result: storedForm(result) })
     this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
     this.keep(rule, refused, value.length)
     const before = this.count(rule)
@@ -70,9 +70,8 @@ export class SetAside {
 
   /** At the start of the broker, for each record of `setAsideKind`. */
   restore(key: string, value: Uint8Array): void {
-    const found = parseOwnJson(Buffer.from(value).toString("utf8")) ?? null
-    if (!isMap(found)) return
-    const { at, reason, result = null } = found
+    const { at, reason, result } = storedRecord(value)
+    if (result === undefined) return
     this.keep(key.slice(0, key.indexOf("/")), {
       at: typeof at === "number" ? at : 0,
       reason: textOf(reason ?? null),

@@ -1,14 +1,14 @@
 // Reads the texts of one message as JSON, each only once. All rules of the message share it. Pure.
 import { JsonFault } from "../../platform/json/readJson.ts"
 import { type Budget, jsonSteps } from "./Budget.ts"
-import { readValue, type Value } from "./Value.ts"
+import { bytesOf, readValue, type Value } from "./Value.ts"
 
 /** V8 gives longer texts of equal length the same hash, so a Map would compare a new one with all others. */
 const longestHashed = 16_000
 
 /** Its position counts bytes. */
 const faultOfBytes = (bytes: Uint8Array): JsonFault => {
-  const repaired = Buffer.from(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8"))
+  const repaired = Buffer.from(bytesOf(bytes).toString("utf8"))
   let at = 0
   while (at < bytes.length && bytes[at] === repaired[at]) at++
   return new JsonFault(at, "a byte is not UTF-8")

@@ -37,18 +37,9 @@ const orUndefined = (value: Value | JsonFault): Value | undefined => value insta
 /** Undefined: the text is not JSON, or it is nested too deeply. */
 export const parseJson = (text: string): Value | undefined => orUndefined(readValue(text))
 
-/** A rule can nest a payload more deeply than it came. */
-const deepestResult = 2_000
-/** Thousands of results are read in one turn, so only short ones are read at once. */
-const longestEagerResult = 400
-
-/** For the results that the broker has stored. */
-export const parseOwnJson = (text: string): Value | undefined =>
-  orUndefined((text.length > longestEagerResult ? readLazily : readJson)(text, deepestResult))
-
 /** Keeps a byte order mark. Undefined: the bytes are not UTF-8. */
 export const textOfBytes = (bytes: Uint8Array): string | undefined =>
-  isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8") : undefined
+  isUtf8(bytes) ? bytesOf(bytes).toString("utf8") : undefined
 
 /** Makes a value of bytes. */
 export const textOrBytes = (bytes: Uint8Array): string | Uint8Array => textOfBytes(bytes) ?? bytes
@@ -62,8 +53,12 @@ export const textOf = (value: Value): string => {
 }
 
 /** For places that hold bytes. Bytes stay as they are, and other values become their text in UTF-8. */
-export const bytesOf = (value: Value): Buffer =>
-  value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : Buffer.from(textOf(value))
+export const bytesOf = (value: Value): Buffer => {
+  if (value instanceof Buffer) return value
+  return value instanceof Uint8Array
+    ? Buffer.from(value.buffer, value.byteOffset, value.length)
+    : Buffer.from(textOf(value))
+}
 
 /** Numbers keep all digits, and bytes become base64. */
 export const jsonOf: (value: Value) => string = writeJson

@@ -18,6 +18,8 @@ export const lazyOf = (value: object): LazyJson | undefined => (value as { reado
 /** When a value is read as a whole, its smaller parts become ordinary values. */
 const smallestLazy = 256
 
+const fewNames = 32
+
 type Target = Array<Json> | { [name: string]: Json }
 
 /** Returns the value that begins at `at`. */
@@ -34,8 +36,10 @@ export class LazyJson implements ProxyHandler<Target> {
   private readonly start: number
   /** The position of each part, followed by the end of the whole. Undefined until a part is needed. */
   private starts: Array<number> | undefined = undefined
-  /** For an object: the number of the part with each name. */
-  private names: Map<string, number> | undefined = undefined
+  /** For an object: the name of each part. */
+  private names: Array<string> | undefined = undefined
+  /** For an object with many names: the number of each. */
+  private numbers: Map<string, number> | undefined = undefined
   private parts: Map<number, Json> | undefined = undefined
   private written: string | undefined = undefined
   private isFilled = false
@@ -64,7 +68,7 @@ export class LazyJson implements ProxyHandler<Target> {
   /** Returns the value of a key, or an element counted from 0. Undefined: there is none. */
   part(key: string | number): Json | undefined {
     const starts = this.positions()
-    const index = typeof key === "string" ? this.names?.get(key) : this.names === undefined ? key : undefined
+    const index = typeof key === "string" ? this.numberOf(key) : this.names === undefined ? key : undefined
     if (index === undefined || index < 0 || index >= this.length) return undefined
     let part = this.parts?.get(index)
     if (part === undefined) {
@@ -76,14 +80,24 @@ export class LazyJson implements ProxyHandler<Target> {
     return part
   }
 
+  private numberOf(name: string): number | undefined {
+    const { names } = this
+    if (names === undefined || names.length <= fewNames) return names?.lastIndexOf(name)
+    if (this.numbers === undefined) {
+      this.numbers = new Map()
+      for (let index = 0; index < names.length; index++) this.numbers.set(names[index] ?? "", index)
+    }
+    return this.numbers.get(name)
+  }
+
   private positions(): ReadonlyArray<number> {
     if (this.starts !== undefined) return this.starts
     const { text } = this.source
     const starts: Array<number> = []
     const cursor = new JsonCursor(text, this.start + 1)
-    if (text.charCodeAt(this.start) === Code.openObject) this.names = new Map()
+    if (text.charCodeAt(this.start) === Code.openObject) this.names = []
     while (cursor.hasPart()) {
-      this.names?.set(cursor.string(), starts.length)
+      this.names?.push(cursor.string())
       starts.push(cursor.at)
       cursor.skipValue()
     }
@@ -101,7 +115,7 @@ export class LazyJson implements ProxyHandler<Target> {
       return isSmall ? new JsonCursor(this.source.text, start).value() : lazyValue(this.source, start)
     }
     if (Array.isArray(target)) { for (let index = 0; index < this.length; index++) target.push(read(index)) }
-    else for (const [name, index] of this.names ?? []) setKey(target, name, read(index))
+    else this.names?.forEach((name, index) => setKey(target, name, read(index)))
     return target
   }
 

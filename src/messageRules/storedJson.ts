@@ -1,0 +1,31 @@
+// The JSON in which results are stored. Most have only values that the runtime's own JSON keeps, which is fastest. The
+// others begin with a mark. Invariant: a broker that does not know the mark still reads them as JSON.
+import { JsonFault, readJson, readLazily } from "../platform/json/readJson.ts"
+import { isOrdinary, writeJson } from "../platform/json/writeJson.ts"
+import { bytesOf, isMap, newMap, type Value, type ValueMap } from "./sql/Value.ts"
+
+const mark = `{"exact":true,`
+
+/** A rule can nest a payload more deeply than it came. */
+const deepest = 2_000
+/** A longer result may have thousands of parts that its sink only writes again. */
+const longestEager = 400
+
+/** `record` has at least one key. */
+export const storedJson = (record: ValueMap): Buffer =>
+  Buffer.from(isOrdinary(record) ? JSON.stringify(record) : mark + writeJson(record).slice(1))
+
+const parsed = (text: string): Value | JsonFault => {
+  if (text.startsWith(mark)) return (text.length > longestEager ? readLazily : readJson)(text, deepest)
+  try {
+    return JSON.parse(text) as Value
+  } catch {
+    return null
+  }
+}
+
+/** Invalid bytes become an empty record, so that they do not block the other results. */
+export const storedRecord = (bytes: Uint8Array): ValueMap => {
+  const value = parsed(bytesOf(bytes).toString("utf8"))
+  return !(value instanceof JsonFault) && isMap(value) ? value : newMap()
+}
