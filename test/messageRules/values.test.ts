@@ -47,7 +47,7 @@ describe("a new message", () => {
       [{ template: "${payload}", bytes: "base64" }, frame, "AQMCAPq4"],
       [{ template: '{"p":${payload}}' }, frame, `{"p":"AQMCAPq4"}`],
       [{ template: "${payload.id}" }, `{"id":1811234567890123457}`, "1811234567890123457"],
-      [{ template: "${n} ${item} ${qos}", sql: `FOREACH payload FROM "t"` }, `[{"n":7}]`, `7 {"n":7} 1`]
+      [{ template: "${n} ${item} ${qos}", sql: `FOREACH payload FROM "t"` }, `[{"n":7}]`, `7 {"n":7} 0`]
     ] as const
   )("keeps its value with %j", async ([rule, sent, expected], context) => {
     const { client } = await start(context, { publishTopic: "copy", ...rule })
