@@ -17,6 +17,9 @@ export interface Played {
   readonly change?: Partial<Settings>
 }
 
+/** The test answers no PINGREQ, and may be slow with other answers. */
+const patient = { connectTimeoutMillis: 600_000, answerTimeoutMillis: 600_000, keepAliveMillis: 1_100_000 }
+
 type Answer = Partial<Omit<IConnackPacket, "cmd">>
 
 export class PlayedPeer {
@@ -38,7 +41,7 @@ export class PlayedPeer {
     const servers = new PeerServers()
     const waiting: Array<Accepted> = []
     const { address } = await servers.listen(scheme, {}, (accepted) => void waiting.push(accepted))
-    const more = { protocol: version === 5 ? "5" : "3.1.1", connectTimeoutMillis: 120_000, ...bridge } as const
+    const more = { protocol: version === 5 ? "5" : "3.1.1", ...patient, ...bridge } as const
     const first = await startInnerBroker((settings) => ({
       ...settings,
       ...change,
