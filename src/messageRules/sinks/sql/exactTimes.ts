@@ -16,6 +16,11 @@ const longestTime = 100
 /** 08:30, 08:30:15, or 083015 after a date. Then follow the fraction and the rest. */
 const clockAndRest = /(\d+:\d+(?::\d+)?|(?<=\d{8}|\d[T ])\d{6}|(?<=\dT)\d{4})(?:[.,](\d+))?\s*(?:[ap]m\b)?\s*(.*)$/is
 
+/** 2025-03-01, 01.03.2025 or 20250301. Databases would also read a date into other numbers, such as 250301. */
+const dateInDigits =
+  /^(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4}|(?:19|20)\d\d(?:0[1-9]|1[0-2])(?!00)[0-3]\d)[T ,]*$/i
+const monthName = /jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec/i
+
 /** After the clock may stand a year, as in "Sat Mar 1 08:00:00 2025". */
 const meansUtc = /^(?:z|utc|gmt)?(?:[+-]0+(?::00)?)?\s*(?:\d{4})?$/i
 
@@ -27,15 +32,15 @@ export const checkFraction = (fraction: string, precision: number): void => {
 export const asTime = (value: Value, { hasClock, hasDate, hasZone, precision }: TimeType): string => {
   const text = textOf(value).trim()
   if (/^-?infinity$/i.test(text)) return text
-  // Databases read 250301 as a date, and "now" as their own time.
-  const isGuessed = /^[+-]?[\d.]+$/.test(text) && !/^\d{8}(?:\d{6})?$|^\d\d?\.\d\d?\.\d{4}$/.test(text)
-  if (text.length > longestTime || isGuessed || /now|today|tomorrow|yesterday|[^ -~]/i.test(text)) {
+  // PostgreSQL reads "now" as its own time.
+  if (text.length > longestTime || /now|today|tomorrow|yesterday|[^ -~]/i.test(text)) {
     throw new Unfit("the value is not the text of a date or a time")
   }
   const found = clockAndRest.exec(text)
   const [, clock = "", fraction = "", rest = ""] = found ?? []
   const date = text.slice(0, found?.index)
-  if (hasDate && !/\d{4}/.test(date + rest)) throw new Unfit("the value has no year with four digits")
+  const hasMonthName = monthName.test(date) && /\d{4}/.test(date + rest)
+  if (hasDate && !hasMonthName && !dateInDigits.test(date)) throw new Unfit("the value has no complete date")
   if (!hasDate && (found === null || /\w/.test(date))) throw new Unfit("the value is not only a time of day")
   if (!hasClock && /[1-9]/.test(clock + fraction)) throw new Unfit("the time of day would be cut off")
   if (!hasZone && !meansUtc.test(rest)) throw new Unfit("the time zone would be ignored")
