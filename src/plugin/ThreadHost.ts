@@ -16,6 +16,7 @@ import {
   type PluginStart,
   type Question
 } from "./calls.ts"
+import { DismissedThreads } from "./DismissedThreads.ts"
 import { PluginFault } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
 import { pauseMillis } from "./pauseMillis.ts"
@@ -40,8 +41,9 @@ export class ThreadHost implements PluginHost {
   private readonly timeLimitMillis: number
   private readonly events: HostEvents
   private readonly calls = new OpenCalls()
+  private readonly dismissed = new DismissedThreads()
   private thread: Worker | undefined
-  private progress = new Int32Array(new SharedArrayBuffer(12))
+  private progress = new Int32Array(new SharedArrayBuffer(16))
   private isReady = false
   /**
    * True while the thread works on a batch. Meanwhile the next batch grows, which is cheaper than many small batches.
@@ -51,6 +53,7 @@ export class ThreadHost implements PluginHost {
   private isRetiring = false
   /** True from a failed start until a thread is ready. */
   private isGone = false
+  private isStarting = false
   /** The number of threads in a row that have ended before their first call. */
   private failedStarts = 0
   private nextStart: ReturnType<typeof setTimeout> | undefined
@@ -115,7 +118,7 @@ export class ThreadHost implements PluginHost {
       thread.unref()
       const refuse = (reason: string): void => {
         clearTimeout(timer)
-        if (this.thread === thread) this.dismiss()
+        this.dismiss()
         reject(new PluginFault(reason))
       }
       const timer = setTimeout(() => refuse(`it was not loaded within ${loadMillis / 1_000} seconds`), loadMillis)
@@ -134,6 +137,9 @@ export class ThreadHost implements PluginHost {
       })
       const ended = (reason: string): void => {
         if (this.thread !== thread) return
+        // This thread is over, so it needs no dismissal.
+        this.thread = undefined
+        void thread.terminate()
         if (!this.isReady) return refuse(reason)
         this.replace(failed(reason), Atomics.load(this.progress, 0))
       }
@@ -146,14 +152,14 @@ export class ThreadHost implements PluginHost {
   }
 
   private dismiss(): void {
-    const { thread } = this
+    if (this.isReady && this.thread !== undefined) this.dismissed.end(this.thread, this.progress)
+    else void this.thread?.terminate()
     this.thread = undefined
     this.isReady = this.isBusy = false
     // The next thread gets its own memory, because this one may still write.
-    this.progress = new Int32Array(new SharedArrayBuffer(12))
+    this.progress = new Int32Array(new SharedArrayBuffer(16))
     this.received = 0
     this.running = 0
-    void thread?.terminate()
   }
 
   private send(): void {
@@ -191,12 +197,18 @@ export class ThreadHost implements PluginHost {
   }
 
   private restart(): void {
-    if (this.isOver || this.thread !== undefined) return
+    if (this.isOver || this.isStarting) return
+    this.isStarting = true
     clearTimeout(this.nextStart)
-    this.begin().then(() => {
-      if (this.isGone) this.events.back()
+    this.dismissed.hasRoom(loadMillis).then((hasRoom) => {
+      if (!hasRoom) throw new PluginFault("too many of its former threads do not end")
+      return this.isOver ? undefined : this.begin()
+    }).then(() => {
+      this.isStarting = false
+      if (this.isGone && !this.isOver) this.events.back()
       this.isGone = false
     }, (fault: unknown) => {
+      this.isStarting = false
       if (this.isOver) return
       this.isGone = true
       this.events.gone(fault instanceof Error ? fault.message : String(fault))

@@ -1,6 +1,7 @@
 // The entry point of the thread of one plugin. It takes batches of calls and answers them in batches.
 // Invariant: `progress` always says which call runs, so the broker knows the cause if the thread stops answering.
 import { parentPort, workerData } from "node:worker_threads"
+import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
 import { type Deed, type Outcome, ownBytes, type PluginFacts, type PluginStart } from "./calls.ts"
 import { reasonOf } from "./loadPlugin.ts"
@@ -15,7 +16,7 @@ export interface ThreadData {
   readonly start: PluginStart
   /**
    * [0]: the id of the call that runs now, or 0. [1]: how many messages the thread has sent. [2]: grows while the thread
-   * is free and waits for asynchronous hooks.
+   * is free and waits for asynchronous hooks. [3]: the broker writes 1 if the thread has to end itself.
    */
   readonly progress: Int32Array
 }
@@ -91,10 +92,22 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     if (performance.now() - flushedAt < batchMillis) flushSoon()
     else flush(false)
   }
-  parentPort?.on("message", (batch: Batch) => {
+  // The broker notices a late call first, unless it is busy itself.
+  const interruptMillis = 2 * start.timeLimitMillis + 1_000
+  parentPort?.on("message", (batch: Batch | null) => {
+    if (batch === null) return process.exit()
     isBusy = true
     flushedAt = performance.now()
-    for (const { id, question } of unpackCalls(batch)) runner.ask(question, (outcome) => answer(id, outcome), id)
+    const calls = unpackCalls(batch).values()
+    let next = calls.next()
+    const runSome = (): void => {
+      for (const end = performance.now() + batchMillis; next.done !== true; next = calls.next()) {
+        if (!canInterruptThreads && performance.now() > end) return
+        const { id, question } = next.value
+        runner.ask(question, (outcome) => answer(id, outcome), id)
+      }
+    }
+    while (next.done !== true && Atomics.load(progress, 3) === 0) runInterruptibly(runSome, interruptMillis)
     isBusy = false
     flush(true)
   })
