@@ -28,10 +28,11 @@ export interface RepublishParts extends AcknowledgedParts {
   readonly notices: RuleNotices
 }
 
-const inTopic = (value: Value): string => {
-  if (value === null) throw new ProtocolError(0x90, "", "a part of its topic is missing")
-  if (value instanceof Uint8Array) throw new ProtocolError(0x90, "", "a part of its topic is not UTF-8")
-  return textOf(value)
+/** Returns a text if a value cannot stand in a topic. */
+const topicFault = ({ paths }: Template, fields: ValueMap): string | undefined => {
+  const values = paths.map((path) => valueAt(fields, path))
+  if (values.includes(null)) return "a part of its topic is missing"
+  return values.some(hasBytes) ? "a part of its topic is not UTF-8" : undefined
 }
 
 /** A missing value gives QoS 0 and no RETAIN, as in EMQX. */
@@ -68,6 +69,8 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
     const retain = retainOfText.get(filled(templates.retain, fields, inFlag))
     if (qos === undefined) return "its QoS is not 0, 1 or 2"
     if (retain === undefined) return "its RETAIN is not true or false"
+    const fault = topicFault(topic, fields)
+    if (fault !== undefined) return `it cannot be published: ${fault}`
     if (hasBrokenText(topic, fields) || (!isJsonTemplate(payload) && hasBrokenText(payload, fields))) {
       return "a text has half of a surrogate pair, which UTF-8 cannot hold"
     }
@@ -76,7 +79,7 @@ export const republishing = (settings: MessageRuleSettings, parts: RepublishPart
     }
     try {
       const made = Message.make({
-        topic: filled(topic, fields, inTopic),
+        topic: filled(topic, fields, textOf),
         payload: template === "" ? bytesOf(jsonOf(fields)) : filledBytes(payload, fields),
         qos,
         retain,
