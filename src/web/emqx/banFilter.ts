@@ -54,7 +54,7 @@ export const filteredBans = (
 
 const regexOf = (pattern: string): Regex | RegexRefused => {
   try {
-    return compileRegex(Buffer.from(pattern).toString("latin1"))
+    return compileRegex(Buffer.from(pattern).toString("latin1"), false)
   } catch (fault) {
     if (fault instanceof RegexRefused) return fault
     throw fault
