@@ -42,7 +42,7 @@ describe("a streamed answer", () => {
     })
     const check = Promise.withResolvers<boolean>()
     const response = whileAllowed(new Response(source, { headers: { "transfer-encoding": "chunked" } }), () => {
-      send("secret")
+      setTimeout(() => send("secret"), 1)
       setTimeout(() => check.resolve(false), 20)
       return check.promise
     }, 1)
