@@ -30,7 +30,7 @@ const longestLabel = 128
 export const labelOf = (text: string): string =>
   text.length <= longestLabel
     ? text
-    : `${text.slice(0, longestLabel - 9).toWellFormed()}…${createHash("sha256").update(text).digest("hex").slice(0, 8)}`
+    : `${text.slice(0, longestLabel - 11).toWellFormed()}...${createHash("sha256").update(text).digest("hex").slice(0, 8)}`
 
 /**
  * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of

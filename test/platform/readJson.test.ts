@@ -86,6 +86,12 @@ describe.each([["readJson", readJson], ["readLazily", readLazily]])("%s", (_, re
     ])
   })
 
+  it("finds the parts behind long values", () => {
+    const long = `{"a": [${"[1], ".repeat(2_000)}"${"x".repeat(5_000)}"], "b": "${"y".repeat(5_000)}", "c": {"d": 1}}`
+    assert.strictEqual(writeJson(read(long)), normalised(long))
+    assert.strictEqual(JSON.stringify(read(long)), normalised(long))
+  })
+
   it("skips a byte order mark", () => assert.strictEqual(writeJson(read(`\ufeff{"a":1}`)), `{"a":1}`))
 })
 

@@ -57,12 +57,16 @@ const isEscape = (text: string, at: number): boolean => {
   return true
 }
 
+const longValue = 4096
+
 /** Each method that returns false has set `fault`. */
 export class JsonCheck {
   fault: JsonFault | undefined = undefined
   /** False if a double does not hold one of the numbers, or if they were not looked at. */
   hasOnlyDoubles: boolean
   hasSpaces = false
+  /** The end of each long value by its start, so a reader can skip it at once. */
+  ends: Map<number, number> | undefined = undefined
   private readonly text: string
   private readonly deepest: number
   private at: number
@@ -104,11 +108,14 @@ export class JsonCheck {
 
   private value(depth: number): boolean {
     const code = this.next()
-    if (code === Code.quote) return this.string()
-    if (code === Code.openList || code === Code.openObject) {
-      if (depth === this.deepest) return this.fail(`it is nested deeper than ${this.deepest} levels`, true)
-      this.at++
-      return code === Code.openList ? this.list(depth + 1) : this.object(depth + 1)
+    if (code === Code.quote || code === Code.openList || code === Code.openObject) {
+      const start = this.at
+      if (code !== Code.quote && depth === this.deepest) {
+        return this.fail(`it is nested deeper than ${this.deepest} levels`, true)
+      }
+      const isRight = code === Code.quote ? this.string() : code === Code.openList ? this.list(depth + 1) : this.object(depth + 1)
+      if (this.at - start > longValue) (this.ends ??= new Map()).set(start, this.at)
+      return isRight
     }
     if (isDigit(code) || code === Code.minus) return this.number()
     const word = code === Code.t ? "true" : code === Code.f ? "false" : "null"
@@ -162,6 +169,7 @@ export class JsonCheck {
   }
 
   private list(depth: number): boolean {
+    this.at++
     if (this.skip(Code.closeList)) return true
     do if (!this.value(depth)) return false
     while (this.skip(Code.comma))
@@ -169,6 +177,7 @@ export class JsonCheck {
   }
 
   private object(depth: number): boolean {
+    this.at++
     if (this.skip(Code.closeObject)) return true
     do {
       if (this.next() !== Code.quote) return this.fail("expected a name in double quotes")

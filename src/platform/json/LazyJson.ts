@@ -8,6 +8,7 @@ import { JsonCursor, setKey } from "./JsonCursor.ts"
 export interface CheckedJson {
   readonly text: string
   readonly hasSpaces: boolean
+  readonly ends: ReadonlyMap<number, number> | undefined
 }
 
 const self = Symbol("LazyJson")
@@ -54,7 +55,7 @@ export class LazyJson implements ProxyHandler<Target> {
     if (this.written !== undefined) return this.written
     const { hasSpaces, text } = this.source
     const cursor = new JsonCursor(text, this.start)
-    cursor.skipValue()
+    this.skip(cursor)
     return this.written = hasSpaces
       ? new JsonCursor(text, this.start).compacted(cursor.at)
       : text.slice(this.start, cursor.at)
@@ -90,6 +91,13 @@ export class LazyJson implements ProxyHandler<Target> {
     return this.numbers.get(name)
   }
 
+  private skip(cursor: JsonCursor): void {
+    cursor.next()
+    const end = this.source.ends?.get(cursor.at)
+    if (end === undefined) cursor.skipValue()
+    else cursor.at = end
+  }
+
   private positions(): ReadonlyArray<number> {
     if (this.starts !== undefined) return this.starts
     const { text } = this.source
@@ -99,7 +107,7 @@ export class LazyJson implements ProxyHandler<Target> {
     while (cursor.hasPart()) {
       this.names?.push(cursor.string())
       starts.push(cursor.at)
-      cursor.skipValue()
+      this.skip(cursor)
     }
     starts.push(cursor.at)
     return this.starts = starts

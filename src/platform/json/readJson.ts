@@ -27,6 +27,6 @@ export const readLazily = (text: string, deepest = deepestJson): Json | JsonFaul
   // A lazy value is written as it came, and UTF-8 cannot hold half of a surrogate pair.
   if (!text.isWellFormed()) return readJson(text, deepest)
   const start = startOf(text)
-  const { fault, hasSpaces } = new JsonCheck(text, start, deepest, false)
-  return fault ?? lazyValue({ text, hasSpaces }, start)
+  const { ends, fault, hasSpaces } = new JsonCheck(text, start, deepest, false)
+  return fault ?? lazyValue({ text, hasSpaces, ends }, start)
 }
