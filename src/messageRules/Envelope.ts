@@ -30,7 +30,9 @@ const longestLabel = 128
 export const labelOf = (text: string): string =>
   text.length <= longestLabel
     ? text
-    : `${text.slice(0, longestLabel - 11).toWellFormed()}...${createHash("sha256").update(text).digest("hex").slice(0, 8)}`
+    : `${text.slice(0, longestLabel - 11).toWellFormed()}...${
+      createHash("sha256").update(text).digest("hex").slice(0, 8)
+    }`
 
 /**
  * The form in which a result is stored as JSON. Bytes are in base64, and `bytes` has their positions among all texts of
@@ -64,10 +66,16 @@ export const templateFields = ({ fields, id }: Envelope): ValueMap =>
 /** No client can subscribe to it, because the message is never routed. */
 const resultTopic = new TopicName("rule/result", 2)
 
+const scratch = Buffer.allocUnsafeSlow(16 * 1024)
+
+/** The bytes are valid until the next call. A message copies them anyway, and FOREACH makes thousands. */
+const briefBytes = (text: string): Buffer =>
+  text.length * 3 > scratch.length ? Buffer.from(text) : scratch.subarray(0, scratch.write(text))
+
 export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Message =>
   Message.make({
     topic: resultTopic,
-    payload: storedJson(storedForm(result)),
+    payload: briefBytes(storedJson(storedForm(result))),
     qos: 1,
     retain: false,
     publisher: result.clientId,

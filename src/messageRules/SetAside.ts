@@ -1,6 +1,7 @@
 // Results that a sink refuses permanently, for example because a value does not fit its column. They are kept in the
 // store, so that an operator can look at them, fix the cause and try them again. Invariant: each rule has a limited
 // number of them; the oldest one goes first.
+import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Envelope, envelopeOf, storedForm } from "./Envelope.ts"
@@ -38,7 +39,7 @@ export class SetAside {
   /** Returns the number of older results that were dropped to make room. */
   add({ name: rule, setAsideBytes, setAsideMessages }: RuleLimits, refused: RefusedResult): number {
     const { at, reason, result } = refused
-    const value = storedJson({ at, reason, result: storedForm(result) })
+    const value = Buffer.from(storedJson({ at, reason, result: storedForm(result) }))
     this.journal.putRecord(setAsideKind, `${rule}/${result.id}`, value)
     this.keep(rule, refused, value.length)
     const before = this.count(rule)

@@ -11,9 +11,8 @@ const deepest = 2_000
 /** A longer result may have thousands of parts that its sink only writes again. */
 const longestEager = 400
 
-/** `record` has at least one key. */
-export const storedJson = (record: ValueMap): Buffer =>
-  Buffer.from(isOrdinary(record) ? JSON.stringify(record) : mark + writeJson(record).slice(1))
+export const storedJson = (record: ValueMap): string =>
+  isOrdinary(record) ? JSON.stringify(record) : writeJson({ exact: true, ...record })
 
 const parsed = (text: string): Value | JsonFault => {
   if (text.startsWith(mark)) return (text.length > longestEager ? readLazily : readJson)(text, deepest)

@@ -113,7 +113,11 @@ export class JsonCheck {
       if (code !== Code.quote && depth === this.deepest) {
         return this.fail(`it is nested deeper than ${this.deepest} levels`, true)
       }
-      const isRight = code === Code.quote ? this.string() : code === Code.openList ? this.list(depth + 1) : this.object(depth + 1)
+      const isRight = code === Code.quote
+        ? this.string()
+        : code === Code.openList
+        ? this.list(depth + 1)
+        : this.object(depth + 1)
       if (this.at - start > longValue) (this.ends ??= new Map()).set(start, this.at)
       return isRight
     }
