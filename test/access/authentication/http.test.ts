@@ -353,7 +353,7 @@ describe("the authenticator http", () => {
       assert.strictEqual(yield* faults({}), "auth_http.auth_req: needed by the authenticator")
       assert.match(
         yield* faults({ authReq: "http://h/%t", superReq: "http://h/", superReqParams: "a", ca: "/nowhere" }),
-        /^auth_http\.auth_req: %t is not known here\nauth_http\.super_req: expected parameters .*\n\/nowhere: no such file \(auth_http\.ca\)$/
+        /^auth_http\.auth_req: %t is not known here\nauth_http\.super_req: parameter 1: expected parameters .*\n\/nowhere: no such file \(auth_http\.ca\)$/
       )
     }))
 })
