@@ -152,9 +152,11 @@ export class ThreadHost implements PluginHost {
   }
 
   private dismiss(): void {
-    if (this.isReady && this.thread !== undefined) this.dismissed.end(this.thread, this.progress)
-    else void this.thread?.terminate()
+    const { thread } = this
+    // Deno reports the end of a thread within `terminate`. That must not count as a crash.
     this.thread = undefined
+    if (this.isReady && thread !== undefined) this.dismissed.end(thread, this.progress)
+    else void thread?.terminate()
     this.isReady = this.isBusy = false
     // The next thread gets its own memory, because this one may still write.
     this.progress = new Int32Array(new SharedArrayBuffer(16))

@@ -82,8 +82,6 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
       flushSoon()
     })
   } catch (error) {
-    // The thread stays until the broker ends it. Otherwise Deno may report its end before this message.
-    parentPort?.on("message", () => {})
     return send({ _tag: "Fault", reason: error instanceof Error ? error.message : String(error) })
   }
   runner.onRunning = (id) => Atomics.store(progress, 0, id)
