@@ -4,9 +4,11 @@
 export interface Identity {
   /** In the form of a session id (config/sessionIds.ts). */
   readonly clientId: string
-  /** Undefined if nobody has checked a name. */
+  /** Undefined if the broker has not accepted a name. */
   readonly userName: string | undefined
   readonly address: string | undefined
+  /** The authenticator that allowed the client. "anonymous" may accept a name without checking it. */
+  readonly by?: string | undefined
 }
 
 /**

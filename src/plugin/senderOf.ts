@@ -7,5 +7,6 @@ import type { Origin } from "../mqtt/Origin.ts"
  */
 export const senderOf = (origin: Origin): string | undefined => {
   if (typeof origin === "string" || origin.address === undefined) return undefined
-  return origin.userName === undefined ? `address ${networkKey(origin.address)}` : `user ${origin.userName}`
+  const { address, by = "anonymous", userName } = origin
+  return userName === undefined || by === "anonymous" ? `address ${networkKey(address)}` : `user ${userName}`
 }

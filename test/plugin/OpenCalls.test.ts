@@ -22,7 +22,7 @@ class Model {
   add(name: string, question: Question, hangs?: "at once" | "later"): void {
     if (hangs !== undefined) this.hanging.set(question, hangs)
     const { clientId } = question.input
-    this.calls.add(question, { clientId, userName: clientId, address: "10.0.0.1" }, ({ _tag }: Outcome) => {
+    this.calls.add(question, { clientId, userName: clientId, address: "10.0.0.1", by: "users" }, ({ _tag }: Outcome) => {
       this.answers.push(`${name} ${_tag}`)
     })
   }

@@ -91,6 +91,18 @@ describe("the checks of others hold", () => {
       }))
   }
 
+  it("while a client fails under several user names that nobody checks", () =>
+    withPlugins({ files, plugins: { maxFailures: 2 } }, async (at) => {
+      const other = await at.connect(5)
+      for (const username of ["ann", "bob", "cy"]) {
+        const client = await at.connect(5, { username })
+        await answerTo(client, "throw")
+        await client.subscribe("throw")
+      }
+      await expectChecks(at, other)
+      assert.deepStrictEqual(logged(at, "plugin switched off"), [])
+    }))
+
   it("while the filters of a client make onSubscribe loop", () =>
     withPlugins({ files, plugins: { timeLimitMillis: 400, maxFailures: 2 } }, async (at) => {
       const [other, attacker] = [await at.connect(5), await at.connect(5)]
