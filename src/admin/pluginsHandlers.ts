@@ -3,8 +3,10 @@ import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api, NotFound, type Refused } from "./Api.ts"
+import { Caller } from "./Caller.ts"
+import { pluginWithoutErrors } from "./withoutPluginErrors.ts"
 
-export const pluginsHandlers = ({ name: node, plugins }: AdminNode) => {
+export const pluginsHandlers = ({ name: node, plugins, showsPayloads }: AdminNode) => {
   const known = (name: string, change: Effect.Effect<boolean, Refused>): Effect.Effect<void, NotFound | Refused> =>
     Effect.filterOrFail(
       change,
@@ -13,7 +15,12 @@ export const pluginsHandlers = ({ name: node, plugins }: AdminNode) => {
     ).pipe(Effect.asVoid)
   return HttpApiBuilder.group(Api, "plugins", (handlers) =>
     Effect.succeed(handlers.handleAll({
-      list: () => Effect.sync(() => ({ node, plugins: plugins.list() })),
+      list: () =>
+        Effect.gen(function* () {
+          const { role } = yield* Caller
+          const all = plugins.list()
+          return { node, plugins: showsPayloads(role) ? all : all.map(pluginWithoutErrors) }
+        }),
       load: ({ params: { name } }) => known(name, plugins.load(name)),
       unload: ({ params: { name } }) => known(name, plugins.unload(name))
     })))

@@ -191,6 +191,13 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     for (const session of this.byClientId.values()) if (session.isOfClient) yield session
   }
 
+  *ofBridgesAndRules(): Iterable<Session> {
+    for (const id of this.ownIds) {
+      const session = this.byClientId.get(id)
+      if (session !== undefined) yield session
+    }
+  }
+
   /** The ids of connected clients whose sessions outlive their connections. */
   keptOfClients(): ReadonlyArray<string> {
     const found: Array<string> = []

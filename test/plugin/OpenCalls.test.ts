@@ -22,9 +22,13 @@ class Model {
   add(name: string, question: Question, hangs?: "at once" | "later"): void {
     if (hangs !== undefined) this.hanging.set(question, hangs)
     const { clientId } = question.input
-    this.calls.add(question, { clientId, userName: clientId, address: "10.0.0.1", by: "users" }, ({ _tag }: Outcome) => {
-      this.answers.push(`${name} ${_tag}`)
-    })
+    this.calls.add(
+      question,
+      { clientId, userName: clientId, address: "10.0.0.1", by: "users" },
+      ({ _tag }: Outcome) => {
+        this.answers.push(`${name} ${_tag}`)
+      }
+    )
   }
 
   /** A batch with a call that hangs gives no answer at all. `afterLoss` may add calls. */

@@ -175,6 +175,24 @@ describe("the sessions of bridges and rules", () => {
       expect(waiting(at)).toEqual([1, 1])
     }))
 
+  it("need attention while they keep the messages of a removed bridge or rule", () =>
+    using(withQueues, async (at) => {
+      const queues = async () =>
+        (await get(at, "attention")).concerns.filter(({ kind }: { kind: string }) => kind === "queue")
+      await (await at.connect(4)).publish("plant/a", "reading", { qos: 1 })
+      await adminCall(at, "POST", "/api/v1/bridges/cloud/stop")
+      expect(await queues()).toEqual([])
+      const settings = at.broker.currentSettings
+      await Effect.runPromise(at.broker.reload({ ...settings, bridges: [], message_rules: [] }))
+      await eventually("both are named", async () => (await queues()).length === 2)
+      for (const { message, subject } of await queues()) {
+        expect(ownIds).toContain(subject)
+        expect(message).toContain("keeps its 1 message for 7 days")
+      }
+      await Effect.runPromise(at.broker.reload(settings))
+      await eventually("both are back", async () => (await queues()).length === 0)
+    }))
+
   it("do not count for session.max_sessions", () =>
     using((settings) => withQueues({ ...settings, session: { ...settings.session, maxSessions: 1 } }), async (at) => {
       await (await at.connect(4)).publish("plant/a", "reading", { qos: 1 })

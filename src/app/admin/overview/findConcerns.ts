@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import type { AdminNode } from "../../../admin/AdminNode.ts"
 import type { ListedMessageRule } from "../../../admin/messageRulesApi.ts"
 import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
+import { pluginWithoutErrors } from "../../../admin/withoutPluginErrors.ts"
 import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
@@ -35,6 +36,7 @@ export const findConcerns = Effect.fnUntraced(function* (parts: ConcernParts) {
     ...ofNode(parts),
     ...yield* ofIntegrations(node),
     ...ofDrops(parts),
+    ...ofRemoved(parts),
     ...yield* node.inSlices(() => ofQueues(broker.sessions)),
     ...ofConnections(parts)
   ]
@@ -94,7 +96,7 @@ const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plu
     const message = troublesOf(rule).join(" ")
     if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }
-  for (const { name: subject, reason, state } of plugins.list()) {
+  for (const { name: subject, reason, state } of plugins.list().map(pluginWithoutErrors)) {
     if (state === "off" || state === "faulty") found.push({ kind: "plugin", subject, message: reason })
   }
   return found
@@ -121,6 +123,22 @@ function* ofDrops({ broker, load }: ConcernParts): Iterable<Found> {
       subject: counter.replace(/^deliveries_|dropped_|_total$/g, ""),
       message: `The broker has dropped ${counted(count, "message")}, because ${reason}.`,
       since: broker.services.scheduler.clock.toSystemTime(since)
+    }
+  }
+}
+
+/** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
+function* ofRemoved({ broker }: ConcernParts): Iterable<Found> {
+  const { now } = broker.services.scheduler
+  for (const { clientId, expiresAt, kind, owed } of broker.sessions.ofBridgesAndRules()) {
+    if (owed === 0 || expiresAt === Infinity) continue
+    const days = counted(Math.ceil((expiresAt - now) / dayMillis), "day")
+    yield {
+      kind: "queue",
+      subject: clientId,
+      message: `This ${kind} is not in the settings any more. The broker keeps its ${
+        counted(owed, "message")
+      } for ${days}, in case it comes back.`
     }
   }
 }
