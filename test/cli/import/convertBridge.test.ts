@@ -164,7 +164,8 @@ describe("Mosquitto's bridges", () => {
     const topic = "notification_topic state/plant-1"
     const topicsWith = (...lines: ReadonlyArray<string>) => {
       const { bridge, notes } = bridgesOf(peer, "topic a", topic, ...lines)
-      assert.deepStrictEqual(notes, [])
+      const namesQos = notes.map((note) => note.includes(`the state "1" with QoS 0`))
+      assert.deepStrictEqual(namesQos, bridge?.remote_status_topic === undefined ? [] : [true])
       return [bridge?.local_status_topic, bridge?.remote_status_topic]
     }
     assert.deepStrictEqual(topicsWith("notifications true"), ["state/plant-1", "state/plant-1"])
@@ -173,7 +174,7 @@ describe("Mosquitto's bridges", () => {
     const { bridge, notes } = bridgesOf(peer, "topic a", "notification_topic $SYS/broker/connection/x/state")
     assert.strictEqual(bridge.remote_status_topic, "$SYS/broker/connection/x/state")
     assert.isUndefined(bridge.local_status_topic)
-    assert.lengthOf(notes, 1)
+    assert.lengthOf(notes, 2)
   })
 
   it("a bridge with shared keys never connects without TLS, and its key is not shown", () => {

@@ -122,6 +122,29 @@ describe("actions of EMQX", () => {
     assert.deepStrictEqual(tree.message_rules.r, { sql: all, sink: "a", template, bytes: "raw" })
   })
 
+  it("a placeholder of a statement loses its quotes, and other texts keep theirs", async () => {
+    const sql = `INSERT INTO t VALUES ("\${clientid}", '\${topic}', 'a', "b", \${payload})`
+    const { notes, tree } = await emqx(
+      `connectors.mysql.c { server = "db.invalid", database = plant }`,
+      `actions.mysql.a { connector = c, parameters { sql = ${JSON.stringify(sql)}, undefined_vars_as_null = true } }`,
+      rule(all, `"mysql:a"`)
+    )
+    assert.deepStrictEqual(notes, [])
+    assert.strictEqual(
+      tree.message_rules.r.template,
+      `INSERT INTO t VALUES (\${clientid}, \${topic}, 'a', "b", \${payload})`
+    )
+  })
+
+  it("a line of InfluxDB gets no timestamp that the rule does not select", async () => {
+    const { notes, tree } = await emqx(
+      `connectors.influxdb.c { server = "series.invalid", parameters.database = plant }`,
+      `actions.influxdb.a { connector = c, parameters.write_syntax = "m v=\${v}" }`,
+      rule(`SELECT payload.v AS v FROM "t"`, `"influxdb:a"`)
+    )
+    assert.deepStrictEqual([notes, tree.message_rules.r.template], [[], "m v=${v}"])
+  })
+
   it("an older web hook with a local topic needs no rule", async () => {
     const { tree } = await emqx(`bridges.webhook.w { url = "http://hook.invalid/in", local_topic = "t/#" }`)
     assert.deepStrictEqual(tree.message_rules.w, { sql: all, sink: "w", bytes: "raw" })

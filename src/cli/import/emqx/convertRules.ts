@@ -249,7 +249,11 @@ class Converter {
     if (action.type !== "mqtt") {
       if (!this.#sinks.has(action)) this.#sinks.set(action, this.#sink(action))
       const output = this.#sinks.get(action)
-      return output && { ...output, enabled }
+      if (output?.template === undefined || !action.type.startsWith("influxdb") || maySelect(sql, "timestamp")) {
+        return output && { ...output, enabled }
+      }
+      // The sink gives a line without a time the current one, as EMQX does if the result has no timestamp.
+      return { ...output, enabled, template: output.template.replace(/ \$\{timestamp\}$/, "") }
     }
     const output = this.#publishing(action.parameters, ofMqttAction, sql)
     if (output?.publish_topic === undefined) return undefined

@@ -71,10 +71,16 @@ const databaseOf = (type: string, connector: Section, details: Section): Record<
   }
 }
 
+/** A value is a parameter, so it needs no quotes. The other branches pass over longer texts and names. */
+const quotedPlaceholder = /(["'])(\$\{[^{}]*\})\1(?!\1)|'(?:[^']|'')*'|"(?:[^"]|"")*"/g
+
 const sql = (type: "postgres" | "mysql"): Convert => ({ connector, parameters }) => {
   const statement = parameters.get("sql")
   if (statement === undefined) return "the action has no sql"
-  return { settings: databaseOf(type, connector, connector), template: statement.trim(), changes: [] }
+  // A missing value is always NULL here.
+  if (parameters.at("undefined_vars_as_null").value === "true") parameters.at("undefined_vars_as_null").skip()
+  const template = statement.trim().replace(quotedPlaceholder, (whole, _, inner?: string) => inner ?? whole)
+  return { settings: databaseOf(type, connector, connector), template, changes: [] }
 }
 
 /** The newer connectors of some types have their details in a table of its own. */

@@ -213,6 +213,7 @@ const convertNotifications = ({ absent, options, path, set, to }: Target, client
   if (isLocalOnly !== true) {
     set("remote_status_topic", topic, line)
     to.ifRefused(`${path}.remote_status_topic`, "", line, `the peer gets no notifications: it cannot take ${topic}`)
+    to.note(line, `the peer gets the state "1" with QoS 0, not with QoS 1`)
   }
   // The setting sys.mosquitto publishes the state under the usual topic.
   if (!topic.startsWith("$SYS/")) set("local_status_topic", topic, line)
