@@ -38,7 +38,10 @@ export const asDouble = (value: Value): string => {
   throw new Unfit("the number has more digits than a float of 64 bits holds")
 }
 
-/** The database shows the shortest text that means the same float, with at most `mostDigits` digits. */
+/**
+ * The database shows the shortest text that means the same float, with at most `mostDigits` digits. A device may print
+ * its float with the digits of a double: 23.100000381469727 is the float 23.1.
+ */
 export const asFloat = (value: Value, mostDigits: number): string => {
   const text = asDouble(value)
   const number = Number(text)
@@ -46,7 +49,9 @@ export const asFloat = (value: Value, mostDigits: number): string => {
   for (let digits = 1; digits <= mostDigits; digits++) {
     const shown = Number(float.toPrecision(digits))
     if (shown === number) return text
-    if (Math.fround(shown) === float) break
+    if (Math.fround(shown) !== float) continue
+    if (float === value && !Number.isInteger(float)) return text
+    break
   }
   throw new Unfit("the number has more digits than a float of 32 bits holds")
 }

@@ -41,6 +41,9 @@ const orNothing = (asked: Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure>) 
     () => Effect.succeed([])
   )
 
+/** A table, schema, column or function is missing. Its type is unknown, so no value can be judged. */
+const isMissing = ({ reported }: BackendFailure): boolean => /^(?:42P01|3F000|42703|42883)$/.test(reported?.code ?? "")
+
 /** The transaction keeps a pooler from changing the session. */
 const parameterTypes = Effect.fnUntraced(function* (connection: SqlConnection, statement: SqlStatement) {
   const ask = (sql: string) => connection.query(sql, [], Infinity, false)
@@ -49,14 +52,19 @@ const parameterTypes = Effect.fnUntraced(function* (connection: SqlConnection, s
     sqlFor(statement, 1, sign)
   }$sql$; END $emqttd$`
   const read = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
+  let missing: BackendFailure | undefined
   const rows = yield* orNothing(
     ask("BEGIN").pipe(
-      Effect.andThen(ask(prepare)),
+      Effect.andThen(Effect.tapError(ask(prepare), (failure) =>
+        Effect.sync(() => {
+          if (isMissing(failure)) missing = failure
+        }))),
       Effect.andThen(ask(read)),
       Effect.tap(ask("DEALLOCATE emqttd_types"))
     )
   )
   yield* orNothing(ask("ROLLBACK"))
+  if (missing !== undefined) return yield* Effect.fail(missing)
   return rows.map(({ type }) => type)
 })
 

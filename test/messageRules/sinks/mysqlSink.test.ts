@@ -1,7 +1,7 @@
 // The sink for MySQL, with MariaDB: statements of many shapes, and the classes of errors.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { MariaDbServer, missingMariaDb } from "../../support/MariaDbServer.ts"
-import { results, verdictOf, withSink, writeOnce } from "./withSink.ts"
+import { reasonsOf, results, verdictOf, withSink, writeOnce } from "./withSink.ts"
 
 describe.skipIf(missingMariaDb !== undefined)("the sink for MySQL", () => {
   let server: MariaDbServer
@@ -38,6 +38,26 @@ describe.skipIf(missingMariaDb !== undefined)("the sink for MySQL", () => {
       assert.isUndefined(await write(results({ k: 3, v: 0.5 })))
       assert.strictEqual(server.query("SELECT GROUP_CONCAT(k, ':', v) FROM emqttd.once"), "1:1,3:0.5")
     })
+  })
+
+  it("takes each number that a FLOAT gives back", async () => {
+    server.query("CREATE TABLE emqttd.floats (plain float, fixed float(10,2))")
+    const failure = await writeOnce(
+      sink(),
+      "INSERT INTO floats VALUES (${plain}, ${fixed})",
+      { plain: Math.fround(23.1), fixed: 12345.67 },
+      { plain: 1234567.5 },
+      { fixed: 1234567.89 }
+    )
+    assert.deepStrictEqual(reasonsOf(failure).map(([index]) => index), [1, 2])
+    assert.strictEqual(server.query("SELECT CONCAT(plain, ' ', fixed) FROM emqttd.floats"), "23.1 12345.67")
+  })
+
+  it("holds all results if a placeholder stands in double quotes, which would shift the others", async () => {
+    server.query("CREATE TABLE emqttd.quoted (a text, b text)")
+    const failure = await writeOnce(sink(), 'INSERT INTO quoted VALUES ("${a}", ${b})', { a: "1", b: "2" })
+    assert.strictEqual(verdictOf(failure), "setting")
+    assert.strictEqual(server.query("SELECT COUNT(*) FROM emqttd.quoted"), "0")
   })
 
   it("tells a bad value from a wrong statement and from a server that is busy", async () => {

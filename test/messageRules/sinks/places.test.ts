@@ -5,7 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { SinkSettings } from "../../../src/config/Settings.ts"
-import { bodyWriter } from "../../../src/messageRules/sinks/formats/webPlaces.ts"
+import { bodyWriter, filledHeader } from "../../../src/messageRules/sinks/formats/webPlaces.ts"
 import type { Value, ValueMap } from "../../../src/messageRules/sql/Value.ts"
 import { withService } from "../withService.ts"
 import { reasonsOf, verdictOf, writeOnce } from "./withSink.ts"
@@ -45,6 +45,7 @@ describe("a value in a request", () => {
         ["application/soap+xml", "<a><![CDATA[${v}]]></a>", "]]>", "<a><![CDATA[]]>]]&gt;<![CDATA[]]></a>"],
         ["application/xml", "<a>${v}</a>", "\u0001", "data"],
         ["application/json", '"at ${v}"', `"`, `"at \\""`],
+        ["application/json", "alarm in ${v}", "hall 1", "alarm in hall 1"],
         ["text/csv", "name,n\r\n${v},1\r\n", "=a,b", `name,n\r\n"'=a,b",1\r\n`],
         ["multipart/form-data; boundary=B", part, `"a"\r\n`, part.replace("${v}", `"a"\r\n`)],
         ["multipart/form-data; boundary=B", part, "\r\n--B\r\n", "data"]
@@ -68,6 +69,11 @@ describe("a value in a request", () => {
         ["a=%205%25%3B%20b=%F0%9F%99%82; b=1", "%205%25; b=%F0%9F%99%82"]
       ])
     }))
+
+  it("keeps its spaces in a header that is a sentence, and adds no element to a list", () => {
+    const header = { texts: ["Heat in ", ", please check"], paths: [["v"]] }
+    assert.strictEqual(filledHeader(header, { v: "hall 1,2" }), "Heat in hall 1%2C2, please check")
+  })
 })
 
 describe("a file of CSV", () => {

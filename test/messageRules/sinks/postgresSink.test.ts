@@ -73,6 +73,28 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
     )
   })
 
+  it("sets no bytes aside while their table, column or function is missing", async () => {
+    server.query("CREATE TABLE early (n int)")
+    for (
+      const statement of ["INSERT INTO late VALUES (${v})", "INSERT INTO early (v) VALUES (${v})", "SELECT late(${v})"]
+    ) {
+      const failure = await writeOnce(sink(), statement, ...values("a", Uint8Array.of(0xff)))
+      assert.deepStrictEqual([verdictOf(failure), reasonsOf(failure)], ["setting", []], statement)
+    }
+  })
+
+  it("takes a time with any separator, and rounds it if the statement says so", async () => {
+    server.query("CREATE TABLE times (v timestamp, day date)")
+    const [v, fine] = ["2025-03-01_08:00:00", "2025-03-01T08:00:00.123456789Z"]
+    assert.isUndefined(await writeOnce(sink(), "INSERT INTO times (v) VALUES (${v})", { v }))
+    const rounding = "INSERT INTO times VALUES (${fine}::timestamp(3), ${fine}::timestamp::date)"
+    assert.isUndefined(await writeOnce(sink(), rounding, { fine }))
+    assert.strictEqual(
+      server.query("SELECT string_agg(concat_ws('/', v, day), ',' ORDER BY v) FROM times"),
+      "2025-03-01 08:00:00,2025-03-01 08:00:00.123/2025-03-01"
+    )
+  })
+
   it("tells a bad value from a wrong statement, whatever the code is", async () => {
     server.query(`
       CREATE TABLE words (v tsvector, n int, c regclass); CREATE TABLE own (v text); CREATE TABLE closed (v text);

@@ -1,6 +1,6 @@
 // Fills the templates of an HTTP request: its address, its headers and its body. Pure. Invariant: a value cannot leave
 // its place, whatever it contains. Each function throws Unfit if that is not possible.
-import { jsonOf, textOf, type Value, type ValueMap } from "../../sql/Value.ts"
+import { jsonOf, parseJson, textOf, type Value, type ValueMap } from "../../sql/Value.ts"
 import { filled, isJsonTemplate, type Template } from "../../template.ts"
 import { Unfit } from "../writeFitting.ts"
 import { csvLine, parseCsv } from "./csv.ts"
@@ -36,10 +36,13 @@ export const filledUrl = (url: Template, fields: ValueMap): string => {
 const unsafeInHeader = /[^\x20-\x7e]|^ | $/
 /** These characters would add a cookie, a parameter or an element of a list. */
 const unsafeInParts = /[^\x21-\x7e]|[",;\\]/
+/** A list or a sentence can have spaces. */
+const unsafeInList = /[^\x20-\x7e]|^ | $|[",;\\]/
 
 /** A value that a header cannot hold is written as in a URL. */
 export const filledHeader = (header: Template, fields: ValueMap): string => {
-  const unsafe = header.texts.some((text) => /[",;=]/.test(text)) ? unsafeInParts : unsafeInHeader
+  const own = header.texts.join("")
+  const unsafe = /[;=]/.test(own) ? unsafeInParts : /[",]/.test(own) ? unsafeInList : unsafeInHeader
   return withinHead(filled(header, fields, (value) => {
     if (value instanceof Uint8Array) return percent(value)
     const text = exactText(value)
@@ -56,6 +59,10 @@ const inJson = (value: Value, isInString: boolean): string =>
   isInString ? JSON.stringify(textOf(value)).slice(1, -1) : jsonOf(value)
 
 const endsInString = (json: string): boolean => json.replace(/\\.|[^"]/gs, "").length % 2 === 1
+
+/** False for a sentence such as `it is ${temp}`, which services get with the content type of JSON too. */
+const isJsonWithValues = ({ texts }: Template): boolean =>
+  texts.join("0").split("\n").every((line) => line.trim() === "" || parseJson(line) !== undefined)
 
 /** A field of a form can have JSON, as in `payload={"text": ${text}}`. */
 const formWriter = (template: Template) => {
@@ -123,7 +130,7 @@ export const bodyWriter = (
   if (isJsonTemplate(template) || isOnlyValue(template)) return finished((fields) => plainOrJson(template, fields))
   if (isForm(type)) return finished(formWriter(template))
   if (/[/+](?:xml|html)$/.test(type)) return finished(xmlWriter(template))
-  if (/[/+-](?:nd)?json$/.test(type)) {
+  if (/[/+-](?:nd)?json$/.test(type) && isJsonWithValues(template)) {
     const isInString = textsBefore(template).map(endsInString)
     return finished((fields) => filled(template, fields, (value, index) => inJson(value, isInString[index] === true)))
   }

@@ -18,7 +18,7 @@ const clockAndRest = /(\d+:\d+(?::\d+)?|(?<=\d{8}|\d[T ])\d{6}|(?<=\dT)\d{4})(?:
 
 /** 2025-03-01, 01.03.2025 or 20250301. Databases would also read a date into other numbers, such as 250301. */
 const dateInDigits =
-  /^(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4}|(?:19|20)\d\d(?:0[1-9]|1[0-2])(?!00)[0-3]\d)[T ,]*$/i
+  /^(?:\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4}|(?:19|20)\d\d(?:0[1-9]|1[0-2])(?!00)[0-3]\d)[T ,_-]*$/i
 const monthName = /jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec/i
 
 /** After the clock may stand a year, as in "Sat Mar 1 08:00:00 2025". */

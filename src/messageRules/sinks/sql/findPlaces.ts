@@ -13,6 +13,8 @@ export interface Place {
   readonly target: Target | undefined
   /** "bytea" for `${payload}::bytea`, in lower case. */
   readonly cast: string | undefined
+  /** True for `"${a}"`, which the database does not read as a parameter. */
+  readonly isQuoted: boolean
 }
 
 /** Templates cannot contain NUL, so it marks the placeholders. */
@@ -140,6 +142,10 @@ export const findPlaces = ({ paths, texts }: Template): ReadonlyArray<Place> => 
     const placeholder = `${mark}${index}${mark}`
     const at = tokens.indexOf(placeholder)
     const isCast = tokens[at + 1] === "::" || /^as$/i.test(tokens[at + 1] ?? "") && /^cast$/i.test(tokens[at - 2] ?? "")
-    return { target: targets.get(placeholder), cast: isCast ? tokens[at + 2]?.toLowerCase() : undefined }
+    return {
+      target: targets.get(placeholder),
+      cast: isCast ? tokens[at + 2]?.toLowerCase() : undefined,
+      isQuoted: at === -1 && tokens.some((one) => /^["`]/.test(one) && one.includes(placeholder))
+    }
   })
 }

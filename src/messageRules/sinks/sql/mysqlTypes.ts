@@ -42,6 +42,13 @@ const textBytes: ReadonlyMap<string, number> = new Map([["tinytext", 0xff], ["te
 /** The server shows six digits of a FLOAT. */
 const floatDigits = 6
 
+/** The server shows a FLOAT(7,2) with two digits after the point, however many stand before it. */
+const asFixedFloat = (value: Value, scale: number): string => {
+  const text = withScale(asDouble(value), scale)
+  if (Number(Math.fround(Number(text)).toFixed(scale)) === Number(text)) return text
+  throw new Unfit("the number has more digits than a float of 32 bits holds")
+}
+
 /** `type` is as SHOW COLUMNS gives it: "decimal(5,2) unsigned". */
 export const mysqlWriter = (type: string): Write => {
   const [, name = "", inner = ""] = /^(\w+)(?:\((.*)\))?/s.exec(type) ?? []
@@ -55,7 +62,7 @@ export const mysqlWriter = (type: string): Write => {
     case "decimal":
       return numeric((value) => withScale(value, scale ?? 0))
     case "float":
-      return numeric((value) => scaled(asFloat(value, floatDigits)))
+      return numeric((value) => scale === undefined ? asFloat(value, floatDigits) : asFixedFloat(value, scale))
     case "double":
       return numeric((value) => scaled(asDouble(value)))
     case "year":

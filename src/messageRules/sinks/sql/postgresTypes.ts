@@ -63,12 +63,7 @@ const elementWriter = ({ modifier, name }: PostgresType): Write => {
     case "money":
       return (value) => withScale(value, 2)
     case "float4":
-      // A device may print its float with the digits of a double: 23.100000381469727.
-      return orSpecial((value) =>
-        typeof value === "number" && !Number.isInteger(value) && Math.fround(value) === value
-          ? String(value)
-          : asFloat(value, 9)
-      )
+      return orSpecial((value) => asFloat(value, 9))
     case "float8":
       return orSpecial(asDouble)
     case "date":

@@ -3,7 +3,7 @@
 import { Effect, type Scope } from "effect"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
-import type { Sink, SinkFailed } from "../../Sink.ts"
+import { type Sink, SinkFailed } from "../../Sink.ts"
 import type { Value } from "../../sql/Value.ts"
 import { eachAlone } from "../eachResult.ts"
 import { type KeptConnection, KeptConnections } from "../KeptConnections.ts"
@@ -69,6 +69,10 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
       writer: (template) => {
         const statement = parseStatement(template)
         if (typeof statement === "string") return statement
+        if (statement.places.some(({ isQuoted }) => isQuoted)) {
+          const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
+          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
+        }
         const atOnce = resultsAtOnce(statement)
         const texts = new Map<number, string>()
         const sqlOf = (rows: number): string => {
