@@ -140,7 +140,8 @@ class Partition {
     if (doubted.length === 0) return
     if (attempt.isHeld) this.held.unshift(...doubted)
     else this.held.push(...doubted)
-    this.isHeldDue = false
+    // Held and newer results take turns, so neither keeps the other from being tried.
+    this.isHeldDue = !attempt.isHeld && (this.cut.length > 0 || this.waiting.length > 0)
     if (this.parent.writes > attempt.writes) this.releaseHeld()
   }
 

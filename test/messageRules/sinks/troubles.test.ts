@@ -10,10 +10,12 @@ const rule = { name: "r", sql: `SELECT payload AS v FROM "t"`, template: "${v}" 
 
 describe("a rule with a web service", () => {
   it.each([404, 401])("sets nothing aside while every address gives %i, and then writes all in order", (status) => {
-    let isThere = false
+    let [isRepairing, isThere] = [false, false]
     const taken: Array<string> = []
     return withService(
       ({ body }, response) => {
+        // A repair between the oldest held result and a newer one would let the newer one pass first.
+        isThere ||= isRepairing && body === "a"
         if (isThere) taken.push(body)
         response.writeHead(isThere ? 204 : status).end()
       },
@@ -23,7 +25,7 @@ describe("a rule with a web service", () => {
           for (const v of "abcde") await client.publish("t", v, { qos: 1 })
           await eventually("the last result was tried", () => seen.some(({ body }) => body === "e"))
           await eventually("the rule is in trouble", () => statuses()[0]?.state === "troubled")
-          isThere = true
+          isRepairing = true
           await client.publish("t", "f", { qos: 1 })
           await eventually("all are written", () => statuses()[0]?.written === 6)
           assert.deepInclude(statuses()[0], { state: "running", setAside: 0 })
