@@ -8,6 +8,8 @@ export interface BridgeWatchParts {
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
   readonly bridges: () => Iterable<Bridge>
+  /** Called after each look. */
+  readonly onLook: () => void
 }
 
 const everyMillis = 1_000
@@ -30,6 +32,7 @@ export class BridgeWatch extends Actor implements Timed {
     if (this.timer?.active === true) return
     this.setTimer()
     for (const bridge of this.parts.bridges()) bridge.measure(this.scheduler.now)
+    this.parts.onLook()
   }
 
   protected override restarted(): void {

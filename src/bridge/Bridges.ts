@@ -76,6 +76,8 @@ const comparable = ({ password, ...settings }: BridgeSettings) => ({
 export class Bridges {
   private readonly parts: BridgesParts
   private readonly byName = new Map<string, Bridge>()
+  /** The bridges that a reload has taken out of the settings. */
+  private readonly removed = new Set<string>()
   private settings: Settings
   /** The cluster name under which bridges have connected. Undefined until the first bridge connects. */
   private identity: string | undefined
@@ -88,7 +90,12 @@ export class Bridges {
     parts.placement.follow(this.placeAgain)
     parts.sessions.bridges.follow(this.placeAgain)
     const { services: { scheduler, wheel }, supervisor } = parts
-    const start = new BridgeWatch({ scheduler, wheel, bridges: () => this.byName.values() })
+    const start = new BridgeWatch({
+      scheduler,
+      wheel,
+      bridges: () => this.byName.values(),
+      onLook: () => this.retireLate()
+    })
     supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
   }
 
@@ -116,9 +123,12 @@ export class Bridges {
     return Effect.gen({ self: this }, function* () {
       this.settings = settings
       const names = settings.bridges.map(({ name }) => name)
+      for (const name of names) this.removed.delete(name)
       yield* this.parts.placement.offer(names)
       for (const [name, bridge] of this.byName) {
-        if (!names.includes(name)) yield* this.remove(name, bridge)
+        if (names.includes(name)) continue
+        yield* this.remove(name, bridge)
+        this.removed.add(name)
       }
       for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
       for (const one of settings.bridges) {
@@ -227,6 +237,15 @@ export class Bridges {
     sessions.bridges.order(name, undefined)
     const kept = formatDuration(keptMillis)
     if (messages > 0) services.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept })
+  }
+
+  /** Other nodes and workers read their settings a little later, and a session may be on its way here meanwhile. */
+  private retireLate(): void {
+    for (const name of this.removed) {
+      const isLeft = [...this.parts.sessions.ofBridgesAndRules()]
+        .some(({ clientId, expiryMillis }) => isOfBridge(clientId, name) && expiryMillis > keptMillis)
+      if (isLeft) this.retire(name)
+    }
   }
 
   private clientIdOf({ clientId, name }: BridgeSettings): string {

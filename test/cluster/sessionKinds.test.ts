@@ -72,3 +72,22 @@ describe("a client with the name of a bridge or a rule", () => {
       expect(next.broker.sessions.get("bridge:x")).toBeUndefined()
     }))
 })
+
+describe("a bridge that all nodes take out of their settings at the same time", () => {
+  it("keeps its queue for some days, and takes no new messages", () =>
+    withNodes(withQueues, async (a, b, cluster) => {
+      const queues = () => [a, b].flatMap(({ broker }) => broker.sessions.get("bridge:cloud") ?? [])
+      await until("the bridge runs", () => queues().length === 1 && queues()[0]?.subscriptions?.size === 1)
+      await cluster.settled()
+      const meter = await a.connect(5, { clientId: "meter" })
+      await meter.publish("plant/a", "before", { qos: 1 })
+      // Each node still sees the bridge in the settings of the other one.
+      await Promise.all(
+        [a, b].map(({ broker }) => Effect.runPromise(broker.bridges.apply({ ...broker.currentSettings, bridges: [] })))
+      )
+      await until("the queue expires", () => queues().length === 1 && queues()[0]?.expiresAt !== Infinity)
+      await cluster.settled()
+      await meter.publish("plant/a", "after", { qos: 1 })
+      expect(queues().map(({ owed }) => owed)).toEqual([1])
+    }))
+})
