@@ -78,7 +78,8 @@ const columnOf = ({ cast, target }: Place, tables: ReadonlyMap<string, ReadonlyA
   const { column, table } = target
   const columns = tables.get(table.join(".")) ?? []
   const found = typeof column === "number" ? columns[column] : columns.find(({ name }) => name === plainName(column))
-  return cast === undefined || (cast === found?.["base"] && !cast.startsWith("float")) ? found : undefined
+  const type = cast === "decimal" || cast === "dec" ? "numeric" : cast
+  return type === undefined || (type === found?.["base"] && !type.startsWith("float")) ? found : undefined
 }
 
 const slotOf = ({ base, is_array, modifier, name, shown }: SqlRow): Slot<string> => ({

@@ -42,6 +42,7 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
         `INSERT INTO @ (k, "V") SELECT greatest(1, 0), \${v} AS v WHERE false`,
         `INSERT INTO @ VALUES (1, 0) ON CONFLICT (k) DO UPDATE SET k = 1, "V" = \${v}`,
         `UPDATE ONLY @ s SET k = CASE WHEN true THEN 1 END, "V" = \${v} WHERE k = 1`,
+        `UPDATE @ SET "V" = \${v}::DECIMAL`,
         `UPDATE @ SET (k, "V") = (1, \${v})`,
         `WITH u AS (UPDATE @ SET "V" = \${v} RETURNING k) SELECT * FROM u`
       ]
