@@ -18,13 +18,13 @@ import { readRule } from "./checkRules.ts"
 import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
 import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
-import { messageColumns } from "./messageColumns.ts"
 import { openSink } from "./openSink.ts"
 import { republishing } from "./republish.ts"
 import { ResultWriter } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
 import { RuleNotices } from "./RuleNotices.ts"
 import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
+import { RuleRunner } from "./RuleRunner.ts"
 import type { RuleSession } from "./RuleSession.ts"
 import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
@@ -33,7 +33,6 @@ import { newMessageId, RunningRule } from "./RunningRule.ts"
 import { type RefusedResult, SetAside } from "./SetAside.ts"
 import type { SinkFailed, Writer } from "./Sink.ts"
 import { JsonMemo } from "./sql/JsonMemo.ts"
-import type { Columns } from "./sql/Scope.ts"
 import { topicFiltersOf } from "./topicSources.ts"
 
 export interface MessageRulesParts {
@@ -88,13 +87,8 @@ export class MessageRules {
   private readonly active = new Map<string, Active>()
   private readonly queue: PublishQueue
   private readonly hops = new WeakMap<Message, number>()
-  private lastMessage: Message | undefined
-  private lastColumns: Columns | undefined
-  /** Belongs to `lastMessage`. */
-  private json = new JsonMemo()
+  private readonly runner: RuleRunner
   private readonly statuses: RuleStatuses
-  /** The hops of the message that is being routed. A plugin may have replaced the message object. */
-  private currentHops = 0
   private limits: MessageLimits
 
   constructor(parts: MessageRulesParts) {
@@ -103,12 +97,14 @@ export class MessageRules {
     this.limits = messageLimitsOf(services.settings)
     this.setAside = new SetAside(services.journal)
     this.statuses = new RuleStatuses(ruleSessions, this.setAside, services.zoneDrops)
+    this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
+    services.publish.hooks.preparer = this.runner
     const publish = (message: Message, source: Source) => {
-      this.currentHops = this.hops.get(message) ?? 0
+      this.runner.hops = this.hops.get(message) ?? 0
       try {
         return services.publish(message, source)
       } finally {
-        this.currentHops = 0
+        this.runner.hops = 0
       }
     }
     this.queue = new PublishQueue(
@@ -116,31 +112,14 @@ export class MessageRules {
       { ...brokerSource, answer: Answer.ReasonCode },
       publishCapacity
     )
-    ruleSessions.resultsOf = (session, message) => this.resultsOf(session, message)
+    ruleSessions.resultsOf = (session, message) => this.runner.resultsOf(session, message)
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** All rules that match a message run in one call of the router, so they share its fields. */
-  private resultsOf({ clientId, ruleName }: RuleSession, message: Message): ReadonlyArray<Message> {
+  private ruleOf({ clientId, ruleName }: RuleSession): RunningRule | undefined {
     const active = this.active.get(ruleName)
-    if (active?.readers?.clientId !== clientId) return []
-    const { rule } = active
-    if (!rule.settings.enabled || !rule.isAbout(message)) return []
-    const columns = this.columnsOf(message)
-    return rule.resultsOf(columns, this.currentHops, this.parts.services.scheduler.now, this.json)
-  }
-
-  private columnsOf(message: Message): Columns {
-    if (message === this.lastMessage && this.lastColumns !== undefined) return this.lastColumns
-    const { scheduler, settings } = this.parts.services
-    this.lastMessage = message
-    this.json = new JsonMemo()
-    return this.lastColumns = messageColumns(message, {
-      id: newMessageId(),
-      node: settings.node.name,
-      timestamp: Math.round(scheduler.clock.toSystemTime(message.receivedAt))
-    })
+    return active?.readers?.clientId === clientId && active.rule.settings.enabled ? active.rule : undefined
   }
 
   /** Events cost nothing while no rule selects them. */
@@ -157,10 +136,15 @@ export class MessageRules {
     const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))
     const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
     this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
+    let ofMessage: JsonMemo | undefined
     counters.follower = byEvent.size === 0 ? null : new RuleEvents({
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
-      columnsOf: (message) => this.columnsOf(message),
+      columnsOf: (message) => {
+        const reading = this.runner.readingOf(message)
+        ofMessage = reading.json
+        return reading.columns
+      },
       factsOf: (clientId) => {
         const { client = null, userName = null } = sessions.get(clientId) ?? {}
         return {
@@ -172,7 +156,7 @@ export class MessageRules {
       tell: (event, columns) => {
         const id = newMessageId()
         // `columnsOf` has just seen the message of this event. All its deliveries share the parsed payload.
-        const json = columns.names.includes("payload") ? this.json : new JsonMemo()
+        const json = columns.names.includes("payload") ? ofMessage : new JsonMemo()
         const withId = {
           names: ["id", ...columns.names],
           get: (name: string) => name === "id" ? id : columns.get(name)

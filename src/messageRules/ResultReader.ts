@@ -36,8 +36,11 @@ export interface ReaderParts extends ConsumerParts {
 
 /** One message can have 10,000 results. Above this many bytes the session pauses, so that clients get their turn. */
 const bytesPerTurn = 128 * 1024
+/** A large write is read in pieces, for this long in each turn. */
+const turnMillis = 4
+const pieceBytes = 16 * 1024
 
-/** The session writes packets, as for a client. Small writes are read at once, and large ones in a later turn. */
+/** The session writes packets, as for a client. Small writes are read at once, and large ones in later turns. */
 class PacketSocket implements OutletSocket {
   bufferedBytes = 0
   private readonly reader = new FrameReader(noMaximumPacketSize)
@@ -59,9 +62,16 @@ class PacketSocket implements OutletSocket {
   }
 
   private readLater(): void {
-    this.bufferedBytes = 0
-    for (const bytes of this.unread.splice(0)) this.read(bytes)
-    this.drained()
+    const until = performance.now() + turnMillis
+    for (let bytes = this.unread[0]; bytes !== undefined && performance.now() < until; bytes = this.unread[0]) {
+      const piece = bytes.subarray(0, pieceBytes)
+      this.read(piece)
+      this.bufferedBytes -= piece.length
+      if (piece.length < bytes.length) this.unread[0] = bytes.subarray(piece.length)
+      else this.unread.shift()
+    }
+    if (this.unread.length > 0) setTimeout(() => this.readLater(), 1)
+    else this.drained()
   }
 
   private read(bytes: Buffer): void {

@@ -80,6 +80,11 @@ export class RuleSession extends Session {
     return true
   }
 
+  /** One message can bring 10,000 results. Clients get their turn between the parts. */
+  protected override get messagesPerRun(): number {
+    return 256
+  }
+
   protected override receive(): void {
     super.receive()
     if (this.inbox.messageCount === 0) this.lazyOutgoing?.leaveLongQueueOnDisk()

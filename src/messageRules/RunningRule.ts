@@ -3,6 +3,7 @@
 import { createHash, randomBytes } from "node:crypto"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { atOnce, type Work } from "../otp/inSlices.ts"
 import { labelOf, sealed } from "./Envelope.ts"
 import type { Origin, RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
@@ -63,6 +64,18 @@ export interface RuleDefinition {
   readonly sink: SinkSettings | undefined
 }
 
+/** All that a rule has made of a message. Nothing of it is counted yet. */
+export interface Outcome {
+  readonly scope: Scope
+  readonly results: ReadonlyArray<ValueMap>
+  /** The results as the rule's session keeps them. */
+  readonly messages: ReadonlyArray<Message>
+  /** The limit that the rule has reached. Then there are no results. */
+  readonly limit: string | undefined
+}
+
+const none: ReadonlyArray<never> = []
+
 export class RunningRule {
   settings: MessageRuleSettings
   rule: ParsedRule
@@ -102,25 +115,41 @@ export class RunningRule {
 
   /** Returns the results as the rule's session keeps them. `now` is a time in ms. */
   resultsOf(columns: Columns, hops: number, now: number, json?: JsonMemo): ReadonlyArray<Message> {
+    return this.accept(atOnce(this.work(columns, hops, now, json)), now)
+  }
+
+  /** The first half of `resultsOf`. It changes nothing. */
+  *work(columns: Columns, hops: number, now: number, json?: JsonMemo): Work<Outcome> {
     const scope = this.rule.scopeFor(columns, json)
     try {
-      const results = this.rule.run(scope, this.settings.maxElements)
-      if (results.length > 0) return this.seal(results, scope, hops, now)
-      this.tally.withoutResult++
+      const begun = this.rule.begin(scope, this.settings.maxElements)
+      const results = "next" in begun ? yield* begun : begun
+      const messages = results.length === 0 ? none : yield* this.seal(results, scope, hops, now)
+      return { scope, results, messages, limit: undefined }
     } catch (error) {
       // The runtime throws RangeError for a text or a list that is too long for it.
       if (!(error instanceof RuleLimit || error instanceof RangeError)) throw error
+      return { scope, results: none, messages: none, limit: error.message }
+    }
+  }
+
+  /** The second half of `resultsOf`. It counts the outcome, and applies `on_change` and `every`. */
+  accept({ limit, messages, results, scope }: Outcome, now: number): ReadonlyArray<Message> {
+    if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, originOf(scope.columns))
+    if (limit !== undefined) {
       this.tally.matched++
       this.tally.tooLarge++
-      this.notices.tooLarge(error.message, originOf(columns))
-    } finally {
-      if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, originOf(columns))
-    }
-    return []
+      this.notices.tooLarge(limit, originOf(scope.columns))
+    } else if (results.length === 0) this.tally.withoutResult++
+    else if (this.isWanted(scope.columns, results, now)) {
+      this.tally.matched += results.length
+      return messages
+    } else this.tally.leftOut += results.length
+    return none
   }
 
   /** Throws RuleLimit if the results are too large. */
-  private seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): ReadonlyArray<Message> {
+  private *seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): Work<Array<Message>> {
     const { maxAgeMillis, maxResultBytes, sql } = this.settings
     const origin = originOf(scope.columns)
     const id = textOf(scope.get("id"))
@@ -131,28 +160,29 @@ export class RunningRule {
       ? Infinity
       : proportionalBytes(messageSize(scope.columns), results.length, sql.length + topic.length + clientId.length)
     let bytes = 0
-    const messages = results.map((result, index) => {
+    const messages: Array<Message> = []
+    for (const result of results) {
       const selected = this.rule.forTemplates(result, this.paths, scope)
-      const own = isSingle ? id : `${id}-${index + 1}`
+      const own = isSingle ? id : `${id}-${messages.length + 1}`
       // Each result of FOREACH needs its own id. Otherwise a sink would treat the results as duplicates.
       const fields = own !== id && partOf(selected, "id") === id ? { ...selected, id: own } : selected
       const message = sealed({ id: own, clientId, topic, hops, fields }, now, maxAgeMillis)
       bytes += message.payloadLength
       if (bytes > maxResultBytes) throw new RuleLimit(`the results are larger than max_result_bytes, ${maxResultBytes}`)
       if (bytes > proportional) throw new RuleLimit("each result of FOREACH repeats a large part of the message")
-      return message
-    })
-    // Events about connections have no topic.
-    const isWanted = this.isWanted(origin.topic === "" ? origin.clientId : origin.topic, results, now)
-    this.tally[isWanted ? "matched" : "leftOut"] += results.length
-    return isWanted ? messages : []
+      messages.push(message)
+      if (!isSingle) yield 8 + (message.payloadLength >> 6)
+    }
+    return messages
   }
 
   /** The results of one message are judged together. */
-  private isWanted(subject: string, results: ReadonlyArray<ValueMap>, now: number): boolean {
+  private isWanted(columns: Columns, results: ReadonlyArray<ValueMap>, now: number): boolean {
     const { everyMillis, onChange } = this.settings
     if (everyMillis === 0 && !onChange) return true
-    const topic = digestOf(subject)
+    const origin = originOf(columns)
+    // Events about connections have no topic.
+    const topic = digestOf(origin.topic === "" ? origin.clientId : origin.topic)
     const last = this.last.get(topic)
     const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false

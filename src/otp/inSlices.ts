@@ -10,6 +10,14 @@ export const stepsPerSlice = 1_000
 /** Yields the cost of each step and returns the result. The state of the broker may change after each `yield`. */
 export type Work<A> = Generator<number, A, void>
 
+/** Does all of the work now. For work that is known to be short. */
+export const atOnce = <A>(work: Work<A>): A => {
+  for (;;) {
+    const step = work.next()
+    if (step.done === true) return step.value
+  }
+}
+
 export class SlicedWork<A> implements Task {
   private readonly work: Work<A>
   private readonly scheduler: Pick<Scheduler, "enqueueLast">

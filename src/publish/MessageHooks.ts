@@ -44,7 +44,26 @@ export interface MessageCounter {
   count(message: Message): void
 }
 
+/** The message rules do long work on a large message in slices, before the router brings it to them. */
+export interface MessagePreparer {
+  /**
+   * Returns false if the publisher has to wait with `whenPrepared`, and then publish `arrived` again. `message` is what
+   * the plugins have made of `arrived`.
+   */
+  prepare(message: Message, arrived: Message, source: object): boolean
+  /** Returns the `message` of `prepare` if this source has waited with `arrived`. So the plugins get it only once. */
+  resume(arrived: Message, source: object): Message | undefined
+  /** Like `MessageHooks.whenAnswered`. */
+  whenPrepared(source: object, done: () => void): (() => void) | undefined
+}
+
+/** Waits for the hook that has kept a message of this source back. Returns undefined if there is none. */
+export const whenHookAnswers = (hooks: HookPlace, source: object, done: () => void): (() => void) | undefined =>
+  hooks.messages?.whenAnswered(source, done) ?? hooks.preparer?.whenPrepared(source, done)
+
 export interface HookPlace {
+  /** Null: the node has no message rules. */
+  preparer: MessagePreparer | null
   /** Null: nobody looks at the topic tree. */
   counter: MessageCounter | null
   /** Null: no plugin wants messages. */

@@ -6,6 +6,7 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
+import { whenHookAnswers } from "./MessageHooks.ts"
 import { later, type Publish, type PublishResult, refusedWith, whenAnswered } from "./publish.ts"
 import type { Source } from "./Source.ts"
 
@@ -80,7 +81,7 @@ export class PublishQueue implements Task {
   private fetch(): void {
     const { counters, publish, scheduler } = this.parts
     const again = () => scheduler.enqueue(this)
-    if (publish.hooks.messages?.whenAnswered(this.source, again) !== undefined) return
+    if (whenHookAnswers(publish.hooks, this.source, again) !== undefined) return
     counters.rule_answers_awaited_total++
     whenAnswered(publish, this.source, again)
   }

@@ -15,7 +15,7 @@ import type { Forward } from "../router/Forward.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
-import type { HookPlace, Judgement } from "./MessageHooks.ts"
+import { type HookPlace, type Judgement, whenHookAnswers } from "./MessageHooks.ts"
 import { Answer, type Source } from "./Source.ts"
 
 /** Says whether a message was accepted, and what its acknowledgement has to wait for. */
@@ -70,7 +70,7 @@ export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
  * the wait.
  */
 export const whenAnswered = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
-  hooks.messages?.whenAnswered(source, done) ?? source.permissions?.fetch(done) ?? soon(done)
+  whenHookAnswers(hooks, source, done) ?? source.permissions?.fetch(done) ?? soon(done)
 
 /** Used if a source without permissions has waited for a hook that no longer exists. */
 const soon = (done: () => void): () => void => {
@@ -106,7 +106,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     isRepeated: false,
     recorded: undefined as Recorded | undefined
   }
-  const hooks: HookPlace = { messages: null, counter: null }
+  const hooks: HookPlace = { messages: null, counter: null, preparer: null }
 
   const publish = (message: Message, source: Source, judgement?: Judgement): PublishResult => {
     // 1. Access
@@ -115,8 +115,10 @@ export const makePublish = (parts: PublishParts): Publish => {
       if (!decision.allowed) return decision === awaited ? later : refusedWith(ReasonCode.NotAuthorized, decision)
     }
 
-    // 2. Hooks: plugins may change the message or drop it.
+    // 2. Hooks: plugins may change the message or drop it. Message rules may need time for a large one.
     const arrived = message
+    const { preparer } = hooks
+    if (preparer !== null) judgement = preparer.resume(arrived, source) ?? judgement
     if (hooks.messages !== null || judgement !== undefined) {
       const judged = judgement ?? hooks.messages?.judge(message, source)
       if (judged === undefined) return later
@@ -126,6 +128,7 @@ export const makePublish = (parts: PublishParts): Publish => {
       }
       message = judged
     }
+    if (preparer !== null && !preparer.prepare(message, arrived, source)) return later
 
     // 3. Limits: only if the publisher can be told that its message is refused
     if (source.answer !== Answer.None) {

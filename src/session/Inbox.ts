@@ -71,12 +71,12 @@ export class Inbox {
     return this.messages.slice(0, this.messageCount)
   }
 
-  /** Also delivers the messages that are added meanwhile. */
-  deliverTo(outgoing: Pick<Outgoing, "deliver">): void {
+  /** Also delivers the messages that are added meanwhile. Messages beyond `most` stay here. */
+  deliverTo(outgoing: Pick<Outgoing, "deliver">, most = Infinity): void {
     const { messages, records, routes } = this
     let taken = 0
     try {
-      while (taken < this.messageCount) {
+      while (taken < this.messageCount && taken < most) {
         const message = messages[taken] as Message
         const route = routes[taken] as Route
         const record = records === none ? null : records[taken] ?? null

@@ -306,7 +306,7 @@ export class Session extends Actor
     // [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing goes out before CONNACK. The connection wakes its session after it.
     if (this.isFinished || this.awaitsConnack) return
     this.lazyMove?.runDeferred()
-    this.takeMessages()
+    this.takeMessages(this.messagesPerRun)
     if (this.timer !== undefined && !this.timer.active) this.onDeadline(this.scheduler.now)
     if (this.isFinished) return
     if (this.awaitsSuback) this.awaitsSuback = false
@@ -314,8 +314,14 @@ export class Session extends Actor
     this.wake()
   }
 
-  private takeMessages(): void {
-    if (this.inbox.messageCount > 0 && this.lazyMove?.isHolding !== true) this.inbox.deliverTo(this.outgoing)
+  protected get messagesPerRun(): number {
+    return Infinity
+  }
+
+  private takeMessages(most = Infinity): void {
+    if (this.inbox.messageCount === 0 || this.lazyMove?.isHolding === true) return
+    this.inbox.deliverTo(this.outgoing, most)
+    if (this.inbox.messageCount > 0) this.wake()
   }
 
   private handleAll(commands: ReadonlyArray<SessionCommand>): void {

@@ -6,7 +6,7 @@ import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import type { Judgement, MessageHooks } from "../../publish/MessageHooks.ts"
+import { type Judgement, type MessageHooks, whenHookAnswers } from "../../publish/MessageHooks.ts"
 import { isAllowed } from "../../publish/publish.ts"
 import type { Source } from "../../publish/Source.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
@@ -67,7 +67,7 @@ export class WaitingPublishes {
   /** Waits for the step of `publish` that has returned `later`, and then publishes the message again. */
   wait(): void {
     const { hooks } = this.services.publish
-    this.connection.awaitAnswers(() => this.goOn(), (done) => hooks.messages?.whenAnswered(this.handler, done))
+    this.connection.awaitAnswers(() => this.goOn(), (done) => whenHookAnswers(hooks, this.handler, done))
   }
 
   /** Reads the PUBLISH packets that follow the first one, and gives their messages to the plugins together. */

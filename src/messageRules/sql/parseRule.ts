@@ -1,12 +1,13 @@
 // The SQL of a message rule as a function: it gets the fields of a message and returns the results. `emqttd rule test`
 // and the rules of the broker use it.
 import { messageRuleDefaults } from "../../config/sections/messageRules.ts"
+import { atOnce, type Work } from "../../otp/inSlices.ts"
 import { RuleLimit } from "./Budget.ts"
 import { Compiler, type Select } from "./compile.ts"
 import { findMistakes, type Mistake } from "./findMistakes.ts"
 import type { JsonMemo } from "./JsonMemo.ts"
 import { Parser } from "./Parser.ts"
-import { type Columns, Scope } from "./Scope.ts"
+import { type Columns, messageSize, Scope } from "./Scope.ts"
 import { allWithin, type Each, expressionsOf, type Statement } from "./Syntax.ts"
 import { faultAt, type RuleFault, RuleSyntaxError } from "./tokens.ts"
 import { isList, isMap, lengthOf, newMap, partOf, type Step, type ValueMap } from "./Value.ts"
@@ -25,6 +26,8 @@ export interface ParsedRule {
   readonly scopeFor: (columns: Columns, json?: JsonMemo) => Scope
   /** SELECT gives one result or none, FOREACH one for each element. Throws RuleLimit. */
   readonly run: (message: Columns | Scope, maxElements?: number) => ReadonlyArray<ValueMap>
+  /** Like `run`, but returns the loop of FOREACH as work that can be done in slices. */
+  readonly begin: (scope: Scope, maxElements: number) => ReadonlyArray<ValueMap> | Work<ReadonlyArray<ValueMap>>
   /**
    * Returns the result as these templates need it. After FOREACH without DO they can also read the element by its name
    * and the fields of the message, as in EMQX. A text that they step into is read now, so `scope` notes if it is not JSON.
@@ -60,7 +63,7 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
   const calls = [...outside, ...withinLoop(each)].filter(({ kind }) => kind === "call" || kind === "arithmetic").length
   const scopeFor: ParsedRule["scopeFor"] = (columns, json) =>
     new Scope(columns, json, stepsPerByte.base + calls * stepsPerByte.perCall)
-  const run = compiled(statement)
+  const begin = compiled(statement)
   return {
     statement,
     sources: sources.map(({ text }) => text),
@@ -71,8 +74,11 @@ const ruleOf = (statement: Statement, sql: string): ParsedRule => {
       for (const path of paths) if (path.length > 1) scope.opened(partOf(complete, String(path[0])))
       return complete
     },
-    run: (message, maxElements = messageRuleDefaults.maxElements) =>
-      run(message instanceof Scope ? message : scopeFor(message), maxElements)
+    begin,
+    run: (message, maxElements = messageRuleDefaults.maxElements) => {
+      const begun = begin(message instanceof Scope ? message : scopeFor(message), maxElements)
+      return "next" in begun ? atOnce(begun) : begun
+    }
   }
 }
 
@@ -91,8 +97,6 @@ const withNames = (
   return more ?? element
 }
 
-type Run = (scope: Scope, maxElements: number) => ReadonlyArray<ValueMap>
-
 const none: ReadonlyArray<ValueMap> = []
 
 const selected = (selections: ReadonlyArray<Select>, scope: Scope, result = newMap()) => {
@@ -101,7 +105,7 @@ const selected = (selections: ReadonlyArray<Select>, scope: Scope, result = newM
 }
 
 /** WHERE runs as soon as it has its names. So a message that it leaves out costs little, and is not read as JSON. */
-const compiled = ({ each, selections, where }: Statement): Run => {
+const compiled = ({ each, selections, where }: Statement): ParsedRule["begin"] => {
   const used = new Set(allWithin(where).flatMap((one) => one.kind === "name" ? [one.name] : []))
   // WHERE knows the list under the name of its elements, as in EMQX.
   const list = each === undefined || !used.has(each.name)
@@ -124,15 +128,16 @@ const compiled = ({ each, selections, where }: Statement): Run => {
   }
 }
 
-const looping = (each: Each, compiler: Compiler): Run => {
+const looping = (each: Each, compiler: Compiler): ParsedRule["begin"] => {
   const list = compiler.expression(each.list)
   const slot = compiler.enterLoop(each.name)
   const condition = each.condition === undefined ? undefined : compiler.expression(each.condition)
   const selections = each.selections.map((one) => compiler.selection(one))
   const stepsPerElement = withinLoop(each).length * stepsPerExpression
-  return (scope, maxElements) => {
+  return function* (scope, maxElements): Work<ReadonlyArray<ValueMap>> {
     const elements = scope.opened(list(scope))
     if (!isList(elements)) return none
+    yield messageSize(scope.columns) >> 6
     const length = lengthOf(elements)
     if (length > maxElements) {
       throw new RuleLimit(`the list of FOREACH has ${length} elements, and max_elements is ${maxElements}`)
@@ -140,6 +145,7 @@ const looping = (each: Each, compiler: Compiler): Run => {
     scope.budget.allow(length * stepsPerElement)
     const results: Array<ValueMap> = []
     for (let number = 1; number <= length; number++) {
+      yield 4
       const element = partOf(elements, number) ?? null
       scope.slots[slot] = element
       if (condition !== undefined && condition(scope) !== true) continue
