@@ -46,7 +46,7 @@ describe("a message with thousands of results", () => {
       const client = await at.connect(5)
       await client.subscribe("out")
       await (await at.connect(5)).publish("t", "[]", { qos: 1 })
-      assert.strictEqual((await client.message()).payload.toString(), "1")
+      assert.strictEqual((await client.receive("publish")).payload.toString(), "1")
       assert.strictEqual(at.broker.messageRules.current?.list()[0]?.matched, 3_000)
     }))
 
