@@ -1,7 +1,7 @@
 // The rules work on a large message in slices, while its publisher waits. Nobody else may notice a difference.
 import { assert, describe, it } from "@effect/vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
-import { withPlugins } from "../plugin/support.ts"
+import { inProcess, withPlugins } from "../plugin/support.ts"
 import { eventually } from "../support/eventually.ts"
 import { withRulesFor } from "./sinks/withSink.ts"
 import { withService } from "./withService.ts"
@@ -41,6 +41,7 @@ describe("a message with thousands of results", () => {
         "grow.ts": `let calls = 0
           export default { api: 1, topics: ["t"], hooks: { onMessage: () => ({ payload: JSON.stringify(Array(3000).fill(++calls)) }) } }`
       },
+      own: [inProcess("grow")],
       change: (all) => ({ ...all, message_rules: [{ ...messageRuleDefaults, ...rule, publishTopic: "out" }] })
     }, async (at) => {
       const client = await at.connect(5)
