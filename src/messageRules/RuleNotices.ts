@@ -35,10 +35,12 @@ export const excerptOf = ({ fault: { at }, source }: Unreadable): string => {
   return `${from > 0 ? "…" : ""}${part}${to < source.length ? "…" : ""}`
 }
 
+const faultOf = ({ fault: { at, reason } }: Unreadable) => ({ reason, position: at + 1 })
+
 export class RuleNotices {
   /** The number of messages that the rule could not read as JSON. */
   unreadable = 0
-  lastUnreadable: UnreadableExample | undefined
+  private last: { readonly unreadable: Unreadable; readonly origin: Origin; readonly at: number } | undefined
   private readonly rule: string
   private readonly log: Pick<EventLog, "about">
   private hasEncoded = false
@@ -48,15 +50,21 @@ export class RuleNotices {
     this.log = log
   }
 
+  /** Every message of a device may be unreadable, so the example is made only when somebody asks. */
+  get lastUnreadable(): UnreadableExample | undefined {
+    if (this.last === undefined) return undefined
+    const { at, origin, unreadable } = this.last
+    return { ...origin, at, ...faultOf(unreadable), excerpt: excerptOf(unreadable) }
+  }
+
   notJson(unreadable: Unreadable, origin: Origin): void {
-    const { at, reason } = unreadable.fault
     this.unreadable++
-    this.lastUnreadable = { ...origin, at: Date.now(), reason, position: at + 1, excerpt: excerptOf(unreadable) }
-    this.warn("message rule: a payload is not JSON, so its parts are null", origin, { reason, position: at + 1 })
+    this.last = { unreadable, origin, at: Date.now() }
+    this.warn("message rule: a payload is not JSON, so its parts are null", origin, () => faultOf(unreadable))
   }
 
   tooLarge(reason: string, origin: Origin): void {
-    this.warn("message rule: a message has reached a limit, its results are dropped", origin, { reason })
+    this.warn("message rule: a message has reached a limit, its results are dropped", origin, () => ({ reason }))
   }
 
   /** Logs only the first time. */
@@ -69,7 +77,7 @@ export class RuleNotices {
     })
   }
 
-  private warn(message: string, { clientId, topic }: Origin, fields: Readonly<Record<string, string | number>>): void {
-    this.log.about(this.rule, "warning", message, { rule: this.rule, client_id: clientId, topic, ...fields })
+  private warn(message: string, { clientId, topic }: Origin, fields: () => Record<string, string | number>): void {
+    this.log.about(this.rule, "warning", message, () => ({ rule: this.rule, client_id: clientId, topic, ...fields() }))
   }
 }

@@ -1,16 +1,21 @@
 // Reads the texts of one message as JSON, each only once. All rules of the message share it. Pure.
+import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import { JsonFault } from "../../platform/json/readJson.ts"
 import { type Budget, jsonSteps } from "./Budget.ts"
-import { bytesOf, readValue, type Value } from "./Value.ts"
+import { readValue, type Value } from "./Value.ts"
 
 /** V8 gives longer texts of equal length the same hash, so a Map would compare a new one with all others. */
 const longestHashed = 16_000
 
 /** Its position counts bytes. */
 const faultOfBytes = (bytes: Uint8Array): JsonFault => {
-  const repaired = Buffer.from(bytesOf(bytes).toString("utf8"))
   let at = 0
-  while (at < bytes.length && bytes[at] === repaired[at]) at++
+  while (at < bytes.length) {
+    const first = bytes[at] ?? 0
+    const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4
+    if (length > 1 && (at + length > bytes.length || !isValidUtf8(bytes, at, at + length))) break
+    at += length
+  }
   return new JsonFault(at, "a byte is not UTF-8")
 }
 
