@@ -1,4 +1,4 @@
-// What the meaning of mosquitto.conf depends on, besides its lines. readMosquitto.ts finds it out.
+// The meaning of mosquitto.conf depends on these facts too, besides its lines. readMosquitto.ts finds them out.
 import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
 
 export interface Machine {
