@@ -152,7 +152,8 @@ const dangerous = `export default { api: 1, topics: ["t/#"], hooks: { onMessage(
   if (message.topic === "t/loop") for (;;) {}
   if (message.topic === "t/exit") process.exit(3)
   if (message.topic === "t/never") return new Promise(() => {})
-  if (message.topic === "t/stuck") return Promise.resolve().then(() => { for (;;) {} })
+  // Deno cannot interrupt a loop after an await. An endless one would take a core from all later tests.
+  if (message.topic === "t/stuck") return Promise.resolve().then(() => { for (const end = Date.now() + 15_000; Date.now() < end;); })
   if (message.topic === "t/throw") throw new Error("x")
   return { payload: "seen" }
 } } }`
