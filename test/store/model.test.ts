@@ -1,0 +1,172 @@
+// Random histories of batches, clean-up, restarts and crashes leave SQLite and PostgreSQL with the same content as the
+// memory engine. CRASH_ROUNDS sets the number of histories. Their seeds count from 0.
+import { assert, it } from "@effect/vitest"
+import { Effect, Exit, Scope } from "effect"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import type { OpenEngine } from "../../src/store/Engine.ts"
+import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
+import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
+import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
+import type { OpenReader } from "../../src/store/StoreReader.ts"
+import type { Random } from "../mqtt/generators.ts"
+import { runHistories } from "../property/histories.ts"
+import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
+import { assertSameContent, deliveriesOf, plain, storeContent } from "../support/storeContent.ts"
+import { RandomBatches } from "./modelBatches.ts"
+import { sqliteFolder } from "./sqliteFolder.ts"
+
+const seeds = Number(process.env["CRASH_ROUNDS"] ?? 4)
+const steps = 80
+const timeout = 60_000 + seeds * 30_000
+
+/** The options of both engines. They are chosen anew at each start. */
+const engineOptions = (random: Random) => ({ durability: random.one(["process", "process", "fsync"] as const) })
+
+interface Place {
+  readonly open: () => OpenEngine
+  readonly read: () => OpenReader
+  /** Takes the store away from the open engine, so that closing this engine cannot change it any more. */
+  readonly crash: () => void
+  /** Breaks the connections of the open engine, which then continues. */
+  readonly disconnect?: () => void
+}
+
+const inSqlite = (random: Random) =>
+  Effect.map(sqliteFolder, ({ directory }): Place => {
+    let folder = directory
+    const file = () => path.join(folder, "store.sqlite")
+    return {
+      open: () =>
+        openSqlite({ file: file(), log: (_, text) => assert.notMatch(text, /damaged/), ...engineOptions(random) }),
+      read: () => openSqliteReader(file()),
+      crash: () => {
+        const former = file()
+        folder = fs.mkdtempSync(path.join(directory, "copy-"))
+        for (const end of ["", "-wal"]) if (fs.existsSync(former + end)) fs.copyFileSync(former + end, file() + end)
+      }
+    }
+  })
+
+const inPostgres = (server: PostgresServer) => (random: Random, seed: number) => {
+  const url = server.url(`model_${seed}`)
+  const disconnect = () =>
+    server.query(
+      "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity " +
+        "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+    )
+  return Effect.succeed<Place>({
+    // A start is refused if the crashed engine updates its lease at the same moment.
+    open: () => Effect.retry(openPostgres({ url, ...engineOptions(random) }), { times: 5 }),
+    read: () => openPostgresReader(url),
+    crash: disconnect,
+    disconnect
+  })
+}
+
+const history = (makePlace) =>
+  function* (random: Random, seed: number) {
+    const place: Place = yield* makePlace(random, seed)
+    const batches = new RandomBatches(random)
+    const model = yield* openMemory
+    const outer = yield* Effect.scope
+    const start = Effect.gen(function* () {
+      const scope = yield* Scope.fork(outer)
+      return { engine: yield* Scope.provide(place.open(), scope), close: Scope.close(scope, Exit.void) }
+    })
+    let { close, engine } = yield* start
+    let expected = yield* storeContent(model)
+    let committedAt = 0
+    /** The batch that has stored each delivery, by session and sequence. */
+    const storedAt = new Map<string, number>()
+
+    const compare = Effect.fnUntraced(function* (store) {
+      assertSameContent(yield* storeContent(store, random.one([3, 20, 500])), expected)
+      const { bytes: _size, messages, ...counts } = yield* store.stats
+      const { bytes: _none, messages: least, ...expectedCounts } = yield* model.stats
+      assert.deepStrictEqual(counts, expectedCounts)
+      // An engine may store a message once more for each later batch that delivers it.
+      const copies = expected.sessions.flatMap(({ deliveries }) =>
+        deliveries.map(({ message, sequence, session }) => `${message} ${storedAt.get(`${session} ${sequence}`)}`)
+      )
+      assert.isAtLeast(messages, least)
+      assert.isAtMost(messages, new Set(copies).size)
+    })
+
+    /** Reads from the middle of one queue, as a session does that has its first messages in memory. */
+    const compareOneQueue = Effect.gen(function* () {
+      const { deliveries = [], row } = random.one(expected.sessions) ?? {}
+      const session = random.chance(5) ? 1 + random.below(batches.highest.session + 1) : row?.session ?? 1
+      const after = (random.one(deliveries)?.sequence ?? 1) - random.below(2)
+      assert.strictEqual(yield* engine.nextDelivery(session, after), yield* model.nextDelivery(session, after))
+      assert.deepStrictEqual(
+        plain(yield* deliveriesOf(engine, session, random.one([2, 100]), after)),
+        plain(yield* deliveriesOf(model, session, 100, after))
+      )
+    })
+
+    const tidyUp = Effect.gen(function* () {
+      for (let step = 0; yield* engine.tidy; step++) assert.isBelow(step, 10_000, "the clean-up does not end")
+    })
+
+    const restart = Effect.fnUntraced(function* (isCrash: boolean) {
+      const closeFormer = close
+      if (isCrash) {
+        // The engine answers this after the work that follows its last commit, so the files are at rest.
+        yield* engine.recordKinds
+        place.crash()
+      } else yield* closeFormer
+      ;({ close, engine } = yield* start)
+      yield* closeFormer
+      assert.deepStrictEqual(engine.highest, { ...batches.highest, committedAt })
+      batches.restart(expected)
+    })
+
+    return {
+      *step(number: number) {
+        const now = committedAt = 1_700_000_000_000 + number
+        const batch = batches.next(expected, now)
+        for (const { sequence, session } of batch.deliveries) storedAt.set(`${session} ${sequence}`, now)
+        yield* model.commit(batch, now)
+        expected = yield* storeContent(model)
+
+        // The broker reads and cleans up while it commits.
+        const commit = engine.commit(batch, now)
+        const beside = random.one([Effect.void, Effect.void, engine.tidy, engine.readDeliveries(1, 0, 10)])
+        yield* Effect.all(random.shuffled([commit, beside]), { concurrency: 2 })
+        // The broker repeats a commit whose answer was lost.
+        if (random.chance(8)) yield* Effect.andThen(random.one([Effect.void, engine.tidy, tidyUp]), commit)
+        if (place.disconnect !== undefined && random.chance(30)) {
+          place.disconnect()
+          yield* Effect.retry(Effect.andThen(commit, engine.recordKinds), { times: 5 })
+        }
+        if (random.chance(5)) yield* random.one([engine.tidy, engine.tidy, tidyUp])
+        if (random.chance(15)) yield* restart(!random.chance(3))
+
+        // Reading may change what an engine has in memory, so some steps read nothing.
+        if (random.chance(3)) yield* compareOneQueue
+        if (random.chance(5)) yield* compare(engine)
+        if (random.chance(20)) yield* Effect.scoped(Effect.flatMap(place.read(), compare))
+      },
+      *end() {
+        yield* compare(engine)
+        yield* tidyUp
+        yield* restart(true)
+        yield* compare(engine)
+      }
+    }
+  }
+
+it.live(
+  "sqlite has the same content as the memory engine",
+  () => runHistories(history(inSqlite), { seeds, steps }),
+  timeout
+)
+
+it.live("postgres has the same content as the memory engine", (context) => {
+  context.skip(missingPostgres !== undefined, missingPostgres)
+  const server = PostgresServer.start()
+  context.onTestFinished(() => server.stop())
+  return runHistories(history(inPostgres(server)), { seeds, steps })
+}, timeout)
