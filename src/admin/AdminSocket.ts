@@ -5,14 +5,8 @@
 import { Data, Effect, type Scope } from "effect"
 import * as path from "node:path"
 import type { Settings } from "../config/Settings.ts"
-import {
-  hasSocketFiles,
-  type HttpSocketFailed,
-  probeSocket,
-  removeSocket,
-  serveHttpSocket,
-  type WebHandler
-} from "../platform/HttpSocket.ts"
+import { serveOnSocket } from "../http/serveOnSocket.ts"
+import { hasSocketFiles, probeSocket, removeSocket } from "../platform/unixSocket.ts"
 import { nobodyKnown } from "../access/rules/Rule.ts"
 import type { AdminNode } from "./AdminNode.ts"
 import type { CallerFacts } from "./Caller.ts"
@@ -28,7 +22,7 @@ export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")
 export const adminSocketPath = ({ admin, node }: Settings): string | undefined =>
   admin.socket === "" || !hasSocketFiles ? undefined : path.resolve(node.dataDir, admin.socket)
 
-const unusable = ({ message }: HttpSocketFailed) =>
+const unusable = ({ message }: { readonly message: string }) =>
   new AdminSocketUnusable({
     message: `admin socket ${message}. Set admin.socket to another path, or to "" for no socket.`
   })
@@ -53,11 +47,14 @@ export const serveAdmin = (
   socketPath: string,
   node: AdminNode
 ): Effect.Effect<void, AdminSocketUnusable, Scope.Scope> =>
-  Effect.mapError(serveHttpSocket(socketPath, asOwner(node)), unusable)
+  Effect.mapError(
+    serveOnSocket(socketPath, asOwner(node)),
+    ({ detail }) => unusable({ message: `${socketPath}: ${detail}` })
+  )
 
-const asOwner = (node: AdminNode): WebHandler => {
+const asOwner = (node: AdminNode) => {
   const api = lazyApi(node, "ignore")
-  return (request) =>
+  return (request: Request) =>
     api(request, owner).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
     )

@@ -30,7 +30,7 @@ export const traceHandlers = (node: AdminNode) =>
         })
     })))
 
-/** `transfer-encoding` tells both HTTP servers to send the stream in parts, without waiting for its end. */
+/** `transfer-encoding` tells the HTTP server to send the stream in parts, without waiting for its end. */
 const headers = {
   "content-type": "text/event-stream",
   "cache-control": "no-store",

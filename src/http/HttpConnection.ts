@@ -132,7 +132,7 @@ export class HttpConnection {
   /** Answers with an error and closes the connection, because the start of the next request is not known. */
   refuse(fault: RequestFault): void {
     this.server.onRefused(fault, this.socket)
-    const answer = faultAnswer(fault)
+    const answer = faultAnswer(this.server.limits.isFixed === true ? { ...fault, limit: undefined } : fault)
     this.socket.write(answer, 0, answer.length)
     this.close()
   }

@@ -1,5 +1,7 @@
 // The limits of an HTTP server. They protect the broker from clients that send much, or slowly, or nothing.
 export interface HttpLimits {
+  /** True if no setting changes these limits. A refusal then names none. */
+  readonly isFixed?: boolean
   readonly maxConnections: number
   /** Requests that are answered at the same time. A streamed answer stops counting when its stream begins. */
   readonly maxRequests: number

@@ -48,14 +48,14 @@ export interface HttpServerOptions {
   readonly handler: HttpHandler
   /** Returns the caller of a request if its head shows it, or undefined for a stranger. */
   readonly recognize: (head: HttpRequest, address: string) => Holder | undefined
-  /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
-  readonly after: (millis: number, timed: { onTimer(): void }) => () => void
+  /** Replaces the timers of the runtime. The returned function cancels the call of `onTimer`. */
+  readonly after?: (millis: number, timed: { onTimer(): void }) => () => void
   /** Called when a request got an error before it reached the handler. */
-  readonly onRefused: (fault: RequestFault, peer: string) => void
+  readonly onRefused?: (fault: RequestFault, peer: string) => void
   /** Called when a waiting connection was closed because there were too many. */
-  readonly onCrowded: (peer: string) => void
+  readonly onCrowded?: (peer: string) => void
   /** Called when the handler failed. The client gets status 500. */
-  readonly onDefect: (defect: unknown, path: string) => void
+  readonly onDefect?: (defect: unknown, path: string) => void
 }
 
 /**
@@ -118,7 +118,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     }
     const connection = new HttpConnection(socket, this)
     const onTimer = () => connection.isEnding ? undefined : connection.refuse(tooManyConnections)
-    this.extras.set(connection, this.options.after(extraMillis, { onTimer }))
+    this.extras.set(connection, this.after(extraMillis, { onTimer }))
     return connection
   }
 
@@ -142,7 +142,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   retire(): void {
     this.isClosing = true
     for (const connection of this.connections) if (!connection.isAnswering) connection.socket.destroy()
-    this.options.after(retireMillis, { onTimer: () => this.closeAll() })
+    this.after(retireMillis, { onTimer: () => this.closeAll() })
   }
 
   /** Closes all connections. */
@@ -151,12 +151,14 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     for (const { socket } of [...this.connections, ...this.extras.keys()]) socket.destroy()
   }
 
-  after(millis: number, connection: HttpConnection): () => void {
-    return this.options.after(millis, connection)
+  after(millis: number, timed: { onTimer(): void }): () => void {
+    if (this.options.after !== undefined) return this.options.after(millis, timed)
+    const timer = setTimeout(() => timed.onTimer(), millis)
+    return () => clearTimeout(timer)
   }
 
   onRefused(fault: RequestFault, { remoteAddress }: TcpSocket): void {
-    this.options.onRefused(fault, remoteAddress)
+    this.options.onRefused?.(fault, remoteAddress)
   }
 
   begin(head: HttpRequest, connection: HttpConnection): RequestFault | undefined {
@@ -212,7 +214,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       return response
     } catch (defect) {
       // A request that ends because its client has gone is not a defect.
-      if (!signal.aborted) this.options.onDefect(defect, path ?? "")
+      if (!signal.aborted) this.options.onDefect?.(defect, path ?? "")
       return refusal(500, "the broker failed to answer; its log says why")
     } finally {
       done()
@@ -258,7 +260,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   }
 
   private crowdOut({ socket }: HttpConnection): void {
-    this.options.onCrowded(socket.remoteAddress)
+    this.options.onCrowded?.(socket.remoteAddress)
     socket.destroy()
   }
 }

@@ -3,7 +3,7 @@ export interface RequestFault {
   readonly status: number
   readonly reason: string
   /** The setting whose limit was reached, such as "http.max_body". */
-  readonly limit?: string
+  readonly limit?: string | undefined
   /** The caller that has used its share of the limit. Only the log names it. */
   readonly caller?: string | undefined
 }

@@ -12,7 +12,7 @@ import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
 import { tuneListener } from "./tuneListener.ts"
-import { onUnixPath } from "./unixSocket.ts"
+import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
 
 class BunSocket<S> implements TcpSocket {
   private readonly socket: Socket<BunSocket<S> | undefined>
@@ -219,7 +219,7 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
     data: undefined
   }
   if (path !== undefined) {
-    const listener = Bun.listen<BunSocket<S> | undefined>({ ...common, unix: path })
+    const listener = keepingOthersOut(options, () => Bun.listen<BunSocket<S> | undefined>({ ...common, unix: path }))
     return { port: 0, stop: () => listener.stop(false) }
   }
   const listener = Bun.listen<BunSocket<S> | undefined>({

@@ -17,7 +17,7 @@ import {
   unixPath
 } from "./Tcp.ts"
 import { tuneListener } from "./tuneListener.ts"
-import { onUnixPath } from "./unixSocket.ts"
+import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
 
 export class NodeSocket implements TcpSocket {
   readonly remoteAddress: string
@@ -131,7 +131,8 @@ export const listenServer = (server: Server, options: TcpListenOptions): Effect.
     try {
       const { address, backlog, port, reusePort = false } = options
       const path = unixPath(address)
-      server.listen(path === undefined ? { host: address, port, backlog, reusePort } : { path, backlog })
+      const place = path === undefined ? { host: address, port, backlog, reusePort } : { path, backlog }
+      keepingOthersOut(options, () => server.listen(place))
     } catch (error) {
       // node:net throws for an invalid port instead of emitting an error.
       resume(Effect.fail(listenFailed(options, error)))

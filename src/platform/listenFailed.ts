@@ -12,6 +12,7 @@ const reasons: Readonly<Record<string, [ListenFailure, string]>> = {
   EADDRINUSE: ["AddressInUse", "the address is in use"],
   EACCES: ["PermissionDenied", "permission denied"],
   EPERM: ["PermissionDenied", "permission denied"],
+  ENOENT: ["Other", "there is no such directory"],
   EADDRNOTAVAIL: notAvailable,
   // Deno reports EADDRNOTAVAIL as EINVAL.
   EINVAL: notAvailable,

@@ -3,25 +3,91 @@
  * file is removed.
  * Invariant: it only removes a socket on which no process listens, never another kind of file.
  */
-import { Effect } from "effect"
-import type { Scope } from "effect"
-import { chmodSync, lstatSync, unlinkSync } from "node:fs"
+import { Data, Effect, type Scope } from "effect"
+import { chmodSync, lstatSync, rmSync, unlinkSync } from "node:fs"
 import { connect } from "node:net"
+import { isMainThread } from "node:worker_threads"
 import { listenFailed } from "./listenFailed.ts"
 import { ListenFailed, type TcpListenOptions, unixPath } from "./Tcp.ts"
 
-const inode = (path: string): number | undefined => lstatSync(path, { throwIfNoEntry: false })?.ino
+/** Windows has named pipes instead, which neither runtime can open by a file path. */
+export const hasSocketFiles = process.platform !== "win32"
 
-const answers = (path: string): Effect.Effect<boolean> =>
+/** `code` is the system's error code, such as ECONNREFUSED. */
+export class SocketFileFailed extends Data.TaggedError("SocketFileFailed")<{
+  readonly path: string
+  readonly code: string
+}> {
+  override get message(): string {
+    return `${this.path}: ${reasons.get(this.code) ?? this.code}`
+  }
+}
+
+const reasons: ReadonlyMap<string, string> = new Map([
+  ["ENOENT", "there is no such socket"],
+  ["ECONNREFUSED", "no process listens on it"],
+  ["EACCES", "permission denied"],
+  ["EPERM", "permission denied"],
+  ["ENAMETOOLONG", "the path is too long for a socket"],
+  ["ENOTDIR", "there is no such directory"],
+  ["ENOTSOCK", "it is not a socket"]
+])
+
+/** The length limit of a path. `sun_path` has 108 bytes on Linux and 104 elsewhere, including its final zero byte. */
+const maximumPathBytes = process.platform === "linux" ? 107 : 103
+
+export const socketFileFailed = (path: string, error: unknown): SocketFileFailed =>
+  new SocketFileFailed({
+    path,
+    code: String(error instanceof Error ? "code" in error ? error.code : error.message : error)
+  })
+
+/**
+ * Checks what is at the path: nothing, a stale socket on which no process listens, or a live one. Fails if it is
+ * another kind of file, which the broker must not touch.
+ */
+export const probeSocket = (path: string): Effect.Effect<"nothing" | "stale" | "alive", SocketFileFailed> =>
   Effect.callback((resume) => {
-    const socket = connect({ path })
+    if (Buffer.byteLength(path) > maximumPathBytes) {
+      return resume(Effect.fail(new SocketFileFailed({ path, code: "ENAMETOOLONG" })))
+    }
+    const socket = connect(path)
     socket.once("connect", () => {
       socket.destroy()
-      resume(Effect.succeed(true))
+      resume(Effect.succeed("alive"))
     })
-    socket.once("error", () => resume(Effect.succeed(false)))
+    socket.once("error", (error) => {
+      const { code } = socketFileFailed(path, error)
+      if (code === "ENOENT") return resume(Effect.succeed("nothing"))
+      // A file that is not a socket also refuses the connection. It does not belong to the broker.
+      const isLeft = code === "ECONNREFUSED" && isSocket(path)
+      if (isLeft) return resume(Effect.succeed("stale"))
+      resume(Effect.fail(new SocketFileFailed({ path, code: code === "ECONNREFUSED" ? "ENOTSOCK" : code })))
+    })
     return Effect.sync(() => socket.destroy())
   })
+
+const isSocket = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true
+
+export const removeSocket = (path: string): Effect.Effect<void, SocketFileFailed> =>
+  Effect.try({
+    try: () => rmSync(path, { force: true }),
+    catch: (error) => socketFileFailed(path, error)
+  })
+
+const inode = (path: string): number | undefined => lstatSync(path, { throwIfNoEntry: false })?.ino
+
+/** Runs `listen` so that only the owner can open a new socket file until it has its permissions. */
+export const keepingOthersOut = <A>({ address, unixMode }: TcpListenOptions, listen: () => A): A => {
+  // Worker threads cannot change the umask.
+  if (unixPath(address) === undefined || unixMode === undefined || !isMainThread) return listen()
+  const mask = process.umask(0o077)
+  try {
+    return listen()
+  } finally {
+    process.umask(mask)
+  }
+}
 
 const attempt = <A>(options: TcpListenOptions, act: () => A): Effect.Effect<A, ListenFailed> =>
   Effect.try({ try: act, catch: (error) => listenFailed(options, error) })
@@ -41,7 +107,8 @@ export const onUnixPath = <A>(
     }
     if (found !== undefined) {
       const inUse = Object.assign(new Error("in use"), { code: "EADDRINUSE" })
-      if (yield* answers(path)) return yield* listenFailed(options, inUse)
+      const state = yield* Effect.orElseSucceed(probeSocket(path), () => "stale")
+      if (state === "alive") return yield* listenFailed(options, inUse)
       yield* attempt(options, () => unlinkSync(path))
     }
     const listener = yield* listen

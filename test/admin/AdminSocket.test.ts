@@ -7,7 +7,8 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { Broker } from "../../src/app/Broker.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { HttpSocketFailed, requestHttpSocket } from "../../src/platform/HttpSocket.ts"
+import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
+import { SocketFileFailed } from "../../src/platform/unixSocket.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
 const socketOf = ({ broker }: InnerBroker): string => path.join(broker.services.settings.node.dataDir, "emqttd.sock")
@@ -245,5 +246,5 @@ describe("the socket file", () => {
     ))
 
   it("a failure says the system's word for what it does not know", () =>
-    assert.strictEqual(new HttpSocketFailed({ path: "/x", code: "EIO" }).message, "/x: EIO"))
+    assert.strictEqual(new SocketFileFailed({ path: "/x", code: "EIO" }).message, "/x: EIO"))
 })

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { requestHttpSocket } from "../../src/platform/HttpSocket.ts"
+import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
 import { mostTraces } from "../../src/trace/Tracer.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"

@@ -67,10 +67,6 @@ export const openHttpListener = Effect.fnUntraced(function* (
   const server = new HttpServer({
     isEncrypted,
     ...site,
-    after: (millis, timed) => {
-      const timer = setTimeout(() => timed.onTimer(), millis)
-      return () => clearTimeout(timer)
-    },
     onRefused: ({ caller, limit, reason, status }: RequestFault, peer) => {
       counters.http_requests_refused_total++
       const fields = { listener, peer, caller, status, reason, limit }

@@ -11,7 +11,8 @@ import { adminSocketPath } from "../../admin/AdminSocket.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { readDataFile } from "../../platform/dataFiles.ts"
-import { HttpSocketFailed, requestHttpSocket } from "../../platform/HttpSocket.ts"
+import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
+import { SocketFileFailed } from "../../platform/unixSocket.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { overHttp, RemoteFailed, type RemoteNode } from "./remoteNode.ts"
 
@@ -99,7 +100,7 @@ const causeOf = (error: unknown): unknown =>
 /** Returns undefined if the node did answer, but in a form that this version does not understand. */
 const whyUnreached = ({ socket: path, worker }: Target, error: unknown): Unreached | undefined => {
   const cause = causeOf(error)
-  if (!(cause instanceof HttpSocketFailed)) return undefined
+  if (!(cause instanceof SocketFileFailed)) return undefined
   if (cause.code !== "ENOENT" && cause.code !== "ECONNREFUSED") {
     return new Unreached({ reason: `cannot reach the node: ${cause.message}`, isAway: false })
   }

@@ -1,0 +1,64 @@
+// Sends an HTTP request over a socket file, as `emqttd ctl` does. serveOnSocket.ts is the other side.
+import { Effect } from "effect"
+import { type IncomingMessage, request as requestHttp } from "node:http"
+import { type SocketFileFailed, socketFileFailed } from "../platform/unixSocket.ts"
+
+/**
+ * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. An
+ * event stream is the exception: its parts can be read as they come.
+ */
+export const requestHttpSocket = (
+  path: string,
+  url: URL,
+  request: { readonly method: string; readonly headers: Readonly<Record<string, string>>; readonly body?: Uint8Array }
+): Effect.Effect<Response, SocketFileFailed> =>
+  Effect.callback((resume) => {
+    const failed = (error: unknown) => resume(Effect.fail(socketFileFailed(path, error)))
+    const outgoing = requestHttp({
+      socketPath: path,
+      path: url.pathname + url.search,
+      method: request.method,
+      headers: { ...request.headers, host: "localhost", "content-length": request.body?.length ?? 0 },
+      agent: false
+    }, (incoming) => {
+      if (incoming.headers["content-type"] === "text/event-stream") {
+        return resume(Effect.succeed(
+          new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
+        ))
+      }
+      const chunks: Array<Buffer> = []
+      incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
+      incoming.on("error", failed)
+      incoming.on("end", () => {
+        const status = incoming.statusCode ?? 500
+        const empty = status === 204 || status === 304
+        resume(Effect.succeed(
+          new Response(empty ? null : Buffer.concat(chunks), { status, headers: headersOf(incoming) })
+        ))
+      })
+    })
+    outgoing.on("error", failed)
+    outgoing.end(request.body)
+    return Effect.sync(() => outgoing.destroy())
+  })
+
+/** The body of a streamed answer. If its reader cancels it, the connection closes. */
+const partsOf = (incoming: IncomingMessage): ReadableStream<Uint8Array> => {
+  const parts = incoming[Symbol.asyncIterator]()
+  return new ReadableStream<Uint8Array>({
+    pull: async (controller) => {
+      const part = await parts.next()
+      if (part.done === true) controller.close()
+      else controller.enqueue(new Uint8Array(part.value))
+    },
+    cancel: () => void incoming.destroy()
+  })
+}
+
+const headersOf = (incoming: IncomingMessage): Headers => {
+  const headers = new Headers()
+  for (const [name, value] of Object.entries(incoming.headers)) {
+    if (value !== undefined) headers.set(name, Array.isArray(value) ? value.join(", ") : value)
+  }
+  return headers
+}
