@@ -17,11 +17,12 @@ EFFECT_RULES := {"name":"@effect/language-service"}
 # Extra arguments: `make run ARGS="--port 1884"`, `make test ARGS=test/mqtt`.
 ARGS ?=
 SUITE ?=
+WHAT ?= brokers
 
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench bench-check bench-workers bench-startup bench-costs bench-rules bench-plugins bench-cluster bench-failures bench-connections bench-soak bench-sizes bench-pauses bench-bridge bench-overload profile interop fmt clean
+.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -32,6 +33,7 @@ help: ## list the targets
 	@echo '  make run ARGS="--port 1884 --log-level debug"'
 	@echo '  make test ARGS=test/router'
 	@echo '  RUNS=1 ONLY=qos0,fanout make bench'
+	@echo '  make bench WHAT=check BASE=/path/to/other/emqttd'
 	@echo '  make profile ARGS="qos1"'
 	@echo '  make interop SUITE=../paho.mqtt.testing'
 
@@ -103,52 +105,66 @@ check-architecture: $(READY)
 check-conformance: $(READY)
 	@$(BUN) scripts/conformance/build.ts --check
 
-bench: $(READY) ## measure Mosquitto and this broker, write docs/benchmarks.md (RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout)
+bench: bench-$(WHAT) ## measure speed or memory: WHAT=brokers is the default, and WHAT=list shows the others
+
+# Each value of WHAT is a target `bench-WHAT`. Its description follows `#:`, so `make help` leaves it out.
+bench-list:
+	@echo 'usage: make bench WHAT=NAME'
+	@echo
+	@awk -F ':.*#: ' '/^bench-[a-z]+:.*#: / { printf "  %-12s %s\n", substr($$1, 7), $$2 }' $(firstword $(MAKEFILE_LIST))
+
+bench-%:
+	@echo 'bench: there is no benchmark "$*". `make bench WHAT=list` shows all' >&2; exit 2
+
+bench-brokers: $(READY) #: measure this broker beside Mosquitto, into docs/benchmarks.md (RUNS=3 SECS=3 QUICK=1 ONLY=qos0,fanout)
 	@$(BUN) scripts/bench/bench.ts $(ARGS)
 
-bench-check: $(READY) ## compare the speed of dist/emqttd with another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
-	@test -n "$$BASE" || { echo 'bench-check: say what to compare with: make bench-check BASE=/path/to/released/emqttd' >&2; exit 2; }
+bench-check: $(READY) #: compare the speed of dist/emqttd with another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
+	@test -n "$$BASE" || { echo 'bench: say what to compare with: make bench WHAT=check BASE=/path/to/released/emqttd' >&2; exit 2; }
 	@test -n "$$NEW" || $(MAKE) --no-print-directory build
 	@$(BUN) scripts/bench/benchCheck.ts
 
-bench-workers: $(READY) ## compare two workers with one process (RUNS=3 SECS=4 WARMUP=10)
+bench-workers: $(READY) #: compare two workers with one process (RUNS=3 SECS=4 WARMUP=10)
 	@RUNS=$${RUNS:-3} SECS=$${SECS:-4} WARMUP=$${WARMUP:-10} BROKERS=emqttd ONLY=qos0,workers-qos0,qos1,workers-qos1,tls-qos0,workers-tls-qos0,churn,workers-churn,tls-churn,workers-tls-churn \
 	  $(BUN) scripts/bench/bench.ts $(ARGS)
 
-bench-startup: build ## measure the start time and memory of dist/emqttd, into docs/benchmarks.md (RUNS=15)
+bench-startup: build #: measure the start time and memory of dist/emqttd, into docs/benchmarks.md (RUNS=15)
 	@$(BUN) scripts/bench/startup.ts
 
-bench-costs: $(READY) ## measure what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
+bench-costs: $(READY) #: measure what access rules and rates cost on the packet path, into docs/benchmarks.md (RUNS=9 SECS=1)
 	@$(BUN) scripts/bench/costs.ts
 
-bench-rules: $(READY) ## measure what message rules cost (RUNS=5 SECS=3)
+bench-rules: $(READY) #: measure what message rules cost (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/messageRules.ts
 
-bench-plugins: $(READY) ## measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
+bench-plugins: $(READY) #: measure what plugins cost in a thread and in process (RUNS=5 SECS=3)
 	@$(BUN) scripts/bench/plugins.ts
 
-bench-cluster: $(READY) ## measure take-overs, and the time to join a cluster with much data (HOPS=600)
+bench-cluster: $(READY) #: measure take-overs, and the time to join a cluster with much data (HOPS=600)
 	@$(BUN) scripts/bench/clusterTimes.ts
 
-bench-failures: $(READY) ## measure how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
+bench-failures: $(READY) #: measure how long clients wait when a node fails, into docs/failures.md (POSTGRES=postgres://user@host/database)
 	@$(BUN) scripts/bench/failures.ts
 
-bench-connections: build ## measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
+bench-connections: build #: measure 500,000 clients on this machine, into docs/benchmarks.md (CLIENTS=500000)
 	@$(BUN) scripts/bench/connections.ts
 
-bench-soak: build ## measure memory during an hour of changing load, into docs/benchmarks.md (MINUTES=60)
+bench-soak: build #: measure memory during an hour of changing load, into docs/benchmarks.md (MINUTES=60)
 	@$(BUN) scripts/bench/soak.ts
 
-bench-sizes: build ## measure time and memory at 1, 10 and 100 times the usual sizes, into docs/benchmarks.md
+bench-sizes: build #: measure time and memory at 1, 10 and 100 times the usual sizes, into docs/benchmarks.md
 	@$(BUN) scripts/bench/sizes.ts
 
-bench-pauses: build ## measure how long a client waits while another one causes much work (RUNS=5)
+bench-pauses: build #: measure how long a client waits while another one causes much work (RUNS=5)
 	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/pauses.ts
 
-bench-bridge: $(READY) ## measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
+bench-bridge: $(READY) #: measure bridges of Mosquitto and this broker, into docs/benchmarks.md (RUNS=3 SECS=3 MOSQUITTO=/path)
 	@$(BUN) scripts/bench/bridge.ts
 
-bench-overload: $(READY) ## measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
+bench-store: build #: measure the store: speed, bytes written, size on disk and time to start
+	@$(BUN) scripts/bench/store.ts $(ARGS)
+
+bench-overload: $(READY) #: measure the latency of connected clients under attack, into docs/overload.md (SECONDS=30)
 	@$(BUN) scripts/overload/overload.ts
 
 profile: $(READY) ## record a CPU profile of the broker under a scenario: make profile ARGS=qos1

@@ -1,8 +1,9 @@
-// Compares the speed of two builds of emqttd on one machine: make bench-check BASE=/path/to/released/emqttd On a shared
-// machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load, and only
-// the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is below the
-// bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15, BAR=0.97, and
-// in seconds of the broker's CPU WARMUP=3, TURN=0.2. With SCRAPE=1, the metrics of the new build are read every second.
+// Compares the speed of two builds of emqttd on one machine: make bench WHAT=check BASE=/path/to/released/emqttd. On a
+// shared machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load,
+// and only the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is
+// below the bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15,
+// BAR=0.97, and in seconds of the broker's CPU WARMUP=3, TURN=0.2. With SCRAPE=1, the metrics of the new build are read
+// every second.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { freePort, projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
@@ -18,7 +19,7 @@ const numberFrom = (name: string, otherwise: number): number => {
 
 const programFrom = (name: string, otherwise?: string): string => {
   const given = process.env[name] || otherwise
-  if (given === undefined) throw new Error(`${name} is missing: make bench-check ${name}=/path/to/released/emqttd`)
+  if (given === undefined) throw new Error(`${name} is missing: make bench WHAT=check ${name}=/path/to/released/emqttd`)
   const file = path.resolve(given)
   if (!fs.existsSync(file)) throw new Error(`${name}=${given}: this file does not exist`)
   return file
@@ -179,6 +180,6 @@ const main = async (): Promise<number> => {
 try {
   process.exitCode = await main()
 } catch (error) {
-  console.error(`bench-check: ${error instanceof Error ? error.message : String(error)}`)
+  console.error(`bench: ${error instanceof Error ? error.message : String(error)}`)
   process.exitCode = 2
 }

@@ -1,6 +1,6 @@
-// `make bench-connections`: 500,000 clients with a subscription each on one machine, and then a message to each of them.
-// Workers and load generators have at most 19,000 connections each, so a limit of 20,000 open files is enough. It needs
-// about 12 GiB. Environment: CLIENTS=500000, RATE=1500, WORKERS.
+// `make bench WHAT=connections`: 500,000 clients with a subscription each on one machine, and then a message to each of
+// them. Workers and load generators have at most 19,000 connections each, so a limit of 20,000 open files is enough. It
+// needs about 12 GiB. Environment: CLIENTS=500000, RATE=1500, WORKERS.
 // Only a run without them writes docs/benchmarks.md.
 import { execFile, spawn } from "node:child_process"
 import * as fs from "node:fs"
@@ -117,7 +117,7 @@ try {
   const table = [
     `${
       os.cpus()[0]?.model
-    }, ${os.cpus().length} cores shared by ${workers} workers and ${generators} load generators; \`make bench-connections\`.`,
+    }, ${os.cpus().length} cores shared by ${workers} workers and ${generators} load generators; \`make bench WHAT=connections\`.`,
     "",
     `| ${clients.toLocaleString("en")} clients with a subscription each${
       rate > 0 ? `, ${rate.toLocaleString("en")} new ones a second` : ""
@@ -137,7 +137,7 @@ try {
   ].join("\n")
   console.log(table)
   if (["CLIENTS", "RATE", "WORKERS", "EMQTTD"].every((name) => process.env[name] === undefined)) {
-    writeSection("benchmarks.md", "bench-connections", table)
+    writeSection("benchmarks.md", "bench WHAT=connections", table)
   }
 } finally {
   for (const { child } of fleet) child.kill()

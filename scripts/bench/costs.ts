@@ -1,8 +1,8 @@
 // Measures how much a feature slows down the packet path: it runs the same load with and without the feature in the
 // settings, in turn. Other work on the machine can only make a run slower, so the result compares the best run of each.
-// The ratios of the pairs show how much the machine was disturbed. `make bench-costs` runs it and writes its section of
-// docs/benchmarks.md. Environment: RUNS=9 SECS=1 WARMUP=1.5. With ONLY=rules it measures one feature and only prints
-// the table.
+// The ratios of the pairs show how much the machine was disturbed. `make bench WHAT=costs` runs it and writes its
+// section of docs/benchmarks.md. Environment: RUNS=9 SECS=1 WARMUP=1.5. With ONLY=rules it measures one feature and
+// only prints the table.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
@@ -106,14 +106,14 @@ const main = async (): Promise<void> => {
   const section = [
     `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
       (os.loadavg()[1] ?? 0).toFixed(1)
-    }; \`RUNS=${runs} SECS=${seconds} make bench-costs\`. Messages per CPU second in the best of ${runs} runs, and the median ratio of ` +
+    }; \`RUNS=${runs} SECS=${seconds} make bench WHAT=costs\`. Messages per CPU second in the best of ${runs} runs, and the median ratio of ` +
     "the pairs of runs with its range.",
     "",
     "| | load | without | with | ratio | pairs |",
     "| --- | --- | ---: | ---: | ---: | ---: |",
     ...lines
   ].join("\n")
-  writeSection("benchmarks.md", "bench-costs", section)
+  writeSection("benchmarks.md", "bench WHAT=costs", section)
 }
 
 try {

@@ -1,5 +1,5 @@
-// `make bench-failures`: one of three nodes is killed or frozen. Measures how long the clients of the healthy nodes
-// wait, and when a client of the failed node has its stored message. Writes the table of docs/failures.md.
+// `make bench WHAT=failures`: one of three nodes is killed or frozen. Measures how long the clients of the healthy
+// nodes wait, and when a client of the failed node has its stored message. Writes the table of docs/failures.md.
 // Environment: POSTGRES=postgres://user@host/database adds rows for PostgreSQL; the run leaves its schemas there.
 import * as fs from "node:fs"
 import * as http from "node:http"
@@ -108,7 +108,7 @@ const postgres = process.env["POSTGRES"]
 const lines = [
   `${
     os.cpus()[0]?.model
-  }, ${os.cpus().length} cores; \`POSTGRES=… make bench-failures\`. One of three nodes on loopback fails, and one of its clients connects to another node at once.`,
+  }, ${os.cpus().length} cores; \`POSTGRES=… make bench WHAT=failures\`. One of three nodes on loopback fails, and one of its clients connects to another node at once.`,
   `With SQLite the node returns after ${awaySeconds} s. With PostgreSQL it never returns, and \`adopt_after\` is ${awaySeconds} s.`,
   "",
   "| store | the node is | counts as dead | healthy nodes: longest PUBACK | longest delivery | its client: CONNACK | stored messages |",
@@ -118,4 +118,4 @@ for (const url of postgres === undefined ? [undefined] : [undefined, postgres]) 
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) lines.push(await measure(signal, url))
 }
 console.log(lines.join("\n"))
-if (postgres !== undefined) writeSection("failures.md", "bench-failures", lines.join("\n"))
+if (postgres !== undefined) writeSection("failures.md", "bench WHAT=failures", lines.join("\n"))

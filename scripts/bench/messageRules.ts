@@ -1,5 +1,5 @@
-// `make bench-rules`: what message rules cost the broker, in messages per CPU second beside a broker without rules. The
-// cases take turns, so a busy machine disturbs all of them.
+// `make bench WHAT=rules`: what message rules cost the broker, in messages per CPU second beside a broker without
+// rules. The cases take turns, so a busy machine disturbs all of them.
 // Environment: RUNS=5 SECS=3 WARMUP=1. It starts a PostgreSQL of its own, with fsync off, if the system has one.
 import * as fs from "node:fs"
 import { setTimeout as delay } from "node:timers/promises"

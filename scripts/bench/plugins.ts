@@ -1,5 +1,5 @@
-// `make bench-plugins`: what plugins cost the broker, in messages per second and per CPU second beside a broker without
-// plugins. The cases take turns, so a busy machine disturbs all of them.
+// `make bench WHAT=plugins`: what plugins cost the broker, in messages per second and per CPU second beside a broker
+// without plugins. The cases take turns, so a busy machine disturbs all of them.
 // Environment: RUNS=5 SECS=3 WARMUP=1.
 import * as fs from "node:fs"
 import * as os from "node:os"

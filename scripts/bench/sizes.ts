@@ -1,4 +1,4 @@
-// `make bench-sizes`: time and memory with 1, 10 and 100 times a usual number of subscriptions, retained topics,
+// `make bench WHAT=sizes`: time and memory with 1, 10 and 100 times a usual number of subscriptions, retained topics,
 // sessions and access rules. Each cell gets a new broker. The exit code is 1 if a cost grows faster than n log n.
 // Environment: EMQTTD. Only a run without it writes docs/benchmarks.md.
 import * as fs from "node:fs"
@@ -95,7 +95,7 @@ const measure = async ({ add }: Subject, count: number) => {
 
 buildLoadGenerator()
 const lines = [
-  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench-sizes\`. ` +
+  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench WHAT=sizes\`. ` +
   "A cell has the time to add them all, and the resident memory that this adds.",
   "",
   "| | usual number | 1 × | 10 × | 100 × |",
@@ -112,4 +112,4 @@ for (const subject of subjects) {
   if (large.seconds > allowed * medium.seconds || large.bytes > allowed * medium.bytes) process.exitCode = 1
 }
 console.log(lines.join("\n"))
-if (process.env["EMQTTD"] === undefined) writeSection("benchmarks.md", "bench-sizes", lines.join("\n"))
+if (process.env["EMQTTD"] === undefined) writeSection("benchmarks.md", "bench WHAT=sizes", lines.join("\n"))

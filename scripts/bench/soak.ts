@@ -1,6 +1,6 @@
-// `make bench-soak`: one hour of changing clients, topics, retained messages and sizes, without a limit on any rate. It
-// compares the broker's memory after 10 minutes and at the end. The exit code is 1 if they differ by 5 % or more, or if
-// a message was lost. Environment: MINUTES=60, EMQTTD. Only a run without them writes docs/benchmarks.md.
+// `make bench WHAT=soak`: one hour of changing clients, topics, retained messages and sizes, without a limit on any
+// rate. It compares the broker's memory after 10 minutes and at the end. The exit code is 1 if they differ by 5 % or
+// more, or if a message was lost. Environment: MINUTES=60, EMQTTD. Only a run without them writes docs/benchmarks.md.
 import { execFileSync } from "node:child_process"
 import * as os from "node:os"
 import { builtExecutable, residentBytes, startEmqttd } from "./brokers.ts"
@@ -71,7 +71,7 @@ const marks = Array.from({ length: Math.floor(minutes / 10) }, (_, index) => 10 
 const row = (title: string, at: (minute: number) => number): string =>
   `| ${title} | ${marks.map((mark) => megabytes(at(mark))).join(" | ")} | ${(100 * growthOf(at)).toFixed(1)} % |`
 const section = [
-  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench-soak\`. ` +
+  `${os.cpus()[0]?.model}, ${os.cpus().length} cores; \`make bench WHAT=soak\`. ` +
   `${total.messages.toLocaleString("en")} messages, ${total.clients.toLocaleString("en")} clients, ` +
   `${total.faults} faults.`,
   "",
@@ -82,6 +82,6 @@ const section = [
 ].join("\n")
 console.log(section)
 if (["MINUTES", "EMQTTD"].every((name) => process.env[name] === undefined)) {
-  writeSection("benchmarks.md", "bench-soak", section)
+  writeSection("benchmarks.md", "bench WHAT=soak", section)
 }
 process.exitCode = Math.abs(growthOf(memoryAt)) < 0.05 && total.faults === 0 ? 0 : 1

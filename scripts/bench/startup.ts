@@ -1,6 +1,6 @@
-// `make bench-startup`: measures the time until dist/emqttd listens, and its memory after that, in an empty folder with
-// an empty environment. It writes its section of docs/benchmarks.md. RUNS (default 15) sets the number of starts. It
-// needs Linux, because it reads memory from /proc.
+// `make bench WHAT=startup`: measures the time until dist/emqttd listens, and its memory after that, in an empty folder
+// with an empty environment. It writes its section of docs/benchmarks.md. RUNS (default 15) sets the number of starts.
+// It needs Linux, because it reads memory from /proc.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -68,7 +68,7 @@ const figure = (pick: (run: Run) => number): string => {
 const section = [
   `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
     load.toFixed(1)
-  }; \`RUNS=${runs} make bench-startup\`. Median and range of ${runs} starts of \`dist/emqttd\` (${
+  }; \`RUNS=${runs} make bench WHAT=startup\`. Median and range of ${runs} starts of \`dist/emqttd\` (${
     (fs.statSync(binary).size / 1e6).toFixed(0)
   } MB).`,
   "",
@@ -80,4 +80,4 @@ const section = [
   `| the part of it that is anonymous memory | ${figure(({ anonymousMB }) => anonymousMB)} MB |`
 ].join("\n")
 console.log(section)
-writeSection("benchmarks.md", "bench-startup", section)
+writeSection("benchmarks.md", "bench WHAT=startup", section)

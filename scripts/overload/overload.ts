@@ -1,6 +1,6 @@
 // Measures the service of connected clients during each attack and without one, and writes the table in
-// docs/overload.md. Run it with `make bench-overload` on an idle machine. SECONDS (default 30) sets the length of each
-// measurement.
+// docs/overload.md. Run it with `make bench WHAT=overload` on an idle machine. SECONDS (default 30) sets the length of
+// each measurement.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -66,8 +66,8 @@ const made = [
   `${
     new Date().toISOString().slice(0, 10)
   }, ${runtimeName}, ${os.cpus().length} cores shared by broker, attacker and measured clients, ` +
-  `${seconds} s each: \`SECONDS=${seconds} make bench-overload\`.`,
+  `${seconds} s each: \`SECONDS=${seconds} make bench WHAT=overload\`.`,
   "",
   ...lines
 ]
-writeSection("overload.md", "bench-overload", made.join("\n"))
+writeSection("overload.md", "bench WHAT=overload", made.join("\n"))
