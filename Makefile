@@ -7,6 +7,7 @@ VITEST_OPTIONS := run --config test/vitest.config.ts --root . --reporter=default
 # Brokers that tests start as processes would all want the default port of the HTTP API.
 TEST_ENVIRONMENT := EMQTTD_HTTP__ENABLED=false
 TEST_ON_BUN := $(TEST_ENVIRONMENT) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
+TEST_ON_DENO := $(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS)
 READY := node_modules/.package-lock.json
 # Deno would ask its maker's server for a newer version.
 export DENO_NO_UPDATE_CHECK := 1
@@ -22,7 +23,7 @@ WHAT ?= brokers
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help run run-deno test test-long test-deno test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop fmt clean
+.PHONY: help run run-deno test test-long test-deno test-deno-all test-crash test-cluster simulate test-overload build test-binary release packages check $(CHECKS) bench profile interop fmt clean
 
 help: ## list the targets
 	@echo 'usage: make TARGET'
@@ -50,8 +51,11 @@ test: $(if $(ARGS),$(READY),build) ## run the short tests on Bun; ARGS=test/rout
 test-long: build ## run the other tests on Bun: browsers, packages, commands, databases, real clusters, kills
 	@TEST_PART=long EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
 
-test-deno: $(READY) ## run the short and the long tests on Deno
-	@$(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS) $(ARGS)
+test-deno: $(READY) ## run the tests on Deno that depend on the runtime; ARGS=test/router runs any files
+	@$(if $(ARGS),,TEST_PART=deno) $(TEST_ON_DENO) $(ARGS)
+
+test-deno-all: $(READY) ## run all tests on Deno
+	@$(TEST_ON_DENO) $(ARGS)
 
 test-crash: $(READY) ## run 30 rounds of kill -9 under load, also beside a bridge; CRASH_SEED=7 runs one again
 	@CRASH_ROUNDS=$${CRASH_ROUNDS:-30} $(MAKE) --no-print-directory test ARGS="test/crash test/bridge/outages.test.ts"

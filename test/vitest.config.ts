@@ -1,7 +1,8 @@
 import { defineConfig } from "vitest/config"
+import { denoTests } from "./denoTests.ts"
 import { longTests } from "./longTests.ts"
 
-/** The Makefile sets "short" or "long". Without the variable, any file can run. */
+/** The Makefile sets "short", "long" or "deno". Without the variable, any file can run. */
 const part = process.env["TEST_PART"]
 
 // Bun 1.4 cannot start vitest's `forks` pool and Deno 2.9 cannot run its `threads` pool: each runtime gets the pool it has.
@@ -10,7 +11,7 @@ const part = process.env["TEST_PART"]
 // The time-outs end only tests that hang: a test that waits for an event may take long on a slow, busy machine.
 export default defineConfig({
   test: {
-    include: part === "long" ? longTests : ["test/**/*.test.ts"],
+    include: part === "long" ? longTests : part === "deno" ? denoTests : ["test/**/*.test.ts"],
     exclude: part === "short" ? longTests : [],
     pool: process.versions["bun"] ? "threads" : "forks",
     maxWorkers: 2,

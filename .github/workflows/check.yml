@@ -1,4 +1,5 @@
 # Runs all checks and tests for every push and pull request, with the same script as on any other machine.
+# Each step of that script is a job, and the jobs run at the same time.
 # Actions are pinned by commit: a tag can be moved to other code.
 name: check
 on:
@@ -14,9 +15,27 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  check:
+  list:
     runs-on: ubuntu-24.04
-    timeout-minutes: 100
+    timeout-minutes: 5
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: .ci/run --list | jq -Rnr '"steps=" + ([inputs] | tojson)' >>"$GITHUB_OUTPUT"
+
+  check:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 70
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -25,7 +44,9 @@ jobs:
         with:
           node-version: 22
           cache: npm
-      - run: .ci/run
+      - run: .ci/run "$STEP"
+        env:
+          STEP: ${{ matrix.step }}
 
   # Builds the executable on other systems, and checks that it starts and serves clients there.
   elsewhere:

@@ -92,7 +92,7 @@ describe("the workflows", () => {
   it.each(names)("%s is YAML, and runs what the repository has", (name) => {
     const makefile = read("Makefile")
     const commands = Object.values(parsed(name).jobs).flatMap(({ steps }) => steps.flatMap(({ run }) => run ?? []))
-    assert.include(commands, ".ci/run")
+    assert.include(commands, name === "check.yml" ? '.ci/run "$STEP"' : ".ci/run")
     for (const [, target] of commands.join("\n").matchAll(/^make (\S+)/gm)) {
       assert.match(makefile, new RegExp(`^${target}:`, "m"))
     }

@@ -1,0 +1,68 @@
+// The scripts in .ci/. The installation runs in a folder of its own, with small scripts in place of apt-get and systemctl.
+import { assert, describe, it } from "@effect/vitest"
+import { spawnSync } from "node:child_process"
+import * as fs from "node:fs"
+import * as os from "node:os"
+import * as path from "node:path"
+
+const script = (name: string): string => path.resolve(import.meta.dirname, "../../.ci", name)
+const refusal = "#!/bin/sh\nexit 101\n"
+
+/** Runs `.ci/install`. `ending` is the last command of `apt-get install`. */
+const install = (ending: string, ownPolicy?: string) => {
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-ci-"))
+  const file = (name: string) => path.join(folder, name)
+  const read = (name: string) => fs.existsSync(file(name)) ? fs.readFileSync(file(name), "utf8") : undefined
+  const program = (name: string, text: string) => fs.writeFileSync(file(name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
+  try {
+    if (ownPolicy !== undefined) fs.writeFileSync(file("policy"), ownPolicy)
+    fs.writeFileSync(file("enabled"), "ssh.service enabled\n")
+    program("systemctl", `if [ "$1" = list-unit-files ]; then cat enabled; else echo "$*" >calls; fi`)
+    program(
+      "apt-get",
+      `[ "$1" = install ] || exit 0; cp policy seen; echo 'redis.service enabled' >>enabled; ${ending}`
+    )
+    // A test run in the background ignores SIGINT, and the script would inherit that.
+    const { status } = spawnSync("env", ["--default-signal", script("install"), "redis"], {
+      cwd: folder,
+      env: { PATH: `${folder}:${process.env["PATH"]}`, POLICY_RC_D: file("policy") }
+    })
+    return { status, during: read("seen"), after: read("policy"), systemctl: read("calls") }
+  } finally {
+    fs.rmSync(folder, { recursive: true })
+  }
+}
+
+describe.runIf(process.platform === "linux")(".ci/install", () => {
+  it.each([
+    ["success", "exit 0", 0],
+    ["a failure", "exit 100", 100],
+    ["SIGINT", "kill -INT $PPID", 130],
+    ["SIGTERM", "kill -TERM $PPID", 130]
+  ])("leaves no policy and no new service after %s", (_, ending, status) => {
+    assert.deepStrictEqual(install(ending), {
+      status,
+      during: refusal,
+      after: undefined,
+      systemctl: "--quiet disable redis.service\n"
+    })
+  })
+
+  it("keeps the policy that the machine has", () => {
+    assert.include(install("exit 0", "own policy"), { status: 0, during: "own policy", after: "own policy" })
+  })
+})
+
+describe(".ci/run", () => {
+  const run = (argument: string) => spawnSync(script("run"), [argument], { encoding: "utf8" })
+
+  it("lists its steps for the workflow", () => {
+    assert.includeMembers(run("--list").stdout.split("\n"), ["check", "test", "test-long", "test-deno"])
+  })
+
+  it("refuses an unknown step", () => {
+    const { status, stderr } = run("tset")
+    assert.strictEqual(status, 2)
+    assert.include(stderr, 'there is no step "tset"')
+  })
+})

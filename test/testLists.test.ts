@@ -1,0 +1,28 @@
+// The lists of test files follow the files. Without these checks, a renamed file would leave its list in silence.
+import { assert, it } from "@effect/vitest"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { denoTests } from "./denoTests.ts"
+import { longTests } from "./longTests.ts"
+
+const root = path.resolve(import.meta.dirname, "..")
+const filesOf = (pattern: string): ReadonlyArray<string> => fs.globSync(pattern, { cwd: root })
+
+/** Turns `a/{b,c}` into `a/b` and `a/c`. */
+const alternativesOf = (pattern: string): ReadonlyArray<string> => {
+  const [braces, choices] = /\{([^}]*)\}/.exec(pattern) ?? []
+  if (braces === undefined || choices === undefined) return [pattern]
+  return choices.split(",").flatMap((choice) => alternativesOf(pattern.replace(braces, choice)))
+}
+
+it.each(Object.entries({ denoTests, longTests }))("each entry of %s names a file that exists", (_, list) => {
+  assert.deepStrictEqual(list.flatMap(alternativesOf).filter((pattern) => filesOf(pattern).length === 0), [])
+})
+
+it("denoTests has each test that asks for its runtime", () => {
+  const asksForRuntime = /\b(runtimeName|onBun|canInterruptThreads)\b|process\.versions\[/
+  const known = new Set([...denoTests.flatMap(alternativesOf).flatMap(filesOf), "test/testLists.test.ts"])
+  const missing = filesOf("test/**/*.test.ts")
+    .filter((file) => !known.has(file) && asksForRuntime.test(fs.readFileSync(path.join(root, file), "utf8")))
+  assert.deepStrictEqual(missing, [])
+})
