@@ -8,7 +8,7 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["store", "config", "metrics", "otp", "platform"],
   ["router", "retain", "access", "publish", "hooks", "http"],
   ["session", "cluster"],
-  ["listener", "connection", "consumer"],
+  ["listener", "connection", "consumer", "extension"],
   ["admin", "web", "bridge", "messageRules", "plugin", "sys", "trace"],
   ["app"],
   ["cli", "dashboard"]

@@ -32,15 +32,13 @@ import { makeLoginLink } from "./admin/makeLoginLink.ts"
 import { startAdmin } from "./admin/startAdmin.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
+import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
 import { type HttpAddress, HttpListeners } from "./http/HttpListeners.ts"
 import { lazySite } from "./http/lazySite.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
 import { makeFoundation } from "./makeFoundation.ts"
-import { prepareMessageRules, type RunningMessageRules } from "./startMessageRules.ts"
 import { openListeners, type Shutdown } from "./openListeners.ts"
-import { preparePlugins, type RunningPlugins } from "./startPlugins.ts"
-import { type RunningBridges, startBridges } from "./startBridges.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
@@ -67,9 +65,7 @@ export interface BrokerAddress {
 /** The parts that the phases of a start have made. */
 interface BrokerParts {
   readonly access: AccessControl
-  readonly bridges: RunningBridges
-  readonly messageRules: RunningMessageRules
-  readonly plugins: RunningPlugins
+  readonly extensions: Extensions
   readonly clusteredNode: ClusteredNode | undefined
   readonly core: Core
   readonly engine: Engine | undefined
@@ -106,9 +102,11 @@ export class Broker {
   readonly run: Effect.Effect<never, IntensityExceeded>
   /** The open event streams of the HTTP API. */
   readonly streams: OpenStreams = new Set()
-  readonly bridges: RunningBridges
-  readonly messageRules: RunningMessageRules
-  readonly plugins: RunningPlugins
+  /** Plugins, message rules and bridges, in the order in which they take settings. */
+  readonly extensions: Extensions["all"]
+  readonly plugins: Extensions["plugins"]
+  readonly messageRules: Extensions["messageRules"]
+  readonly bridges: Extensions["bridges"]
   private readonly access: AccessControl
   private readonly root: Supervisor
   /** The settings of the start. */
@@ -129,12 +127,13 @@ export class Broker {
   program: HostProgram = noProgram
 
   private constructor(
-    { access, bridges, clusteredNode, core, engine, http, listeners, messageRules, plugins, run, shutdown }: BrokerParts
+    { access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown }: BrokerParts
   ) {
     this.access = access
-    this.bridges = bridges
-    this.messageRules = messageRules
-    this.plugins = plugins
+    this.extensions = extensions.all
+    this.plugins = extensions.plugins
+    this.messageRules = extensions.messageRules
+    this.bridges = extensions.bridges
     this.builtIn = access.builtIn
     this.cluster = clusteredNode?.admin
     this.clusteredNode = clusteredNode
@@ -177,9 +176,8 @@ export class Broker {
       access.builtIn.keys.useFile(keysInFile)
       if (http !== undefined) http.bans = access.bans
       const clusteredNode = yield* prepareCluster(foundation, store)
-      const core = yield* startCore({ foundation, store, access, clusteredNode })
-
-      const messageRules = yield* prepareMessageRules(foundation, core, store)
+      const coreParts = { foundation, store, access, clusteredNode }
+      const core = yield* startCore(coreParts)
 
       // 3. Recovery
       const beginSessions = yield* restoreFromStore(core, store)
@@ -193,23 +191,9 @@ export class Broker {
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)
 
-      // 5. Plugins, message rules and bridges. A bridge brings messages in at once, and these must pass the plugins and
-      // rules.
-      const plugins = yield* preparePlugins(core, store)
-      for (const fault of yield* plugins.apply(settings)) {
-        // If a plugin cannot be loaded, the broker does not know which topics it guards. So the broker starts without
-        // it only if `plugins.on_failure` is "pass".
-        if (settings.plugins.onFailure !== "pass") {
-          return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
-        }
-        core.services.log.error("plugin not loaded", { fault })
-      }
-
-      for (const fault of yield* messageRules.apply(settings)) {
-        return yield* new BrokerStartFailed({ message: fault, exitCode: 78 })
-      }
-
-      const bridges = yield* startBridges(foundation, core, sys, clusteredNode)
+      // 5. Plugins, message rules and bridges
+      const extensions = yield* listExtensions(coreParts, core, sys)
+      yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners
       const shutdown = { isAnnounced: false, hasBegun: false }
@@ -217,19 +201,7 @@ export class Broker {
 
       const run = yield* runTree(core.root)
       const { engine } = store
-      const broker = new Broker({
-        access,
-        bridges,
-        clusteredNode,
-        core,
-        engine,
-        http,
-        listeners,
-        messageRules,
-        plugins,
-        run,
-        shutdown
-      })
+      const broker = new Broker({ access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown })
       core.root.startChild(clientRecheck(broker, () => broker.current))
       const node = adminNode(broker)
       clusteredNode?.serveApi(node)
@@ -349,15 +321,7 @@ export class Broker {
         yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))
         faults.push(...(yield* this.http.apply(this.current)))
       }
-      yield* this.bridges.apply(this.current)
-      for (const fault of yield* this.messageRules.apply(this.current)) {
-        log.error("message rule not changed", { fault })
-        faults.push(fault)
-      }
-      for (const fault of yield* this.plugins.apply(this.current)) {
-        log.error("plugin not changed", { fault })
-        faults.push(fault)
-      }
+      faults.push(...(yield* reloadExtensions(this.extensions, this.current, log)))
       const failed = yield* this.listeners.apply(this.current)
       yield* recheckClients(this, this.current)
       log.answer("info", "settings read again", { not_changed: failed.length === 0 ? undefined : failed.join(", ") })

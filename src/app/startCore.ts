@@ -4,6 +4,7 @@ import { Effect, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/superuserCheck.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import type { Overload } from "../listener/Overload.ts"
+import { RuleSessions } from "../messageRules/RuleSessions.ts"
 import { Output } from "../mqtt/Output.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
@@ -34,6 +35,7 @@ export interface Core {
   readonly root: Supervisor
   readonly services: ConnectionServices
   readonly sessions: Sessions
+  readonly ruleSessions: RuleSessions
   /** The name of this broker or cluster at its peers (bridgeIdentity.ts). */
   readonly identity: () => string
   readonly overload: Overload
@@ -75,6 +77,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const services = makeServices(parts, { wheel, retainer, router })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
   sessions.makers.set("bridge", makeBridgeSession(sessions.bridges))
+  const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())
 
@@ -89,7 +92,7 @@ export const startCore = Effect.fn("startCore")(function* (
     root.startChild({ id, kind: "worker", restart: "permanent", start })
   }
   root.startChild(sessionSupervisor.asChild)
-  return { root, services, sessions, identity, overload }
+  return { root, services, sessions, ruleSessions, identity, overload }
 })
 
 const makeRetainer = (

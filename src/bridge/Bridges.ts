@@ -1,6 +1,7 @@
 // All bridges of this node: it makes them from the settings, changes them after a reload, and starts and stops them for
 // an operator. Invariant: the session of each bridge exists before clients can publish, so no message is missed.
-import { Effect, Redacted } from "effect"
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import {
   bridgeClientId,
@@ -10,9 +11,12 @@ import {
   mostBridgeConnections,
   peerClientId
 } from "../config/bridgeNames.ts"
+import { withMadeBridges } from "../config/madeBridges.ts"
+import { peerLimits } from "../config/peerLimits.ts"
 import { formatDuration } from "../config/Quantity.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
@@ -26,12 +30,11 @@ import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
 import { BridgeWatch } from "./BridgeWatch.ts"
 import type { LaneParts, OnState, RunBeside } from "./Lane.ts"
-import { peerLimits } from "../config/peerLimits.ts"
-import type { Placement } from "./Placement.ts"
+import { onThisNode, type Placement } from "./Placement.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
 
-export interface BridgesParts {
+interface BridgesParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly supervisor: Supervisor
@@ -73,7 +76,7 @@ const comparable = ({ password, ...settings }: BridgeSettings) => ({
   password: Redacted.value(password)
 })
 
-export class Bridges {
+export class Bridges implements Extension {
   private readonly parts: BridgesParts
   private readonly byName = new Map<string, Bridge>()
   /** The bridges that a reload has taken out of the settings. */
@@ -84,7 +87,19 @@ export class Bridges {
 
   private readonly placeAgain = () => this.place()
 
-  constructor(parts: BridgesParts) {
+  /** `placement` is undefined if the node is in no cluster. */
+  static readonly prepare = Effect.fnUntraced(function* (
+    { services, sessions, supervise }: ExtensionHost,
+    node: Pick<BridgesParts, "identity" | "onState"> & { readonly placement: Placement | undefined }
+  ) {
+    const fork = Effect.runForkWith(yield* Effect.context<never>())
+    const run: RunBeside = (effect, done) =>
+      fork(Effect.result(effect).pipe(Effect.map(Result.merge), Effect.map(done), Effect.provide(NodeFileSystem.layer)))
+    const placement = node.placement ?? onThisNode(services.settings.node.name)
+    return new Bridges({ ...node, services, sessions, supervisor: yield* supervise("bridges"), placement, run })
+  })
+
+  private constructor(parts: BridgesParts) {
     this.parts = parts
     this.settings = parts.services.settings
     parts.placement.follow(this.placeAgain)
@@ -118,10 +133,10 @@ export class Bridges {
     return true
   }
 
-  /** Takes the bridges of these settings. Finishes when each of them has its session. */
-  apply(settings: Settings): Effect.Effect<void> {
+  /** Takes the bridges of the settings and those that an operator has made. Finishes when each has its session. */
+  apply(configured: Settings): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
-      this.settings = settings
+      const settings = this.settings = withMadeBridges(configured, this.parts.sessions.bridges.made)
       const names = settings.bridges.map(({ name }) => name)
       for (const name of names) this.removed.delete(name)
       yield* this.parts.placement.offer(names)
@@ -146,11 +161,6 @@ export class Bridges {
     const all = bridges.map(({ topics }) => new TopicMappings(topics))
     const { marks } = this.parts.services.router
     marks.concernsOthers = all.length < 2 ? null : (topic) => all.some((one) => one.toPeer(topic) !== undefined)
-  }
-
-  /** Ends the bridges. Their sessions keep the waiting messages. */
-  get stop(): Effect.Effect<void> {
-    return Effect.forEach([...this.byName], ([name, bridge]) => this.remove(name, bridge), { discard: true })
   }
 
   /** Starts the bridges that belong to this node, and ends the others. */

@@ -65,12 +65,13 @@ const messageRuleFaults = Effect.fnUntraced(function* (settings: Settings) {
 const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.plugins.directory === ""
     ? Effect.succeed([])
-    : Effect.promise(async () => (await import("../plugin/checkPlugins.ts")).checkPlugins(settings))
+    : Effect.flatMap(Effect.promise(() => import("../plugin/checkPlugins.ts")), (code) => code.checkPlugins(settings))
 
 const messageRuleWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.message_rules.length === 0
     ? Effect.succeed([])
-    : Effect.promise(async () => (await import("../messageRules/checkRules.ts")).checkMistakes(settings))
+    : Effect.flatMap(Effect.promise(() => import("../messageRules/checkRules.ts")), (code) =>
+      code.checkMistakes(settings))
 
 const faultsOf = <A, R>(
   checked: Effect.Effect<A, { readonly faults: ReadonlyArray<string> }, R>

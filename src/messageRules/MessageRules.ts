@@ -1,11 +1,12 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
 // sinks. Invariants: the session of each rule exists before clients can publish. A rule with a fault does not affect
 // the others.
-import { Effect, Exit, type Fiber, Redacted, Scope } from "effect"
+import { Effect, Exit, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { ruleZone } from "../config/ruleNames.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
@@ -14,13 +15,12 @@ import { Answer, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
-import { readRule } from "./checkRules.ts"
+import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
 import { encodingBytes } from "./encodingBytes.ts"
 import { sealed } from "./Envelope.ts"
 import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
-import { openSink } from "./openSink.ts"
 import { republishing } from "./republish.ts"
-import { ResultWriter } from "./ResultWriter.ts"
+import { ResultWriter, type RunWrite } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
 import { RuleNotices } from "./RuleNotices.ts"
 import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
@@ -30,17 +30,17 @@ import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 import { type RuleHealth, RuleStatuses } from "./RuleStatuses.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
-import { type RefusedResult, SetAside } from "./SetAside.ts"
-import type { SinkFailed, Writer } from "./Sink.ts"
+import { type RefusedResult, SetAside, setAsideKind } from "./SetAside.ts"
+import type { Writer } from "./Sink.ts"
 import { JsonMemo } from "./sql/JsonMemo.ts"
 import { topicFiltersOf } from "./topicSources.ts"
 
-export interface MessageRulesParts {
+interface MessageRulesParts {
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly ruleSessions: RuleSessions
   readonly supervisor: Supervisor
-  readonly run: <A, E>(effect: Effect.Effect<A, E>, done: (result: A | E) => void) => Fiber.Fiber<unknown, unknown>
+  readonly run: RunWrite
 }
 
 /** One rule with the parts that bring its results to the sink. */
@@ -81,7 +81,7 @@ const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | u
   active.fault === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))
 
-export class MessageRules {
+export class MessageRules implements Extension {
   readonly setAside: SetAside
   private readonly parts: MessageRulesParts
   private readonly active = new Map<string, Active>()
@@ -91,11 +91,27 @@ export class MessageRules {
   private readonly statuses: RuleStatuses
   private limits: MessageLimits
 
-  constructor(parts: MessageRulesParts) {
+  static readonly prepare = Effect.fnUntraced(function* (
+    { restore, services, sessions, supervise }: ExtensionHost,
+    ruleSessions: RuleSessions
+  ) {
+    const setAside = new SetAside(services.journal)
+    yield* restore(setAsideKind, ({ key, value }) => setAside.restore(key, value))
+    const fork = Effect.runForkWith(yield* Effect.context<never>())
+    // The callers go on in a turn of their own, so a sink that answers at once cannot fill the stack.
+    const run: RunWrite = (write, done) =>
+      fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
+    const supervisor = yield* supervise("message rules")
+    const made = new MessageRules({ services, sessions, ruleSessions, supervisor, run }, setAside)
+    yield* Effect.addFinalizer(() => Effect.forEach([...made.active.values()], (active) => made.end(active)))
+    return made
+  })
+
+  private constructor(parts: MessageRulesParts, setAside: SetAside) {
     this.parts = parts
     const { ruleSessions, services } = parts
     this.limits = messageLimitsOf(services.settings)
-    this.setAside = new SetAside(services.journal)
+    this.setAside = setAside
     this.statuses = new RuleStatuses(ruleSessions, this.setAside, services.zoneDrops)
     this.runner = new RuleRunner(services, (session) => this.ruleOf(session))
     services.publish.hooks.preparer = this.runner
@@ -170,10 +186,8 @@ export class MessageRules {
 
   // --- settings ----------------------------------------------------------------------------------------------------
 
-  /** Returns the faults of rules and sinks, one line each. */
-  apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
+  apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
     return Effect.gen({ self: this }, function* () {
-      const faults: Array<string> = []
       this.limits = messageLimitsOf(settings)
       for (const [name, active] of this.active) {
         if (settings.message_rules.some((one) => one.name === name)) continue
@@ -181,27 +195,21 @@ export class MessageRules {
         yield* this.end(active)
       }
       yield* this.retireSessions(settings)
-      for (const one of settings.message_rules) {
-        const fault = yield* this.applyRule(one, settings)
-        if (fault !== undefined) faults.push(`message_rules.${one.name}.${fault}`)
-      }
+      const [, faults] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
       this.followEvents()
-      return faults
+      yield* failIfAny(faults.map((fault) => fault.withWholeKey))
     })
   }
 
-  private applyRule(one: MessageRuleSettings, settings: Settings): Effect.Effect<string | undefined> {
+  private applyRule(one: MessageRuleSettings, settings: Settings): Effect.Effect<void, MessageRuleInvalid> {
     return Effect.gen({ self: this }, function* () {
-      const parsed = readRule(one, settings)
-      if (typeof parsed === "string") return parsed
+      const { parsed, sink } = yield* readRule(one, settings)
       const present = this.active.get(one.name)
-      const sink = settings.sinks.find(({ name }) => name === one.sink)
       const topicFilters = topicFiltersOf(parsed.sources, settings.bridges)
       const hasSameTopics = isDeepStrictEqual(present?.readers?.parts.topicFilters, topicFilters)
       if (present !== undefined && hasSameTopics && isSame(present, one, sink)) {
         // The operator may have repaired the target.
-        present.writer?.tryNow()
-        return undefined
+        return present.writer?.tryNow()
       }
       const { log } = this.parts.services
       const definition = { settings: one, rule: parsed, sink }
@@ -215,14 +223,12 @@ export class MessageRules {
         trouble: undefined,
         fault: undefined
       }
-      const writer = yield* this.writerOf(active, one, sink)
-      if (typeof writer === "string") {
-        yield* this.endWriter(active)
-        active.fault = writer
+      const writer = yield* Effect.tapError(this.writerOf(active, one), ({ message }) => {
+        active.fault = message
         // A running rule continues unchanged.
         if (present === undefined || present.fault !== undefined) this.active.set(one.name, active)
-        return writer
-      }
+        return this.endWriter(active)
+      })
       rule.change(definition)
       for (const mistake of rule.warnings) {
         log.about(`${one.name}.${mistake}`, "warning", "message rule has a mistake", { rule: one.name, mistake })
@@ -272,27 +278,21 @@ export class MessageRules {
       present?.readers?.retire()
       yield* active.readers.start
       present?.readers?.stop()
-      return undefined
     })
   }
 
-  private writerOf(active: Active, one: MessageRuleSettings, sink: SinkSettings | undefined) {
+  private writerOf(active: Active, one: MessageRuleSettings): Effect.Effect<Writer, MessageRuleInvalid> {
     const { services } = this.parts
-    if (sink === undefined) {
+    if (active.sink === undefined) {
       const { journal, scheduler } = services
       const { hops, queue } = this
       const { notices } = active.rule
       const [now, limits] = [() => scheduler.now, () => this.limits]
-      return Effect.succeed(republishing(one, { journal, scheduler, queue, now, hops, limits, notices }))
+      const parts = { journal, scheduler, queue, now, hops, limits, notices }
+      return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
-    const scope = active.scope = Scope.makeUnsafe()
-    const host = { dataDir: services.settings.node.dataDir }
-    return openSink(sink, host).pipe(
-      Effect.provideService(Scope.Scope, scope),
-      Effect.map((opened): Writer | string => opened.writer(one.template)),
-      Effect.map((writer) => typeof writer === "string" ? `template: ${writer}` : writer),
-      Effect.catch(({ message }: SinkFailed) => Effect.succeed(`sink: ${message}`))
-    )
+    active.scope = Scope.makeUnsafe()
+    return Scope.provide(openWriter(one, active.sink, services.settings.node), active.scope)
   }
 
   private troubled(active: Active, reason: string | undefined, retryMillis: number): void {
@@ -354,10 +354,6 @@ export class MessageRules {
   private endWriter({ scope, writer }: Active): Effect.Effect<void> {
     writer?.stop()
     return scope === undefined ? Effect.void : Scope.close(scope, Exit.void)
-  }
-
-  get stop(): Effect.Effect<void> {
-    return Effect.forEach([...this.active.values()], (active) => this.end(active), { discard: true })
   }
 
   // --- refused results ---------------------------------------------------------------------------------------------

@@ -1,49 +1,84 @@
 // Finds the faults of message rules and their sinks without a broker: in the SQL, in the templates, and in the files that
-// the sinks name. It opens no connection. `emqttd check` calls it, and so does the broker when it starts a rule.
-import { Effect } from "effect"
-import type { MessageRuleSettings, Settings } from "../config/Settings.ts"
+// the sinks name. It opens no connection. `emqttd check` and `emqttd import` call it, and so does the broker when it
+// starts a rule.
+import { Data, Effect } from "effect"
+import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { eventFault } from "./eventSources.ts"
 import { openSink } from "./openSink.ts"
-import { templateFault } from "./republishTemplate.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
-import { type ParsedRule, parseRule } from "./sql/parseRule.ts"
+import { parseRule } from "./sql/parseRule.ts"
+import { parseTemplate, type Template } from "./template.ts"
 import { bridgeFault } from "./topicSources.ts"
 
-/** Returns an error text if the rule has a fault. The text begins with the key of the setting. */
-export const readRule = ({ sink, sql }: MessageRuleSettings, { bridges, sinks }: Settings): ParsedRule | string => {
-  const parsed = parseRule(sql)
-  if ("message" in parsed) return `sql:${parsed.line}:${parsed.column}: ${parsed.message}`
-  const unknown = eventFault(parsed.sources) ?? bridgeFault(parsed.sources, bridges)
-  if (unknown !== undefined) return `sql: ${unknown}`
-  return sink === "" || sinks.some(({ name }) => name === sink) ? parsed : `sink: there is no table [sinks.${sink}]`
+/** The rule cannot start. `message` begins with the key of the setting. */
+export class MessageRuleInvalid extends Data.TaggedError("MessageRuleInvalid")<{
+  readonly rule: string
+  readonly message: string
+}> {
+  get withWholeKey(): string {
+    return `message_rules.${this.rule}.${this.message}`
+  }
 }
 
-/** One line for each fault. */
-export const checkRules = (settings: Settings, host: SinkHost): Effect.Effect<ReadonlyArray<string>> =>
-  Effect.map(
-    Effect.forEach(settings.message_rules, (one) =>
-      Effect.gen(function* () {
-        const rule = readRule(one, settings)
-        if (typeof rule === "string") return rule
-        const sink = settings.sinks.find(({ name }) => name === one.sink)
-        if (sink === undefined) return templateFault(one)
-        const writer = (yield* openSink(sink, host)).writer(one.template)
-        return typeof writer === "string" ? `template: ${writer}` : undefined
-      }).pipe(
-        Effect.scoped,
-        Effect.catch(({ message }) => Effect.succeed(`sink: ${message}`)),
-        Effect.map((fault) => fault === undefined ? [] : [`message_rules.${one.name}.${fault}`])
-      )),
-    (faults) => faults.flat()
-  )
+const invalid = ({ name }: MessageRuleSettings, message: string) => new MessageRuleInvalid({ rule: name, message })
 
-/** One line for each mistake that does not keep its rule from starting. */
-export const checkMistakes = (settings: Settings): ReadonlyArray<string> =>
-  settings.message_rules.flatMap((one) => {
-    const rule = readRule(one, settings)
-    const sink = settings.sinks.find(({ name }) => name === one.sink)
-    return typeof rule === "string"
-      ? []
-      : ruleWarnings(one, rule, sink).map((line) => `message_rules.${one.name}.${line}`)
+export const readRule = Effect.fnUntraced(function* (rule: MessageRuleSettings, { bridges, sinks }: Settings) {
+  const parsed = parseRule(rule.sql)
+  if ("message" in parsed) return yield* invalid(rule, `sql:${parsed.line}:${parsed.column}: ${parsed.message}`)
+  const unknown = eventFault(parsed.sources) ?? bridgeFault(parsed.sources, bridges)
+  if (unknown !== undefined) return yield* invalid(rule, `sql: ${unknown}`)
+  const sink = sinks.find(({ name }) => name === rule.sink)
+  if (rule.sink === "" || sink !== undefined) return { parsed, sink }
+  return yield* invalid(rule, `sink: there is no table [sinks.${rule.sink}]`)
+})
+
+/** The sink stays open until the scope ends. */
+export const openWriter = Effect.fnUntraced(function* (rule: MessageRuleSettings, sink: SinkSettings, host: SinkHost) {
+  const opened = yield* Effect.mapError(openSink(sink, host), ({ message }) => invalid(rule, `sink: ${message}`))
+  const writer = opened.writer(rule.template)
+  return typeof writer === "string" ? yield* invalid(rule, `template: ${writer}`) : writer
+})
+
+/** `qos` and `retain` are each a fixed value or one placeholder. */
+export type RepublishTemplates = { readonly [Part in "topic" | "qos" | "retain" | "payload"]: Template }
+
+/** Reads the templates of a rule without a sink. */
+export const readTemplates = (rule: MessageRuleSettings): Effect.Effect<RepublishTemplates, MessageRuleInvalid> => {
+  if (rule.publishTopic === "") return Effect.fail(invalid(rule, "sink: a rule needs a sink or publish_topic"))
+  const read = (key: string, text: string) => {
+    const template = parseTemplate(text)
+    return typeof template === "string" ? Effect.fail(invalid(rule, `${key}: ${template}`)) : Effect.succeed(template)
+  }
+  return Effect.all({
+    topic: read("publish_topic", rule.publishTopic),
+    qos: read("publish_qos", String(rule.publishQoS)),
+    retain: read("publish_retain", String(rule.publishRetain)),
+    payload: read("template", rule.template)
   })
+}
+
+/** Returns one line for each fault. */
+export const checkRules = Effect.fnUntraced(function* (settings: Settings, host: SinkHost) {
+  const [, faults] = yield* Effect.partition(
+    settings.message_rules,
+    Effect.fnUntraced(function* (rule) {
+      const { sink } = yield* readRule(rule, settings)
+      yield* sink === undefined ? readTemplates(rule) : Effect.scoped(openWriter(rule, sink, host))
+    })
+  )
+  return faults.map((fault) => fault.withWholeKey)
+})
+
+/** Returns one line for each mistake that does not keep its rule from starting. */
+export const checkMistakes = Effect.fnUntraced(function* (settings: Settings) {
+  const [lines] = yield* Effect.partition(
+    settings.message_rules,
+    (rule) =>
+      Effect.map(
+        readRule(rule, settings),
+        ({ parsed, sink }) => ruleWarnings(rule, parsed, sink).map((line) => `message_rules.${rule.name}.${line}`)
+      )
+  )
+  return lines.flat()
+})

@@ -9,10 +9,10 @@ import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishA
 import type { PublishQueue } from "../publish/PublishQueue.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { hasBytes } from "./bytesIn.ts"
+import type { RepublishTemplates } from "./checkRules.ts"
 import { type Envelope, templateFields } from "./Envelope.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
 import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.ts"
-import { republishTemplates } from "./republishTemplate.ts"
 import type { RuleNotices } from "./RuleNotices.ts"
 import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"
 
@@ -54,11 +54,12 @@ const encodesBytes = (template: Template | undefined, fields: ValueMap): boolean
     return hasBytes(value) && (isJsonTemplate(template) || !(value instanceof Uint8Array))
   })
 
-/** Returns an error text if the settings have a fault. */
-export const republishing = (settings: MessageRuleSettings, parts: RepublishParts): Writer | string => {
+export const republishing = (
+  settings: MessageRuleSettings,
+  templates: RepublishTemplates,
+  parts: RepublishParts
+): Writer => {
   const { name, template } = settings
-  const templates = republishTemplates(settings)
-  if (typeof templates === "string") return templates
   const { payload, topic } = templates
   /** Returns a text if the result cannot be published. */
   const messageOf = (result: Envelope): Message | string => {

@@ -1,9 +1,25 @@
 // Counts the failures in a row of one hook, and switches the hook off for a while if it fails for everybody.
 // Invariant: only failures for several senders switch a hook off, so nobody can do it with input of their own.
-import { pauseMillis } from "./pauseMillis.ts"
+import { Effect } from "effect"
+import { networkKey } from "../access/addresses.ts"
+import type { Origin } from "../mqtt/Origin.ts"
+
+/** The time until a plugin is tried again. It doubles with each pause in a row, from a second to a minute. */
+export const pauseMillis = (pausesBefore: number): number => Math.min(60_000, 1_000 * 2 ** pausesBefore)
+
+/**
+ * Names the party behind a call of a hook by facts that it cannot choose: its checked user name, or else its network.
+ * Undefined for bridges, message rules and the broker, which pass on the input of others.
+ */
+export const senderOf = (origin: Origin): string | undefined => {
+  if (typeof origin === "string" || origin.address === undefined) return undefined
+  const { address, by = "anonymous", userName } = origin
+  return userName === undefined || by === "anonymous" ? `address ${networkKey(address)}` : `user ${userName}`
+}
 
 export interface HookEvents {
-  readonly switchedOff: (reason: string, millis: number) => void
+  /** The listener has to run `pause`, which switches the hook on again. */
+  readonly switchedOff: (reason: string, millis: number, pause: Effect.Effect<void>) => void
   readonly switchedOn: () => void
 }
 
@@ -15,7 +31,6 @@ export class HookFailures {
   private inARow = 0
   private lastReason = ""
   private pauses = 0
-  private timer: ReturnType<typeof setTimeout> | undefined
 
   constructor(maxFailures: number, events: HookEvents) {
     this.maxFailures = maxFailures
@@ -44,18 +59,14 @@ export class HookFailures {
     if (this.senders.size >= Math.max(2, this.maxFailures)) this.switchOff()
   }
 
-  end(): void {
-    clearTimeout(this.timer)
-  }
-
   private switchOff(): void {
     const millis = pauseMillis(this.pauses++)
     this.isOff = true
     this.senders.clear()
-    this.timer = setTimeout(() => {
+    const switchOn = Effect.sync(() => {
       this.isOff = false
       this.events.switchedOn()
-    }, millis)
-    this.events.switchedOff(this.trouble ?? "", millis)
+    })
+    this.events.switchedOff(this.trouble ?? "", millis, Effect.delay(switchOn, millis))
   }
 }

@@ -1,14 +1,14 @@
 // One plugin as the hooks of the broker see it. It counts the answers and applies the configured policy if an answer is
 // missing.
 // Invariants: the failures of one hook never switch another hook off. The log says when a hook goes off and on.
+import type { Effect } from "effect"
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Origin } from "../mqtt/Origin.ts"
 import { type Hook, type Outcome, pass, type PluginFacts, type Question } from "./calls.ts"
-import { HookFailures } from "./HookFailures.ts"
+import { HookFailures, senderOf } from "./HookFailures.ts"
 import type { PluginHost } from "./PluginHost.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
-import { senderOf } from "./senderOf.ts"
 
 /** The decision about a message, a client or a subscription. */
 export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }>
@@ -28,6 +28,8 @@ export interface HostedPluginParts {
   /** These counts continue when a new version replaces this one. */
   readonly tally: PluginTally
   readonly log: Pick<EventLog, "about" | "error" | "info">
+  /** Runs an effect in the background, at most until this version ends. */
+  readonly fork: (effect: Effect.Effect<void>) => unknown
 }
 
 export class HostedPlugin {
@@ -100,21 +102,11 @@ export class HostedPlugin {
     this.parts.log.info("plugin switched on again", { plugin: this.parts.name })
   }
 
-  /** Ends the plugin after its last answer. */
-  retire(): void {
-    for (const failures of Object.values(this.failures)) failures.end()
-    this.host.retire()
-  }
-
-  end(): void {
-    this.host.end()
-    for (const failures of Object.values(this.failures)) failures.end()
-  }
-
   private failuresOf(hook: Hook): HookFailures {
-    const { log, name, policies } = this.parts
+    const { fork, log, name, policies } = this.parts
     return new HookFailures(policies.maxFailures, {
-      switchedOff: (reason, millis) => {
+      switchedOff: (reason, millis, pause) => {
+        fork(pause)
         this.logOff({ hook, reason, seconds: millis / 1_000 })
         this.host.cancel(hook)
       },

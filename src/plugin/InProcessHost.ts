@@ -1,5 +1,6 @@
 // Runs a trusted plugin in the broker itself. A hook that answers at once costs a function call. Invariant: a new version
 // of the file is loaded under a new name, because the runtimes keep a module that they have loaded.
+import { Effect } from "effect"
 import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"
 import { withOwnBytes } from "./batch.ts"
@@ -14,37 +15,37 @@ const loaded = new Map<string, { readonly text: string; readonly path: string }>
 const seen = new Set<string>()
 let copies = 0
 
-const loadAgain = async (start: PluginStart, events: HostEvents): Promise<PluginRunner> => {
+const loadAgain = Effect.fnUntraced(function* (start: PluginStart, deed: HostEvents["deed"]) {
   const { file } = start
-  const text = await readFile(file, "utf8")
+  const text = yield* Effect.tryPromise({ try: () => readFile(file, "utf8"), catch: PluginFault.of })
   const before = loaded.get(file)
-  const isCopied = before?.text !== text && seen.has(file)
-  const path = before?.text === text ? before.path : isCopied ? await copyOf(file) : file
+  const path = before?.text === text ? before.path : seen.has(file) ? yield* copyOf(file) : file
   seen.add(file)
-  try {
-    const runner = await PluginRunner.load({ ...start, file: path }, events.deed)
-    loaded.set(file, { text, path })
-    return runner
-  } finally {
-    if (isCopied) await rm(path, { force: true })
-  }
-}
+  const runner = yield* Effect.tryPromise({
+    try: () => PluginRunner.load({ ...start, file: path }, deed),
+    catch: PluginFault.of
+  })
+  loaded.set(file, { text, path })
+  return runner
+}, Effect.scoped)
 
-/** The copy is beside the file, so that its imports work. */
-const copyOf = async (file: string): Promise<string> => {
+/** The copy is beside the file, so that its imports work. It is removed when the scope ends. */
+const copyOf = (file: string) => {
   const ending = extname(file)
   const copy = join(dirname(file), `.${basename(file, ending)}-${process.pid}-${++copies}${ending}`)
-  try {
-    await copyFile(file, copy)
-    return copy
-  } catch (error) {
-    throw new PluginFault(`the new version needs a restart, because the broker cannot write a copy beside it: ${error}`)
-  }
+  const write = Effect.tryPromise({
+    try: () => copyFile(file, copy),
+    catch: (error) =>
+      new PluginFault(`the new version needs a restart, because the broker cannot write a copy beside it: ${error}`)
+  })
+  return Effect.as(Effect.acquireRelease(write, () => Effect.promise(() => rm(copy, { force: true }))), copy)
 }
 
 export class InProcessHost implements PluginHost {
   readonly facts: PluginFacts
   readonly takesBatches = false
+  /** The runner answers its calls even after the end of the host. */
+  readonly drained = Effect.void
   private readonly runner: PluginRunner
   private isOver = false
 
@@ -53,14 +54,12 @@ export class InProcessHost implements PluginHost {
     this.facts = runner.facts
   }
 
-  /** Rejects with PluginFault. */
-  static async open(start: PluginStart, events: HostEvents): Promise<InProcessHost> {
-    const host: { current: InProcessHost | undefined } = { current: undefined }
-    const deed: HostEvents["deed"] = (one) => {
-      if (host.current?.isOver !== true) events.deed(one)
-    }
-    return host.current = new InProcessHost(await loadAgain(start, { ...events, deed }))
-  }
+  static readonly open = Effect.fnUntraced(function* (start: PluginStart, events: HostEvents) {
+    // Only hooks have side effects, and these run when the host exists.
+    const host: InProcessHost = new InProcessHost(yield* loadAgain(start, (deed) => host.isOver || events.deed(deed)))
+    yield* Effect.addFinalizer(() => Effect.sync(() => host.isOver = true))
+    return host
+  })
 
   ask(question: Question, done: (outcome: Outcome) => void): void {
     if (this.isOver) return done(failed("it has ended"))
@@ -70,12 +69,4 @@ export class InProcessHost implements PluginHost {
 
   /** The runner has all calls already. */
   cancel(): void {}
-
-  retire(): void {
-    this.isOver = true
-  }
-
-  end(): void {
-    this.isOver = true
-  }
 }

@@ -5,7 +5,7 @@
 import type { Origin } from "../mqtt/Origin.ts"
 import type { Call } from "./batch.ts"
 import type { Hook, Outcome, Question } from "./calls.ts"
-import { senderOf } from "./senderOf.ts"
+import { senderOf } from "./HookFailures.ts"
 
 /** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that does not answer. */
 export const callsPerBatch = 2_048

@@ -1,4 +1,6 @@
-// Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts).
+// Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts). A host ends
+// with the scope that it was opened in. Its unanswered calls then fail.
+import type { Effect } from "effect"
 import type { Origin } from "../mqtt/Origin.ts"
 import type { Deed, Hook, Outcome, PluginFacts, Question } from "./calls.ts"
 
@@ -10,10 +12,8 @@ export interface PluginHost {
   ask(question: Question, done: (outcome: Outcome) => void, origin: Origin): void
   /** The calls of this hook that have not begun fail. */
   cancel(hook: Hook): void
-  /** Ends the plugin after its last answer. */
-  retire(): void
-  /** Ends the plugin now. Unanswered calls fail. */
-  end(): void
+  /** Waits until every call has its answer. */
+  readonly drained: Effect.Effect<void>
 }
 
 export interface HostEvents {

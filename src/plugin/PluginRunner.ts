@@ -17,7 +17,7 @@ const noProperties: Properties = Object.freeze({})
 const deepestPayload = 1_000
 
 /** A message as a hook gets it. */
-class GivenMessage implements Message {
+class HookMessage implements Message {
   readonly topic: string
   readonly payload: Uint8Array
   readonly qos: 0 | 1 | 2
@@ -104,8 +104,8 @@ export class PluginRunner {
     let outcome: Outcome | undefined
     this.onRunning?.(id)
     try {
-      const given = message === undefined ? input : new GivenMessage(message, this.context.log)
-      const result = this.hooks.get(hook)?.(given, this.context)
+      const argument = message === undefined ? input : new HookMessage(message, this.context.log)
+      const result = this.hooks.get(hook)?.(argument, this.context)
       if (isPromise(result)) this.awaitResult(call, result, message)
       else outcome = readOutcome(hook, result, message)
     } catch (error) {

@@ -1,11 +1,14 @@
 // Stores the state of plugins over a restart of the broker: the values of `context.state`, and which plugins an
 // administrator has unloaded. Each node has its own.
+import { Effect } from "effect"
 import { Buffer } from "node:buffer"
+import type { ExtensionHost } from "../extension/Extension.ts"
+import type { StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
 /** The kinds of records in the store. */
-export const stateKind = "plugin state"
-export const unloadedKind = "plugin unloaded"
+const stateKind = "plugin state"
+const unloadedKind = "plugin unloaded"
 
 const nothing = new Uint8Array()
 
@@ -45,15 +48,12 @@ export class PluginStates {
     }
   }
 
-  /** At the start of the broker, for each record of `stateKind`. */
-  restoreState(key: string, value: Uint8Array): void {
-    const slash = key.indexOf("/")
-    this.keep(key.slice(0, slash), key.slice(slash + 1), Buffer.from(value).toString("utf8"))
-  }
-
-  /** At the start of the broker, for each record of `unloadedKind`. */
-  restoreUnloaded(plugin: string): void {
-    this.unloaded.add(plugin)
+  restore(eachRecord: ExtensionHost["restore"]): Effect.Effect<void, StoreFailure> {
+    const values = eachRecord(stateKind, ({ key, value }) => {
+      const slash = key.indexOf("/")
+      this.keep(key.slice(0, slash), key.slice(slash + 1), Buffer.from(value).toString("utf8"))
+    })
+    return Effect.andThen(values, eachRecord(unloadedKind, ({ key }) => this.unloaded.add(key)))
   }
 
   private keep(plugin: string, key: string, json: string | null): void {

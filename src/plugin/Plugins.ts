@@ -1,54 +1,65 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
 // single plugins. Invariants: a new version is ready before the old one ends. A plugin with a fault changes nothing for
 // the others.
+import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import { Message } from "../mqtt/Message.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../publish/Source.ts"
-import type { Deed } from "./calls.ts"
+import { type Deed, startOf } from "./calls.ts"
+import { openGuardWarning } from "./checkPlugins.ts"
 import { useForClients } from "./ClientJudge.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
 import { InProcessHost } from "./InProcessHost.ts"
+import type { PluginFault } from "./loadPlugin.ts"
 import { MessageJudge } from "./MessageJudge.ts"
-import { openGuardWarning } from "./openGuardWarning.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { findPlugins } from "./pluginFiles.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
-import { startOf } from "./startOf.ts"
 import { ThreadHost } from "./ThreadHost.ts"
-
-export interface PluginsParts {
-  readonly services: ConnectionServices
-}
 
 interface Entry {
   readonly name: string
   readonly tally: PluginTally
   inProcess: boolean
   current: HostedPlugin | undefined
+  /** Ends `current` after its last answer. */
+  retire: Effect.Effect<void>
   /** Why its file cannot be loaded. It is "" if there is no fault. */
   fault: string
 }
 
 const publishCapacity = 10_000
 
-export class Plugins {
-  readonly states: PluginStates
-  private readonly parts: PluginsParts
+export class Plugins implements Extension {
+  private readonly services: ConnectionServices
+  /** Each version of a plugin has a scope within this one. */
+  private readonly scope: Scope.Scope
+  private readonly states: PluginStates
   private readonly entries = new Map<string, Entry>()
   private readonly judge: MessageJudge
   private readonly queue: PublishQueue
   private settings: Settings
   private limits: MessageLimits
-  /** Changes come one after the other. */
-  private last: Promise<unknown> = Promise.resolve()
+  private readonly turn = Semaphore.makeUnsafe(1)
+  /** Changes come one after the other. A change goes on if its caller is interrupted, as when a request is cancelled. */
+  private readonly inTurn = <A, E>(change: Effect.Effect<A, E>): Effect.Effect<A, E> =>
+    Effect.flatMap(Effect.forkIn(this.turn.withPermit(change), this.scope), Fiber.join)
 
-  constructor(parts: PluginsParts) {
-    const { services } = this.parts = parts
+  static readonly prepare = Effect.fnUntraced(function* ({ restore, services }: ExtensionHost) {
+    const plugins = new Plugins(services, yield* Effect.scope)
+    yield* plugins.states.restore(restore)
+    return plugins
+  })
+
+  private constructor(services: ConnectionServices, scope: Scope.Scope) {
+    this.services = services
+    this.scope = scope
     const { journal, log, scheduler, settings, topics } = services
     this.settings = settings
     this.limits = messageLimitsOf(settings)
@@ -63,61 +74,48 @@ export class Plugins {
     })
   }
 
-  /** Loads all plugins of the directory. Returns the faults, one line each. */
-  apply(settings: Settings): Promise<ReadonlyArray<string>> {
-    return this.inOrder(async () => {
+  /** Loads all plugins of the directory again. */
+  apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
+    return Effect.gen({ self: this }, function* () {
       this.settings = settings
       this.limits = messageLimitsOf(settings)
-      const { faults, files } = await findPlugins(settings.plugins.directory)
+      const { faults, files } = yield* findPlugins(settings.plugins.directory)
       for (const [name, entry] of this.entries) {
         if (files.has(name)) continue
         this.entries.delete(name)
-        this.arrange()
-        entry.current?.retire()
+        yield* this.replace(entry, undefined)
       }
-      const found = await Promise.all([...files].map(([name, file]) => this.renew(name, file)))
-      return [...faults, ...found.filter((fault) => fault !== undefined)]
-    })
+      const [, ofFiles] = yield* Effect.partition(files, ([name, file]) => this.renew(name, file), {
+        concurrency: "unbounded"
+      })
+      yield* failIfAny([...faults, ...ofFiles].map(({ message }) => message))
+    }).pipe(this.inTurn)
   }
 
-  /** Loads a plugin, or reloads it if it is running. Returns its fault, or null if there is no such file. */
-  load(name: string): Promise<string | undefined | null> {
-    return this.inOrder(async () => {
-      const file = (await findPlugins(this.settings.plugins.directory)).files.get(name)
-      if (file === undefined) return null
+  /** Loads a plugin, or reloads it if it is running. Returns false if there is no such file. */
+  load(name: string): Effect.Effect<boolean, PluginFault> {
+    return Effect.gen({ self: this }, function* () {
+      const file = (yield* findPlugins(this.settings.plugins.directory)).files.get(name)
+      if (file === undefined) return false
       this.states.setUnloaded(name, false)
-      return this.renew(name, file)
-    })
+      yield* this.renew(name, file)
+      return true
+    }).pipe(this.inTurn)
   }
 
   /** The plugin stays unloaded until it is loaded by name. Returns false if there is no such plugin. */
-  unload(name: string): Promise<boolean> {
-    return this.inOrder(async () => {
+  unload(name: string): Effect.Effect<boolean> {
+    return Effect.gen({ self: this }, function* () {
       const entry = this.entries.get(name)
       if (entry === undefined) return false
       this.states.setUnloaded(name, true)
-      const { current } = entry
-      entry.current = undefined
-      entry.fault = ""
-      this.arrange()
-      current?.retire()
+      yield* this.replace(entry, undefined)
       return true
-    })
+    }).pipe(this.inTurn)
   }
 
   list(): ReadonlyArray<PluginStatus> {
     return [...this.entries.values()].toSorted(byName).map((entry) => this.statusOf(entry))
-  }
-
-  /** Ends all threads. */
-  end(): void {
-    for (const { current } of this.entries.values()) current?.end()
-  }
-
-  private inOrder<A>(change: () => Promise<A>): Promise<A> {
-    const result = this.last.then(change)
-    this.last = result.catch(() => {})
-    return result
   }
 
   private statusOf({ current, fault, inProcess, name, tally }: Entry): PluginStatus {
@@ -139,58 +137,67 @@ export class Plugins {
     }
   }
 
-  /** Returns the fault of the file, if it has one. In that case the former version keeps running. */
-  private async renew(name: string, file: string): Promise<string | undefined> {
-    let entry = this.entries.get(name)
-    if (entry === undefined) {
-      entry = { name, tally: newTally(), inProcess: false, current: undefined, fault: "" }
+  /** If the file has a fault, the former version keeps running. */
+  private renew(name: string, file: string): Effect.Effect<void, PluginFault> {
+    return Effect.gen({ self: this }, function* () {
+      const entry = this.entries.get(name) ??
+        { name, tally: newTally(), inProcess: false, current: undefined, retire: Effect.void, fault: "" }
       this.entries.set(name, entry)
-    }
-    if (this.states.isUnloaded(name)) return undefined
-    const { log } = this.parts.services
-    const before = entry.current
-    try {
-      entry.current = await this.open(entry, file)
-    } catch (error) {
-      entry.fault = error instanceof Error ? error.message : String(error)
-      return `plugin ${name}: ${file}: ${entry.fault}`
-    }
-    entry.fault = ""
-    this.arrange()
-    if (before !== undefined) before.successor = entry.current
-    before?.retire()
-    log.answer("info", "plugin loaded", { plugin: name, version: entry.current.facts.version || undefined })
-    const warning = openGuardWarning(name, entry.current.facts, this.settings.plugins)
-    if (warning !== undefined) {
-      log.answer("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
-    }
-    return undefined
+      if (this.states.isUnloaded(name)) return
+      const scope = yield* Scope.fork(this.scope)
+      const plugin = yield* this.open(entry, file).pipe(
+        Scope.provide(scope),
+        Effect.onError(() => Scope.close(scope, Exit.void)),
+        Effect.mapError((fault) => {
+          entry.fault = fault.message
+          return fault.about(name, file)
+        })
+      )
+      yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
+      const { log } = this.services
+      log.answer("info", "plugin loaded", { plugin: name, version: plugin.facts.version || undefined })
+      const warning = openGuardWarning(name, plugin.facts, this.settings.plugins)
+      if (warning !== undefined) {
+        log.answer("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
+      }
+    })
   }
 
-  private async open(entry: Entry, file: string): Promise<HostedPlugin> {
-    const { name, tally } = entry
-    const { settings } = this
-    const { plugin_settings, plugins } = settings
-    const inProcess = plugin_settings.find((one) => one.name === name)?.inProcess === true
-    const start = () => startOf(settings, name, file, this.states.of(name))
-    const made: { plugin: HostedPlugin | undefined } = { plugin: undefined }
-    const events: HostEvents = {
-      deed: (deed) => this.carryOut(name, deed),
-      crashed: (reason) => made.plugin?.failed(reason),
-      gone: (reason) => made.plugin?.gone(reason),
-      back: () => made.plugin?.back()
-    }
-    const host: PluginHost = inProcess
-      ? await InProcessHost.open(start(), events)
-      : await ThreadHost.open(start, plugins.timeLimitMillis, events)
-    entry.inProcess = inProcess
-    const { log } = this.parts.services
-    return made.plugin = new HostedPlugin({ name, policies: plugins, tally, log }, host)
+  private open(entry: Entry, file: string): Effect.Effect<HostedPlugin, PluginFault, Scope.Scope> {
+    return Effect.gen({ self: this }, function* () {
+      const { name, tally } = entry
+      const { services: { log }, settings } = this
+      const inProcess = settings.plugin_settings.find((one) => one.name === name)?.inProcess === true
+      const start = () => startOf(settings, name, file, this.states.of(name))
+      const fork = yield* FiberSet.makeRuntime()
+      // A host reports trouble only after it was opened.
+      const events: HostEvents = {
+        deed: (deed) => this.carryOut(name, deed),
+        crashed: (reason) => plugin.failed(reason),
+        gone: (reason) => plugin.gone(reason),
+        back: () => plugin.back()
+      }
+      const host: PluginHost = yield* inProcess ? InProcessHost.open(start(), events) : ThreadHost.open(start, events)
+      const plugin = new HostedPlugin({ name, policies: settings.plugins, tally, log, fork }, host)
+      entry.inProcess = inProcess
+      return plugin
+    })
+  }
+
+  /** Gives new calls to `next`. The former version answers its calls in the background, and then ends. */
+  private replace(entry: Entry, next: HostedPlugin | undefined, retire = Effect.void): Effect.Effect<unknown> {
+    const before = entry.retire
+    if (entry.current !== undefined) entry.current.successor = next
+    entry.current = next
+    entry.retire = retire
+    entry.fault = ""
+    this.arrange()
+    return Effect.forkIn(before, this.scope, { startImmediately: true })
   }
 
   /** Installs the plugins in the hooks of the broker. */
   private arrange(): void {
-    const { clientHooks, log, publish } = this.parts.services
+    const { clientHooks, log, publish } = this.services
     const active = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
     this.judge.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.judge.isWanted ? this.judge : null
@@ -208,7 +215,7 @@ export class Plugins {
   }
 
   private carryOut(name: string, deed: Deed): void {
-    const { log, scheduler } = this.parts.services
+    const { log, scheduler } = this.services
     switch (deed._tag) {
       case "Log":
         // Each plugin has its own log message, so that a noisy plugin cannot suppress the lines of other plugins.
@@ -221,7 +228,7 @@ export class Plugins {
   }
 
   private publish(plugin: string, { payload, qos, retain, topic }: Extract<Deed, { readonly _tag: "Publish" }>): void {
-    const { counters, log, scheduler: { now } } = this.parts.services
+    const { counters, log, scheduler: { now } } = this.services
     const refused = (reason: string): void =>
       log.about(plugin, "warning", "message of a plugin refused", { plugin, topic, reason })
     const message = Message.make({ topic, payload, qos, retain, publisher: `plugin:${plugin}`, properties: null, now })

@@ -1,6 +1,8 @@
-// Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch. If the
-// thread does not answer in time, or ends, the call that is to blame fails. A new thread takes the other calls.
-// Invariants: each call is answered once. If no thread can be started, the host tries again until it is ended.
+// Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch; that is plain
+// code. A fiber watches the thread. If it does not answer in time, or ends, the call that is to blame fails, and a new
+// thread takes the other calls.
+// Invariants: each call is answered once. If no thread can be started, the host tries again until its scope ends.
+import { Deferred, Effect, Latch } from "effect"
 import { Worker } from "node:worker_threads"
 import type { Origin } from "../mqtt/Origin.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -17,9 +19,9 @@ import {
   type Question
 } from "./calls.ts"
 import { DismissedThreads } from "./DismissedThreads.ts"
+import { pauseMillis } from "./HookFailures.ts"
 import { PluginFault } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
-import { pauseMillis } from "./pauseMillis.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import type { FromThread, ThreadData } from "./pluginThread.ts"
 
@@ -34,134 +36,69 @@ const tooMany: Outcome = {
   reasonCode: ReasonCode.QuotaExceeded
 }
 
+/** How a thread has stopped working. */
+interface Loss {
+  readonly outcome: Outcome
+  /** The id of the call that ran at that moment, or 0. */
+  readonly running: number
+}
+
+const withinLoadTime = (reason: string) =>
+  Effect.timeoutOrElse({ duration: loadMillis, orElse: () => Effect.fail(new PluginFault(reason)) })
+
 export class ThreadHost implements PluginHost {
   facts: PluginFacts = { version: "", description: "", topics: [], hooks: [] }
   readonly takesBatches = true
   private readonly start: () => PluginStart
-  private readonly timeLimitMillis: number
-  private readonly events: HostEvents
+  private readonly events: Partial<HostEvents>
   private readonly calls = new OpenCalls()
   private readonly dismissed = new DismissedThreads()
+  /** Opens with a call. The fiber closes it when it finds none, so most calls wake nobody. */
+  private readonly hasCalls = Latch.makeUnsafe(false)
+  private readonly isIdle = Latch.makeUnsafe(true)
+  readonly drained = this.isIdle.await
   private thread: Worker | undefined
+  private threadEnded = Deferred.makeUnsafe<Loss>()
   private progress = new Int32Array(new SharedArrayBuffer(16))
   private isReady = false
   /**
    * True while the thread works on a batch. Meanwhile the next batch grows, which is cheaper than many small batches.
    */
   private isBusy = false
-  private isOver = false
-  private isRetiring = false
-  /** True from a failed start until a thread is ready. */
+  /** True from a failed start until a thread is ready, and after the end of the scope. */
   private isGone = false
-  private isStarting = false
-  /** The number of threads in a row that have ended before their first call. */
-  private failedStarts = 0
-  private nextStart: ReturnType<typeof setTimeout> | undefined
   /** How many messages have come from the thread. */
   private received = 0
-  private running = 0
-  private ticks = 0
   private movedAt = 0
-  private watch: ReturnType<typeof setTimeout> | undefined
 
-  private constructor(start: () => PluginStart, timeLimitMillis: number, events: HostEvents) {
+  private constructor(start: () => PluginStart, events: Partial<HostEvents>) {
     this.start = start
-    this.timeLimitMillis = timeLimitMillis
     this.events = events
   }
 
-  /** Rejects with PluginFault. `start` is called for each new thread, because the state of the plugin changes. */
-  static async open(start: () => PluginStart, timeLimitMillis: number, events: HostEvents): Promise<ThreadHost> {
-    const host = new ThreadHost(start, timeLimitMillis, events)
-    await host.begin()
+  /** `start` is called for each new thread, because the state of the plugin changes. */
+  static readonly open = Effect.fnUntraced(function* (start: () => PluginStart, events: Partial<HostEvents> = {}) {
+    const host = new ThreadHost(start, events)
+    yield* Effect.addFinalizer(() => Effect.sync(() => host.giveUp()))
+    yield* host.startThread()
+    yield* Effect.forkScoped(host.keepRunning(start().timeLimitMillis))
     return host
-  }
+  })
+
+  // --- calls -------------------------------------------------------------------------------------------------------
 
   ask(question: Question, done: (outcome: Outcome) => void, origin: Origin = ""): void {
-    if (this.isOver || this.isGone) return done(failed("it has ended"))
-    if (this.calls.size === 0) this.movedAt = performance.now()
+    if (this.isGone) return done(failed("it has ended"))
+    if (this.calls.size === 0) {
+      this.movedAt = performance.now()
+      this.isIdle.closeUnsafe()
+      this.hasCalls.openUnsafe()
+    }
     if (this.calls.add(question, origin, done)) queueMicrotask(() => this.send())
-    if (this.thread === undefined) this.restart()
-    this.watch ??= this.lookLater()
   }
 
   cancel(hook: Hook): void {
     this.calls.cancel(failed("it is switched off"), hook)
-  }
-
-  retire(): void {
-    this.isRetiring = true
-    if (this.calls.size === 0) this.end()
-  }
-
-  end(): void {
-    if (this.isOver) return
-    this.isOver = true
-    this.dismiss()
-    clearTimeout(this.watch)
-    clearTimeout(this.nextStart)
-    this.calls.threadLost(0)
-    this.calls.cancel(failed("it has ended"))
-  }
-
-  // --- the thread --------------------------------------------------------------------------------------------------
-
-  private begin(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const data: ThreadData = { start: this.start(), progress: this.progress }
-      const thread = this.thread = new Worker(
-        threadUrl(import.meta.url, "./pluginThread.ts", "./plugin/pluginThread.ts"),
-        {
-          workerData: data
-        }
-      )
-      thread.unref()
-      const refuse = (reason: string): void => {
-        clearTimeout(timer)
-        this.dismiss()
-        reject(new PluginFault(reason))
-      }
-      const timer = setTimeout(() => refuse(`it was not loaded within ${loadMillis / 1_000} seconds`), loadMillis)
-      thread.on("message", (message: FromThread) => {
-        if (this.thread !== thread) return
-        this.received++
-        this.movedAt = performance.now()
-        if (message._tag === "Done") return this.take(message)
-        if (message._tag === "Fault") return refuse(message.reason)
-        clearTimeout(timer)
-        this.facts = message.facts
-        this.isReady = true
-        for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
-        this.send()
-        resolve()
-      })
-      const ended = (reason: string): void => {
-        if (this.thread !== thread) return
-        // This thread is over, so it needs no dismissal.
-        this.thread = undefined
-        void thread.terminate()
-        if (!this.isReady) return refuse(reason)
-        this.replace(failed(reason), Atomics.load(this.progress, 0))
-      }
-      thread.on(
-        "error",
-        (error: unknown) => ended(`its thread has failed: ${error instanceof Error ? error.message : error}`)
-      )
-      thread.on("exit", () => ended("it has ended its thread"))
-    })
-  }
-
-  private dismiss(): void {
-    const { thread } = this
-    // Deno reports the end of a thread within `terminate`. That must not count as a crash.
-    this.thread = undefined
-    if (this.isReady && thread !== undefined) this.dismissed.end(thread, this.progress)
-    else void thread?.terminate()
-    this.isReady = this.isBusy = false
-    // The next thread gets its own memory, because this one may still write.
-    this.progress = new Int32Array(new SharedArrayBuffer(16))
-    this.received = 0
-    this.running = 0
   }
 
   private send(): void {
@@ -177,77 +114,147 @@ export class ThreadHost implements PluginHost {
       this.isBusy = false
       this.send()
     }
-    for (const deed of deeds) this.events.deed(deed)
+    for (const deed of deeds) this.events.deed?.(deed)
     for (const id of passed) this.calls.answer(id, pass)
     for (const { id, outcome } of replies) this.calls.answer(id, outcome)
-    if (this.isRetiring && this.calls.size === 0) return this.end()
-    this.send()
+    if (this.calls.size === 0) this.isIdle.openUnsafe()
+    else this.send()
   }
 
-  /** Ends the thread. The call that is to blame gets `outcome`, and a new thread gets the others. */
-  private replace(outcome: Outcome, running: number): void {
-    const wasUsed = this.calls.wereSent
-    this.dismiss()
-    const guilty = this.calls.threadLost(running)
-    if (guilty !== undefined) this.calls.answer(guilty.id, outcome)
-    else this.events.crashed(outcome._tag === "Failed" ? outcome.reason : "its thread does not answer")
-    if (this.isRetiring && this.calls.size === 0) return this.end()
-    if (wasUsed) this.failedStarts = 0
-    // A plugin that ends by itself must not keep the broker busy with starts. The next call starts it earlier.
-    if (wasUsed || this.calls.size > 0) this.restart()
-    else this.restartLater()
-  }
+  // --- threads -----------------------------------------------------------------------------------------------------
 
-  private restart(): void {
-    if (this.isOver || this.isStarting) return
-    this.isStarting = true
-    clearTimeout(this.nextStart)
-    this.dismissed.hasRoom(loadMillis).then((hasRoom) => {
-      if (!hasRoom) throw new PluginFault("too many of its former threads do not end")
-      return this.isOver ? undefined : this.begin()
-    }).then(() => {
-      this.isStarting = false
-      if (this.isGone && !this.isOver) this.events.back()
-      this.isGone = false
-    }, (fault: unknown) => {
-      this.isStarting = false
-      if (this.isOver) return
-      this.isGone = true
-      this.events.gone(fault instanceof Error ? fault.message : String(fault))
-      this.calls.cancel(failed("it has ended"))
-      if (this.isRetiring) this.end()
-      else this.restartLater()
+  private keepRunning(timeLimitMillis: number): Effect.Effect<never> {
+    return Effect.gen({ self: this }, function* () {
+      for (let pauses = 0;;) {
+        const loss = yield* Effect.raceFirst(Deferred.await(this.threadEnded), this.untilLate(timeLimitMillis))
+        const wasUsed = this.calls.wereSent
+        this.blame(loss)
+        if (wasUsed) pauses = 0
+        // A plugin that ends by itself must not keep the broker busy with starts. The next call starts it earlier.
+        else yield* Effect.timeoutOption(this.untilCalled(), pauseMillis(pauses++))
+        while (!(yield* this.restart())) yield* Effect.sleep(pauseMillis(pauses++))
+      }
     })
   }
 
-  private restartLater(): void {
-    this.nextStart = setTimeout(() => this.restart(), pauseMillis(this.failedStarts++))
+  /** Finishes when the thread has loaded the plugin. */
+  private startThread(): Effect.Effect<void, PluginFault> {
+    const url = threadUrl(import.meta.url, "./pluginThread.ts", "./plugin/pluginThread.ts")
+    const workerData: ThreadData = { start: this.start(), progress: this.progress }
+    return Effect.try({ try: () => new Worker(url, { workerData }), catch: PluginFault.of }).pipe(
+      Effect.flatMap((thread) => Effect.callback<void, PluginFault>((resume) => this.follow(thread, resume))),
+      withinLoadTime(`it was not loaded within ${loadMillis / 1_000} seconds`)
+    )
+  }
+
+  private follow(thread: Worker, loaded: (result: Effect.Effect<void, PluginFault>) => void): void {
+    this.thread = thread
+    this.threadEnded = Deferred.makeUnsafe()
+    thread.unref()
+    thread.on("message", (message: FromThread) => {
+      if (this.thread !== thread) return
+      this.received++
+      this.movedAt = performance.now()
+      if (message._tag === "Done") return this.take(message)
+      if (message._tag === "Fault") return loaded(Effect.fail(new PluginFault(message.reason)))
+      this.facts = message.facts
+      this.isReady = true
+      for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
+      this.send()
+      loaded(Effect.void)
+    })
+    const ended = (reason: string): void => {
+      if (this.thread !== thread) return
+      // This thread is over, so it needs no dismissal.
+      this.thread = undefined
+      void thread.terminate()
+      if (!this.isReady) return loaded(Effect.fail(new PluginFault(reason)))
+      this.isReady = false
+      const running = Atomics.load(this.progress, 0)
+      Deferred.doneUnsafe(this.threadEnded, Effect.succeed({ outcome: failed(reason), running }))
+    }
+    thread.on("error", (error: unknown) => ended(`its thread has failed: ${PluginFault.of(error).message}`))
+    thread.on("exit", () => ended("it has ended its thread"))
+  }
+
+  /** Returns false if no thread could be started. */
+  private restart(): Effect.Effect<boolean> {
+    return this.dismissed.hasRoom.await.pipe(
+      withinLoadTime("too many of its former threads do not end"),
+      Effect.flatMap(() => this.startThread()),
+      Effect.match({
+        onSuccess: () => {
+          if (this.isGone) this.events.back?.()
+          this.isGone = false
+          return true
+        },
+        onFailure: ({ message }) => {
+          this.events.gone?.(message)
+          this.giveUp()
+          return false
+        }
+      })
+    )
+  }
+
+  /** Ends the thread. The call that is to blame fails, and the others wait for a new thread. */
+  private blame({ outcome, running }: Loss): void {
+    this.dismiss()
+    const guilty = this.calls.threadLost(running)
+    if (guilty !== undefined) this.calls.answer(guilty.id, outcome)
+    else this.events.crashed?.(outcome._tag === "Failed" ? outcome.reason : "its thread does not answer")
+    if (this.calls.size === 0) this.isIdle.openUnsafe()
+  }
+
+  /** Ends the thread. All calls fail, and so do those that follow. */
+  private giveUp(): void {
+    this.isGone = true
+    this.dismiss()
+    this.calls.threadLost(0)
+    this.calls.cancel(failed("it has ended"))
+    this.isIdle.openUnsafe()
+  }
+
+  private dismiss(): void {
+    const { thread } = this
+    // Deno reports the end of a thread within `terminate`. That must not count as a crash.
+    this.thread = undefined
+    if (this.isReady && thread !== undefined) this.dismissed.end(thread, this.progress)
+    else void thread?.terminate()
+    this.isReady = this.isBusy = false
+    // The next thread gets its own memory, because this one may still write.
+    this.progress = new Int32Array(new SharedArrayBuffer(16))
+    this.received = 0
   }
 
   // --- time --------------------------------------------------------------------------------------------------------
 
-  private lookLater(): ReturnType<typeof setTimeout> {
-    return setTimeout(() => {
-      this.watch = undefined
-      if (this.isOver || this.calls.size === 0) return
-      this.look()
-      if (!this.isOver && this.calls.size > 0) this.watch ??= this.lookLater()
-    }, Math.max(5, this.timeLimitMillis / 4))
+  private untilCalled(): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      if (this.calls.size > 0) return Effect.void
+      this.hasCalls.closeUnsafe()
+      this.isIdle.openUnsafe()
+      return this.hasCalls.await
+    })
   }
 
-  private look(): void {
-    if (!this.isReady) return
-    const now = performance.now()
-    const running = Atomics.load(this.progress, 0)
-    const ticks = Atomics.load(this.progress, 2)
-    // If the broker has unread messages from the thread, the delay is the broker's and not the plugin's.
-    if (running !== this.running || ticks !== this.ticks || Atomics.load(this.progress, 1) !== this.received) {
-      this.running = running
-      this.ticks = ticks
-      this.movedAt = now
-      return
-    }
-    const patience = running === 0 ? this.timeLimitMillis + patienceMillis : this.timeLimitMillis
-    if (now - this.movedAt >= patience) this.replace(late, running)
+  /** Finishes when calls wait and the thread has made no progress for too long. */
+  private untilLate(timeLimitMillis: number): Effect.Effect<Loss> {
+    return Effect.gen({ self: this }, function* () {
+      for (let before = { running: 0, ticks: 0 };;) {
+        yield* this.untilCalled()
+        yield* Effect.sleep(Math.max(5, timeLimitMillis / 4))
+        if (this.calls.size === 0) continue
+        const running = Atomics.load(this.progress, 0)
+        const ticks = Atomics.load(this.progress, 2)
+        // If the broker has unread messages from the thread, the delay is the broker's and not the plugin's.
+        if (running !== before.running || ticks !== before.ticks || Atomics.load(this.progress, 1) !== this.received) {
+          before = { running, ticks }
+          this.movedAt = performance.now()
+        }
+        const patience = running === 0 ? timeLimitMillis + patienceMillis : timeLimitMillis
+        if (performance.now() - this.movedAt >= patience) return { outcome: late, running }
+      }
+    })
   }
 }

@@ -1,4 +1,5 @@
 // The questions to a plugin and its answers, as plain data that can go to another thread.
+import type { Settings } from "../config/Settings.ts"
 import type { Client, Properties, Subscription } from "./PluginApi.ts"
 
 export type Hook = "onMessage" | "onConnect" | "onSubscribe"
@@ -81,3 +82,19 @@ export interface PluginStart {
 /** For `postMessage`, which copies the whole buffer behind the bytes. */
 export const ownBytes = (bytes: Uint8Array): Uint8Array =>
   bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes)
+
+/** Returns the data that a plugin gets when it is loaded. `file` is an absolute path. */
+export const startOf = (
+  { node, plugin_settings, plugins }: Settings,
+  name: string,
+  file: string,
+  state: PluginStart["state"]
+): PluginStart => ({
+  file,
+  name,
+  node: node.name,
+  settings: plugin_settings.find((one) => one.name === name)?.values ?? {},
+  state,
+  maxStateBytes: plugins.maxStateBytes,
+  timeLimitMillis: plugins.timeLimitMillis
+})

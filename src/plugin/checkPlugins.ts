@@ -1,25 +1,34 @@
 // Finds the warnings about plugins that a start of the broker would log, for `emqttd check`. Each plugin is loaded in a
 // thread, because only its exports say which hooks it has. No hook is called.
-import type { Settings } from "../config/Settings.ts"
-import { openGuardWarning } from "./openGuardWarning.ts"
+import { Effect } from "effect"
+import type { PluginsSettings, Settings } from "../config/Settings.ts"
+import { type PluginFacts, startOf } from "./calls.ts"
 import { findPlugins } from "./pluginFiles.ts"
-import { startOf } from "./startOf.ts"
 import { ThreadHost } from "./ThreadHost.ts"
 
-const nobodyListens = { deed() {}, crashed() {}, gone() {}, back() {} }
+/** Returns a warning if the plugin checks clients or subscriptions, but all of them pass when it fails. */
+export const openGuardWarning = (
+  name: string,
+  { hooks }: PluginFacts,
+  { onFailure }: Pick<PluginsSettings, "onFailure">
+): string | undefined => {
+  const guards = hooks.filter((hook) => hook !== "onMessage")
+  if (guards.length === 0 || onFailure !== "pass") return undefined
+  return `The plugin ${name} has ${guards.join(" and ")}, but plugins.on_failure is "pass", so everybody passes ` +
+    `if it fails. To keep clients out, set plugins.on_failure and plugins.on_timeout to "refuse".`
+}
 
 /** A fault is only a warning here, because a plugin may need something that only the broker's machine or user has. */
-export const checkPlugins = async (settings: Settings): Promise<ReadonlyArray<string>> => {
-  const { faults, files } = await findPlugins(settings.plugins.directory)
-  const warnings = await Promise.all([...files].map(async ([name, file]) => {
-    const start = startOf(settings, name, file, new Map())
-    try {
-      const host = await ThreadHost.open(() => start, start.timeLimitMillis, nobodyListens)
-      host.end()
-      return openGuardWarning(name, host.facts, settings.plugins) ?? []
-    } catch (fault) {
-      return `plugin ${name}: ${file}: ${fault instanceof Error ? fault.message : fault}`
-    }
-  }))
-  return [...faults, ...warnings.flat()]
-}
+export const checkPlugins = Effect.fn("checkPlugins")(function* (settings: Settings) {
+  const { faults, files } = yield* findPlugins(settings.plugins.directory)
+  const warnings = yield* Effect.forEach(
+    files,
+    ([name, file]) =>
+      Effect.match(Effect.scoped(ThreadHost.open(() => startOf(settings, name, file, new Map()))), {
+        onSuccess: ({ facts }) => openGuardWarning(name, facts, settings.plugins) ?? [],
+        onFailure: (fault) => fault.about(name, file).message
+      }),
+    { concurrency: "unbounded" }
+  )
+  return [...faults.map(({ message }) => message), ...warnings.flat()]
+})

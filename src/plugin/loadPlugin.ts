@@ -14,8 +14,19 @@ export interface LoadedPlugin {
   readonly hooks: ReadonlyMap<Hook, HookFunction>
 }
 
-/** The message is for the author of the plugin. */
-export class PluginFault extends Error {}
+/** The message is for the author of the plugin. This is no class of Effect, so a thread starts without that library. */
+export class PluginFault extends Error {
+  readonly _tag = "PluginFault"
+
+  static of(error: unknown): PluginFault {
+    return new PluginFault(error instanceof Error ? error.message : String(error))
+  }
+
+  /** Names the plugin, for the operator. */
+  about(name: string, file: string): PluginFault {
+    return new PluginFault(`plugin ${name}: ${file}: ${this.message}`)
+  }
+}
 
 const knownApi = 1
 

@@ -1,37 +1,44 @@
 // Finds the plugins in their directory. A name has letters, digits, - and _, so `x.test.ts` and `x.d.ts` are not
 // plugins.
+import { Effect } from "effect"
 import { readdir } from "node:fs/promises"
 import { join, resolve } from "node:path"
+import { PluginFault } from "./loadPlugin.ts"
 
 const isPlugin = /^([A-Za-z0-9][A-Za-z0-9_-]*)\.(?:ts|js|mjs)$/
 
 export const isPluginName = (name: string): boolean => isPlugin.test(`${name}.ts`)
 
-/** The name of the plugin in a file. Undefined: the file is not a plugin. */
-export const pluginNameOf = (fileName: string): string | undefined => isPlugin.exec(fileName)?.[1]
-
 export interface PluginFiles {
   /** The paths by name, in the order of the names. */
   readonly files: ReadonlyMap<string, string>
-  readonly faults: ReadonlyArray<string>
+  /** A fault does not affect the files that were found. */
+  readonly faults: ReadonlyArray<PluginFault>
 }
 
-export const findPlugins = async (directory: string): Promise<PluginFiles> => {
+const readDirectory = (directory: string): Effect.Effect<ReadonlyArray<string>, PluginFault> =>
+  Effect.tryPromise({
+    try: () => readdir(directory),
+    catch: (error) => {
+      const reason = error instanceof Error && "code" in error && error.code === "ENOENT" ? "it does not exist" : error
+      return new PluginFault(`plugins.directory: cannot read ${directory}: ${reason}`)
+    }
+  })
+
+const pluginsAmong = (directory: string, entries: ReadonlyArray<string>): PluginFiles => {
   const files = new Map<string, string>()
-  if (directory === "") return { files, faults: [] }
-  const faults: Array<string> = []
-  let entries: ReadonlyArray<string>
-  try {
-    entries = await readdir(resolve(directory))
-  } catch (error) {
-    const reason = error instanceof Error && "code" in error && error.code === "ENOENT" ? "it does not exist" : error
-    return { files, faults: [`plugins.directory: cannot read ${resolve(directory)}: ${reason}`] }
-  }
+  const faults: Array<PluginFault> = []
   for (const entry of entries.toSorted()) {
-    const name = pluginNameOf(entry)
+    const name = isPlugin.exec(entry)?.[1]
     if (name === undefined) continue
-    if (files.has(name)) faults.push(`plugin ${name}: there are two files for it in ${resolve(directory)}`)
-    else files.set(name, join(resolve(directory), entry))
+    if (files.has(name)) faults.push(new PluginFault(`plugin ${name}: there are two files for it in ${directory}`))
+    else files.set(name, join(directory, entry))
   }
   return { files, faults }
 }
+
+export const findPlugins = (directory: string): Effect.Effect<PluginFiles> =>
+  Effect.match(directory === "" ? Effect.succeed([]) : readDirectory(resolve(directory)), {
+    onSuccess: (entries) => pluginsAmong(resolve(directory), entries),
+    onFailure: (fault) => ({ files: new Map(), faults: [fault] })
+  })

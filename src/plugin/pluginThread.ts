@@ -4,7 +4,7 @@ import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
 import { type Deed, type Outcome, ownBytes, type PluginFacts, type PluginStart } from "./calls.ts"
-import { reasonOf } from "./loadPlugin.ts"
+import { PluginFault, reasonOf } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
 export interface Reply {
@@ -82,7 +82,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
       flushSoon()
     })
   } catch (error) {
-    return send({ _tag: "Fault", reason: error instanceof Error ? error.message : String(error) })
+    return send({ _tag: "Fault", reason: PluginFault.of(error).message })
   }
   runner.onRunning = (id) => Atomics.store(progress, 0, id)
   runner.timeLimit.onTick = () => Atomics.add(progress, 2, 1)

@@ -8,6 +8,7 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { MessageRuleSettings, SinkSettings } from "../../src/config/Settings.ts"
 import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
+import type { LazyExtension } from "../../src/extension/Extension.ts"
 import { withPlugins } from "../plugin/support.ts"
 import { BridgedBrokers, bridgeSettings } from "../support/bridgedBrokers.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
@@ -48,6 +49,9 @@ const statusOf = ({ broker }: Pick<DurableBroker, "broker">): RuleStatus => {
   if (status === undefined) throw new Error("there is no rule")
   return status
 }
+
+const faultsOf = (applying: ReturnType<LazyExtension["apply"]>): Promise<ReadonlyArray<string>> =>
+  Effect.runPromise(Effect.catchTag(Effect.as(applying, []), "ExtensionFailed", ({ faults }) => Effect.succeed(faults)))
 
 describe("a message rule", () => {
   it("writes each matching message once, in the order of its publisher", () =>
@@ -192,7 +196,7 @@ describe("a message rule", () => {
       await eventually("20 results wait", () => statusOf(at).state === "troubled" && statusOf(at).stored === 20)
       const { messageRules, services: { settings } } = at.broker
       const apply = (sink: SinkSettings, template = "") =>
-        Effect.runPromise(messageRules.apply({
+        faultsOf(messageRules.apply({
           ...settings,
           message_rules: [rule({ sink: "f", keep: false, template })],
           sinks: [sink]
@@ -255,7 +259,7 @@ describe("a message rule", () => {
       const topics = [{ filter: "t/#", direction: "in" }] as const
       await brokers.start(2, [{ from: 0, to: 1, topics }])
       const { messageRules, services: { settings } } = brokers.at(0).broker
-      const faults = await Effect.runPromise(messageRules.apply({
+      const faults = await faultsOf(messageRules.apply({
         ...settings,
         bridges: [bridgeSettings("link0", `mqtt://127.0.0.1:${brokers.ports[1]}`, topics)],
         message_rules: ["link0", "none"].map((name) =>

@@ -1,7 +1,7 @@
 // The PUBLISH packets that a client has sent together go to a plugin in a thread together: their order, their bound, and
 // the packets that the plugin must not get.
 import { assert, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Exit, Scope } from "effect"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -185,19 +185,15 @@ describe("the thread of a plugin", () => {
       const timeLimitMillis = 30_000
       const file = join(directory, "b.js")
       const start = { file, name: "b", node: "", settings: {}, state: new Map(), maxStateBytes: 0, timeLimitMillis }
-      const host = await ThreadHost.open(() => start, timeLimitMillis, {
-        deed() {},
-        crashed() {},
-        gone() {},
-        back() {}
-      })
+      const scope = Scope.makeUnsafe()
+      const host = await Effect.runPromise(Scope.provide(ThreadHost.open(() => start), scope))
       const about = { topic: "t", qos: 0, retain: false, userName: undefined, receivedAt: 0, properties: null } as const
       const ask = (clientId: string) =>
         new Promise<Outcome>((resolve) =>
           host.ask({ hook: "onMessage", input: { ...about, clientId, payload: Buffer.from("a") } }, resolve)
         )
       const outcomes = await Promise.all(Array.from({ length: callsPerBatch + 1 }, (_, index) => ask(`c${index}`)))
-      host.end()
+      await Effect.runPromise(Scope.close(scope, Exit.void))
       const last = outcomes.at(-1)
       const payload = last?._tag === "Change" ? last.change.payload : undefined
       assert.strictEqual(new TextDecoder().decode(payload), `a ${callsPerBatch + 1}/2`)

@@ -227,7 +227,7 @@ describe("the directory of plugins", () => {
       publisher.send({ cmd: "publish", topic: "t", payload: "", qos: 1, messageId: 1, dup: false, retain: false })
       subscriber.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "t", qos: 1 }] })
       await eventually("the first plugin has both", () => waiting.length === 2)
-      await at.broker.plugins.current?.load("b")
+      await Effect.runPromise(at.broker.plugins.current?.load("b") ?? Effect.die("no plugins"))
       for (const goOn of waiting) goOn()
       await publisher.receive("puback", { reasonCode: 0x83 })
       assert.deepStrictEqual([...(await subscriber.receive("suback")).granted], [0x87])
@@ -236,14 +236,14 @@ describe("the directory of plugins", () => {
 
   it("a plugin can be unloaded and loaded", () =>
     withPlugins({ files: { "a.js": dangerous } }, async (at) => {
-      const { current } = at.broker.plugins
-      assert.isTrue(await current?.unload("a"))
+      const plugins = at.broker.plugins.current ?? assert.fail("no plugins")
+      assert.isTrue(await Effect.runPromise(plugins.unload("a")))
       assert.strictEqual(at.status("a").state, "unloaded")
       assert.isNull(at.broker.services.publish.hooks.messages)
       await Effect.runPromise(at.broker.reload(at.broker.currentSettings))
       assert.strictEqual(at.status("a").state, "unloaded")
-      assert.isUndefined(await current?.load("a"))
-      assert.isNull(await current?.load("b"))
+      assert.isTrue(await Effect.runPromise(plugins.load("a")))
+      assert.isFalse(await Effect.runPromise(plugins.load("b")))
       await eventually("it runs", () => at.status("a").state === "running")
     }))
 

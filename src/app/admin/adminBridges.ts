@@ -16,12 +16,13 @@ import { hasWildcard } from "../../mqtt/Topic.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import type { Journal } from "../../store/Journal.ts"
-import type { RunningBridges } from "../startBridges.ts"
+import type { Bridges } from "../../bridge/Bridges.ts"
+import type { LazyExtension } from "../../extension/Extension.ts"
 import { awaitDisk } from "./awaitDisk.ts"
 import { logChange } from "./logChange.ts"
 
 interface Parts {
-  readonly bridges: Pick<RunningBridges, "current" | "renew">
+  readonly bridges: LazyExtension<Bridges>
   readonly register: BridgeRegister
   readonly clock: Pick<SteadyClock, "toSystemTime">
   readonly journal: Journal

@@ -6,14 +6,15 @@ import type { UnreadableExample } from "../../messageRules/RuleNotices.ts"
 import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { forStringify, isOrdinary, writeJson } from "../../platform/json/writeJson.ts"
-import type { RunningMessageRules } from "../startMessageRules.ts"
+import type { LazyExtension } from "../../extension/Extension.ts"
+import type { MessageRules } from "../../messageRules/MessageRules.ts"
 import { logChange } from "./logChange.ts"
 
 /** The answer must not become too long. */
 const mostListed = 1_000
 
 interface Parts {
-  readonly messageRules: Pick<RunningMessageRules, "current">
+  readonly messageRules: LazyExtension<MessageRules>
   readonly log: EventLog
 }
 

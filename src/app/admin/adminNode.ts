@@ -20,6 +20,7 @@ import { inSlices, type Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
+import type { Extensions } from "../extensions.ts"
 import { adminBans } from "./adminBans.ts"
 import type { HttpAddress } from "../http/HttpListeners.ts"
 import { localUrl } from "../http/localUrl.ts"
@@ -48,7 +49,7 @@ import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 
 /** The part of the broker that an administrator sees. */
-export interface AdministeredBroker extends MeasuredBroker, SupportedBroker {
+export interface AdministeredBroker extends MeasuredBroker, SupportedBroker, Omit<Extensions, "all"> {
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly listeners: Listeners

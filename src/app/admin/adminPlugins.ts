@@ -3,10 +3,11 @@ import { Effect } from "effect"
 import type { AdminPlugins } from "../../admin/AdminPlugins.ts"
 import { Refused } from "../../admin/faults.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import type { RunningPlugins } from "../startPlugins.ts"
+import type { LazyExtension } from "../../extension/Extension.ts"
+import type { Plugins } from "../../plugin/Plugins.ts"
 import { logChange } from "./logChange.ts"
 
-export const adminPlugins = (plugins: Pick<RunningPlugins, "current">, log: EventLog): AdminPlugins => ({
+export const adminPlugins = (plugins: LazyExtension<Plugins>, log: EventLog): AdminPlugins => ({
   list: () =>
     (plugins.current?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
       ...plugin,
@@ -15,17 +16,15 @@ export const adminPlugins = (plugins: Pick<RunningPlugins, "current">, log: Even
     })),
   load: (name) =>
     Effect.gen(function* () {
-      const { current } = plugins
-      const fault = current === undefined ? null : yield* Effect.promise(() => current.load(name))
-      if (fault === null) return false
-      if (fault !== undefined) return yield* new Refused({ message: fault })
+      const loading = plugins.current?.load(name) ?? Effect.succeed(false)
+      if (!(yield* Effect.mapError(loading, ({ message }) => new Refused({ message })))) return false
       yield* logChange(log, "plugin loaded by the administrator", { plugin: name })
       return true
     }),
   unload: (name) =>
     Effect.gen(function* () {
       const { current } = plugins
-      if (current === undefined || !(yield* Effect.promise(() => current.unload(name)))) return false
+      if (current === undefined || !(yield* current.unload(name))) return false
       yield* logChange(log, "plugin unloaded by the administrator", { plugin: name })
       return true
     })

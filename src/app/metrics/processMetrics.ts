@@ -6,6 +6,7 @@ import type { ProcessMetrics } from "../../admin/metricsApi.ts"
 import type { ClusterTransport } from "../cluster/makeClusterTransport.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { LazyExtension } from "../../extension/Extension.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
 import type { Listeners } from "../../listener/Listeners.ts"
 import { nodeLimits, type Overload } from "../../listener/Overload.ts"
@@ -17,12 +18,6 @@ import { runtimeName } from "../../platform/runtimeName.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
 import { ownMemory, retainWithin } from "../memoryGuard.ts"
-import type { RunningBridges } from "../startBridges.ts"
-import type { RunningMessageRules } from "../startMessageRules.ts"
-import type { RunningPlugins } from "../startPlugins.ts"
-import { bridgeFamilies } from "./bridgeFamilies.ts"
-import { messageRuleFamilies } from "./messageRuleFamilies.ts"
-import { pluginFamilies } from "./pluginFamilies.ts"
 
 export interface MeasuredBroker {
   readonly services: ConnectionServices
@@ -38,9 +33,7 @@ export interface MeasuredBroker {
   } | undefined
   /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>
-  readonly bridges: RunningBridges
-  readonly messageRules: Pick<RunningMessageRules, "current">
-  readonly plugins: Pick<RunningPlugins, "current">
+  readonly extensions: ReadonlyArray<LazyExtension>
 }
 
 export interface MetricsReader {
@@ -69,9 +62,7 @@ export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
         ...messageGauges(broker),
         ...storeGauges(broker),
         clusterGauge(broker),
-        ...bridgeFamilies(broker.bridges.current?.list() ?? []),
-        ...messageRuleFamilies(broker.messageRules.current?.list() ?? []),
-        ...pluginFamilies(broker.plugins.current?.list() ?? []),
+        ...broker.extensions.toReversed().flatMap((extension) => extension.metrics()),
         gauge("open_files", "Files and sockets that the process has open.", files ?? []),
         gauge("open_files_limit", "Limit of the system for open files.", finite(fileLimit)),
         gauge("memory_resident_bytes", "Memory that the process uses.", process.memoryUsage.rss()),
@@ -85,8 +76,7 @@ export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
     readNow,
     read: async () => {
       files = await openFileCount()
-      const waiting = [broker.bridges.current?.readWaiting, broker.messageRules.current?.readWaiting]
-      const known = waiting.filter((one) => one !== undefined)
+      const known = broker.extensions.map(({ current }) => current?.readWaiting ?? Effect.void)
       await Effect.runPromise(Effect.all(known, { concurrency: "unbounded", discard: true }))
       return readNow()
     }

@@ -5,8 +5,7 @@ import { Buffer } from "node:buffer"
 import { basename, extname, resolve } from "node:path"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
-import type { Deed, MessageInput, Outcome, PluginFacts, PluginStart } from "../../plugin/calls.ts"
-import { startOf } from "../../plugin/startOf.ts"
+import { type Deed, type MessageInput, type Outcome, startOf } from "../../plugin/calls.ts"
 import { ThreadHost } from "../../plugin/ThreadHost.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 
@@ -18,11 +17,6 @@ export interface PluginTest {
   readonly retain: boolean
   readonly client: string
   readonly user: string | undefined
-}
-
-interface Tried {
-  readonly facts: PluginFacts
-  readonly outcome: Outcome | undefined
 }
 
 const levels = { "0": 0, "1": 1, "2": 2 } as const
@@ -69,18 +63,18 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
     receivedAt: Date.now(),
     properties: null
   }
-  const tried = yield* Effect.result(Effect.tryPromise({
-    try: () => tryIt(start, input),
-    catch: (fault) => fault instanceof Error ? fault.message : String(fault)
-  }))
-  if (tried._tag === "Failure") {
-    return yield* exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${tried.failure}`])
-  }
-  const { facts, outcome } = tried.success
-  if (outcome === undefined) {
+  const host = yield* Effect.catch(
+    ThreadHost.open(() => start, { deed: (deed) => console.log(deedLine(deed)) }),
+    (fault) => exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${fault.message}`])
+  )
+  const { facts } = host
+  if (!facts.hooks.includes("onMessage") || !facts.topics.some((filter) => matches(filter, topic))) {
     const wanted = facts.topics.length === 0 ? "it has no onMessage" : `its topics are ${facts.topics.join(", ")}`
     return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin does not get this message: ${wanted}`])
   }
+  const outcome = yield* Effect.promise(() =>
+    new Promise<Outcome>((done) => host.ask({ hook: "onMessage", input }, done))
+  )
   switch (outcome._tag) {
     case "Pass":
       return yield* Console.log("unchanged: the message goes on as it is")
@@ -100,21 +94,4 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
         `emqttd: the plugin has not answered within plugins.time_limit (${timeLimitMillis} ms)`
       ])
   }
-})
-
-/** Rejects if the plugin cannot be loaded. */
-const tryIt = async (start: PluginStart, input: MessageInput): Promise<Tried> => {
-  const host = await ThreadHost.open(() => start, start.timeLimitMillis, {
-    deed: (deed) => console.log(deedLine(deed)),
-    crashed: () => {},
-    gone: () => {},
-    back: () => {}
-  })
-  const { facts } = host
-  const isWanted = facts.hooks.includes("onMessage") && facts.topics.some((filter) => matches(filter, input.topic))
-  const outcome = isWanted
-    ? await new Promise<Outcome>((done) => host.ask({ hook: "onMessage", input }, done))
-    : undefined
-  host.end()
-  return { facts, outcome }
-}
+}, Effect.scoped)

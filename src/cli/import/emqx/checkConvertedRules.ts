@@ -12,6 +12,6 @@ export const checkConvertedRules = Effect.fnUntraced(function* (to: Conversion) 
     const alone = { ...settings, message_rules: [rule] }
     const [fault] = yield* checkRules(alone, { dataDir: settings.node.dataDir })
     if (fault !== undefined) to.leaveOut(path, `the rule is left out: ${fault}`)
-    else for (const mistake of checkMistakes(alone)) to.noteAbout(path, mistake)
+    else for (const mistake of yield* checkMistakes(alone)) to.noteAbout(path, mistake)
   }
 })

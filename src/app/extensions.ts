@@ -1,0 +1,116 @@
+// The list of the extensions, and how the broker gives them its settings at the start and at a reload.
+// Invariant: they take settings in the order of the list, before clients can connect. A bridge brings messages in at
+// once, and these must pass the plugins and the message rules.
+import { Effect } from "effect"
+import type { Bridges } from "../bridge/Bridges.ts"
+import type { Settings } from "../config/Settings.ts"
+import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../extension/Extension.ts"
+import type { MessageRules } from "../messageRules/MessageRules.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
+import { Supervisor } from "../otp/Supervisor.ts"
+import type { Plugins } from "../plugin/Plugins.ts"
+import { eachRecord } from "../store/eachRecord.ts"
+import type { StoreFailure } from "../store/Engine.ts"
+import type { Sys } from "../sys/Sys.ts"
+import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
+import { bridgeFamilies } from "./metrics/bridgeFamilies.ts"
+import { messageRuleFamilies } from "./metrics/messageRuleFamilies.ts"
+import { pluginFamilies } from "./metrics/pluginFamilies.ts"
+import type { Core, CoreParts } from "./startCore.ts"
+
+/** If a reader of results or a connection to a peer crashes, it ends and its owner starts another one. */
+const crashes = { times: 100_000, withinMillis: 10_000 }
+
+export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>
+
+export const listExtensions = Effect.fnUntraced(function* (
+  { clusteredNode, foundation: { onCrash }, store: { engine } }: CoreParts,
+  { identity, root, ruleSessions, services, sessions }: Core,
+  sys: Pick<Sys, "bridgeChanged"> | undefined
+) {
+  const host: ExtensionHost = {
+    services,
+    sessions,
+    supervise: (name) =>
+      Effect.tap(
+        Supervisor.make({ name, strategy: "one-for-one", intensity: crashes, onCrash }),
+        (supervisor) => Effect.sync(() => root.startChild(supervisor.asChild))
+      ),
+    restore: (kind, take) => engine === undefined ? Effect.void : eachRecord(engine, kind, take)
+  }
+  const plugins = yield* LazyExtension.make<Plugins>({
+    noun: "plugin",
+    isNeeded: ({ plugins }) => plugins.directory !== "",
+    // If a plugin cannot be loaded, the broker does not know which topics it guards.
+    isOptional: ({ plugins }) => plugins.onFailure === "pass",
+    prepare: Effect.flatMap(
+      Effect.promise(() => import("../plugin/Plugins.ts")),
+      ({ Plugins }) => Plugins.prepare(host)
+    ),
+    metrics: (plugins) => pluginFamilies(plugins.list())
+  })
+  const messageRules = yield* LazyExtension.make<MessageRules>({
+    noun: "message rule",
+    // The store may have sessions of message rules that are not in the settings any more.
+    isNeeded: ({ message_rules }) => message_rules.length > 0 || ruleSessions.all().length > 0,
+    prepare: Effect.flatMap(
+      Effect.promise(() => import("../messageRules/MessageRules.ts")),
+      ({ MessageRules }) => MessageRules.prepare(host, ruleSessions)
+    ),
+    metrics: (messageRules) => messageRuleFamilies(messageRules.list())
+  })
+  const register = sessions.bridges
+  const bridges = yield* LazyExtension.make<Bridges>({
+    noun: "bridge",
+    isNeeded: ({ bridges }) => bridges.length > 0 || register.made.length > 0 || register.named().length > 0,
+    prepare: Effect.flatMap(
+      Effect.promise(() => import("../bridge/Bridges.ts")),
+      ({ Bridges }) =>
+        Bridges.prepare(host, {
+          identity,
+          placement: clusteredNode && placementInCluster(clusteredNode, sessions),
+          onState: (clientId, isConnected) => sys?.bridgeChanged(clientId, isConnected)
+        })
+    ),
+    metrics: (bridges) => bridgeFamilies(bridges.list())
+  })
+  // Another node of the cluster may make or remove a bridge.
+  const fork = Effect.runForkWith(yield* Effect.context<never>())
+  let made = JSON.stringify(register.made)
+  register.follow(() => {
+    const before = made
+    made = JSON.stringify(register.made)
+    if (made !== before) fork(bridges.renew)
+  })
+  const all: ReadonlyArray<LazyExtension> = [plugins, messageRules, bridges]
+  return { all, plugins, messageRules, bridges }
+})
+
+/** The first fault ends the start, unless its extension is optional. */
+export const startExtensions = (all: ReadonlyArray<LazyExtension>, settings: Settings, log: EventLog) =>
+  Effect.forEach(all, (extension) =>
+    Effect.catchTag(extension.apply(settings), "ExtensionFailed", ({ faults }) => {
+      const { isOptional, noun } = extension.definition
+      return isOptional?.(settings) === true
+        ? Effect.sync(() => faults.forEach((fault) => log.error(`${noun} not loaded`, { fault })))
+        : Effect.fail({ message: faults[0] ?? "", exitCode: 78 })
+    }), { discard: true })
+
+/** Returns the faults, which are in the log too. A part with a fault keeps its former settings. */
+export const reloadExtensions = Effect.fnUntraced(function* (
+  all: ReadonlyArray<LazyExtension>,
+  settings: Settings,
+  log: EventLog
+) {
+  const faults: Array<string> = []
+  for (const extension of all) {
+    const report = (failure: ExtensionFailed | StoreFailure) => {
+      for (const fault of failure._tag === "ExtensionFailed" ? failure.faults : [failure.message]) {
+        log.error(`${extension.definition.noun} not changed`, { fault })
+        faults.push(fault)
+      }
+    }
+    yield* Effect.catch(extension.apply(settings), (failure) => Effect.sync(() => report(failure)))
+  }
+  return faults
+})
