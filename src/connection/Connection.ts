@@ -59,7 +59,7 @@ const notAccepted = {
   endsWithSession: false
 }
 
-/** A connection has 40 fields, including those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
+/** A connection has 39 fields, including those of Actor. From the 41st on, Bun needs 256 bytes more for each client. */
 export class Connection extends Actor implements ConnectingClient, FollowedClient, Publisher, Timed {
   readonly services: ConnectionServices
   readonly socket: TcpSocket
@@ -593,7 +593,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.session?.command({ _tag: "Detach", connection: this, publishWill, expiryMillis })
   }
 
-  /** Runs after a normal end and after a crash. */
+  /** The finalizer of the fiber. After a crash or an interruption the socket is still open, so this closes it. */
   protected override closed(): void {
     const crashed = this.phase !== Phase.Closed
     this.phase = Phase.Closed

@@ -165,6 +165,8 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   private begin(socket: TcpSocket): Connection | undefined {
     const { overload, supervisor } = this.options
     const { services } = this
+    // A handshake may finish after the listener has closed. No connection may live without its fiber.
+    if (!supervisor.isRunning) return void socket.destroy()
     const network = overload.networkOf(socket)
     const refusal = this.judge(network)
     if (refusal !== undefined && this.refusesNoMore) {

@@ -1,20 +1,25 @@
 /**
- * Base class of everything that owns state. An actor lives in an ordinary supervised fiber, which sleeps until the
- * actor ends. A supervisor starts that fiber only when it is needed (`watch`).
- * A life is the time from a start to the next crash or stop. The Scheduler runs the actor's batches as
- * plain code (docs/adr/0001). Other code leaves input for an actor and calls `wake`.
+ * Base class of everything that owns state. A life of an actor is one supervised fiber. The fiber is parked until the
+ * actor stops or crashes, or until somebody interrupts it. Its finalizer is `closed`.
+ * The Scheduler runs the actor's batches as plain code (docs/adr/0001). Other code leaves input and calls `wake`.
  * Invariant: `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
  * crashes, as a defect of its fiber.
  */
-import { Effect } from "effect"
+import { Effect, Exit, type Fiber } from "effect"
 import type { Scheduler, Task } from "./Scheduler.ts"
 
-type Resume = (effect: Effect.Effect<void>) => void
+/** Starts a fiber and runs it until it has to wait, as `Effect.runFork` does. */
+export type Fork = <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
 
-/** Stands in for the fiber of an actor. `exit` is `Effect.void` after `stop`, and has the defect after a crash. */
-export interface Watcher {
-  lifeEnded(exit: Effect.Effect<void>): void
-}
+type Resume = (exit: Exit.Exit<void>) => void
+
+/** Resumes the fiber that has parked last. */
+let lastParked: Resume | undefined = undefined
+
+/** All actors share this effect. One effect for each of them would take 200 bytes more. */
+const parked = Effect.callback<void>((resume) => {
+  lastParked = resume
+})
 
 const idle = 0
 const patient = 1
@@ -27,10 +32,10 @@ export abstract class Actor implements Task {
   private queueing: typeof idle | typeof patient | typeof queued | typeof urgent = idle
   private over = false
   private wasStopped = false
+  /** Ends the fiber of the present life. */
   private resume: Resume | undefined = undefined
-  private watcher: Watcher | undefined = undefined
-  /** The result of a life that ended while no fiber waited for it. The next run of `life` reports it. */
-  private unreported: Effect.Effect<void> | undefined = undefined
+  /** The end of an actor that had no fiber yet. The first fiber reports it. */
+  private unreported: Exit.Exit<void> | undefined = undefined
 
   constructor(name: string, scheduler: Scheduler) {
     this.name = name
@@ -45,11 +50,8 @@ export abstract class Actor implements Task {
    */
   protected restarted(): void {}
 
-  /**
-   * Called when a life ends for any reason, before the supervisor learns of it. Plain code that releases the actor's
-   * resources.
-   */
-  protected closed(): void {}
+  /** The finalizer of the fiber: plain code that releases the actor's resources before the supervisor sees the exit. */
+  protected closed(_exit: Exit.Exit<void>): void {}
 
   /** True between two lives and after the last one. False before the first life, when an actor can already be woken. */
   get ended(): boolean {
@@ -99,84 +101,52 @@ export abstract class Actor implements Task {
 
   /** Ends the life with a defect. The supervisor has already reacted when this returns. */
   crash(defect: unknown): void {
-    this.end(Effect.die(defect))
+    this.end(Exit.die(defect))
   }
 
   /** Ends the life normally. */
   stop(): void {
     this.wasStopped = true
-    this.end(Effect.void)
+    this.end(Exit.void)
   }
 
   /**
-   * The fiber's whole program: it sleeps until the life ends. It succeeds after `stop` and dies with the defect after a
-   * crash. An interruption ends the life too. To start the same actor again, run this effect again.
+   * Begins a life and returns its fiber. The fiber succeeds after `stop`, and dies with the defect after a crash. If the
+   * actor has lived before, this is a restart.
    */
-  get life(): Effect.Effect<void> {
-    return Effect.callback<void>((resume) => {
-      this.park(resume)
-      return Effect.sync(() => this.end(undefined))
-    })
+  live(fork: Fork): Fiber.Fiber<void> {
+    const { unreported } = this
+    this.unreported = undefined
+    if (unreported !== undefined) return fork(unreported)
+    if (this.resume !== undefined) return fork(Effect.die(new Error(`${this.name} is alive already`)))
+    const fiber = fork(Effect.onExitPrimitive(parked, (exit) => void this.finalize(exit)))
+    this.resume = lastParked
+    if (this.over) this.restart()
+    return fiber
   }
 
-  /** Reports the end of the present life without a fiber. Returns false if the actor has ended or has a fiber. */
-  watch(watcher: Watcher): boolean {
-    if (this.over || this.isAwaited) return false
-    this.watcher = watcher
-    return true
-  }
-
-  /** After this, a fiber may run `life`. */
-  unwatch(): void {
-    this.watcher = undefined
-  }
-
-  private get isAwaited(): boolean {
-    return this.resume !== undefined || this.watcher !== undefined
-  }
-
-  private park(resume: Resume): void {
-    const unreported = this.unreported
-    if (unreported !== undefined) {
-      this.unreported = undefined
-      return resume(unreported)
-    }
-    if (this.isAwaited) return resume(Effect.die(new Error(`${this.name} is alive already`)))
-    if (this.over) {
-      this.over = false
-      this.wasStopped = false
-      try {
-        this.restarted()
-      } catch (defect) {
-        this.over = true
-        return resume(Effect.die(defect))
-      }
-      // The call of `restarted` may have ended the actor, which sets `unreported`.
-      const ended: Effect.Effect<void> | undefined = this.unreported
-      if (ended !== undefined) {
-        this.unreported = undefined
-        return resume(ended)
-      }
-      // Input that arrived between two lives has not woken the actor.
-      this.wake()
-    }
-    this.resume = resume
-  }
-
-  /** `exit` is undefined if the fiber is already ending because of an interruption. */
-  private end(exit: Effect.Effect<void> | undefined): void {
-    if (this.over) return
-    this.over = true
-    const { resume, watcher } = this
-    this.resume = this.watcher = undefined
+  private restart(): void {
+    this.over = this.wasStopped = false
     try {
-      this.closed()
+      this.restarted()
     } catch (defect) {
-      if (exit !== undefined) exit = Effect.die(defect)
+      return this.end(Exit.die(defect))
     }
-    if (exit === undefined) return
-    if (watcher !== undefined) watcher.lifeEnded(exit)
-    else if (resume !== undefined) resume(exit)
-    else this.unreported = exit
+    // Input that arrived between two lives has not woken the actor.
+    this.wake()
+  }
+
+  /** The fiber runs its finalizer and exits within this call. */
+  private end(exit: Exit.Exit<void>): void {
+    if (this.over) return
+    if (this.resume !== undefined) return this.resume(exit)
+    this.unreported = exit
+    this.finalize(exit)
+  }
+
+  private finalize(exit: Exit.Exit<void>): void {
+    this.over = true
+    this.resume = undefined
+    this.closed(exit)
   }
 }

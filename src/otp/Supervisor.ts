@@ -8,7 +8,7 @@
  */
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
 import type { Scope } from "effect"
-import { Actor, type Watcher } from "./Actor.ts"
+import { Actor, type Fork } from "./Actor.ts"
 import type { ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
 import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
 import { Roster, type RosterMember } from "./Roster.ts"
@@ -28,7 +28,7 @@ export interface SupervisorOptions {
   readonly backoff?: Backoff
   /**
    * How children are stopped at the end. one-by-one (default): in reverse order, each after the previous one has ended.
-   * together: all are asked at once, for thousands of children that do not depend on each other.
+   * together: none waits for another, for thousands of independent children.
    */
   readonly shutdown?: "one-by-one" | "together"
   readonly random?: () => number
@@ -47,6 +47,8 @@ export class IntensityExceeded extends Data.TaggedError("IntensityExceeded")<{
 }
 
 const defaultShutdownMillis = 5000
+/** The event loop gets a turn after this many children have stopped together. A connection takes about 20 µs. */
+const endsPerTurn = 256
 
 /** Data that a child has only after its first crash. */
 interface Recovery {
@@ -58,15 +60,11 @@ interface Recovery {
   delay: Fiber.Fiber<unknown> | undefined
 }
 
-type OnWatchedEnd = (child: Child, exit: Effect.Effect<void>) => void
-
 /** There can be many of these: keep the class small. */
-class Child implements Watcher, RosterMember {
+class Child implements RosterMember {
   readonly spec: ChildSpec
   status: TreeNode["status"] = "ended"
   fiber: Fiber.Fiber<unknown, unknown> | undefined = undefined
-  /** Set while the child is an actor that lives without a fiber. */
-  onWatchedEnd: OnWatchedEnd | undefined = undefined
   recovery: Recovery | undefined = undefined
   position = 0
 
@@ -75,11 +73,7 @@ class Child implements Watcher, RosterMember {
   }
 
   get isAlive(): boolean {
-    return this.fiber !== undefined || this.onWatchedEnd !== undefined
-  }
-
-  lifeEnded(exit: Effect.Effect<void>): void {
-    this.onWatchedEnd?.(this, exit)
+    return this.fiber !== undefined
   }
 }
 
@@ -89,7 +83,7 @@ export class Supervisor {
   private readonly backoff: Backoff
   private readonly limit: RestartLimit
   private readonly clock: Clock.Clock
-  private readonly fork: <A, E>(effect: Effect.Effect<A, E>) => Fiber.Fiber<A, E>
+  private readonly fork: Fork
   /** In the order of their first start. */
   private readonly named = new Map<string, Child>()
   /** The children with a number as their id. They follow the named ones. */
@@ -129,6 +123,11 @@ export class Supervisor {
     return this.named.size + this.numbered.size
   }
 
+  /** False from the moment at which the supervisor begins to stop its children. */
+  get isRunning(): boolean {
+    return this.phase === "up"
+  }
+
   has(id: string): boolean {
     return this.named.has(id)
   }
@@ -138,7 +137,7 @@ export class Supervisor {
    * running. Throws if a child with this name is running, because that is a mistake of the caller.
    */
   startChild(spec: ChildSpec): boolean {
-    if (this.phase !== "up") return false
+    if (!this.isRunning) return false
     const { id } = spec
     const child = new Child(spec)
     if (typeof id === "number") this.numbered.add(child)
@@ -244,20 +243,7 @@ export class Supervisor {
     const { start } = child.spec
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
-    if (!(start instanceof Actor)) this.startFiber(child, Effect.scoped(start))
-    // Most actors never crash and are never interrupted. Their fibers would only sleep, and each would take 600 bytes.
-    else if (start.watch(child)) child.onWatchedEnd = this.onWatchedEnd
-    else this.startFiber(child, start.life)
-  }
-
-  private readonly onWatchedEnd: OnWatchedEnd = (child, exit) => {
-    child.onWatchedEnd = undefined
-    if (exit === Effect.void) this.ended(child, Exit.void)
-    else this.startFiber(child, exit)
-  }
-
-  private startFiber(child: Child, life: Effect.Effect<unknown, unknown>): void {
-    const fiber = this.fork(life)
+    const fiber = start instanceof Actor ? start.live(this.fork) : this.fork(Effect.scoped(start))
     child.fiber = fiber
     fiber.addObserver((exit) => {
       if (child.fiber === fiber) this.ended(child, exit)
@@ -418,26 +404,21 @@ export class Supervisor {
   private readonly endTogether = Effect.fnUntraced(
     { self: this },
     function* (this: Supervisor, children: Array<Child>) {
-      const slow = children.filter((child) => !this.askToEnd(child))
+      const slow: Array<Child> = []
+      for (const [index, child] of children.entries()) {
+        if (index > 0 && index % endsPerTurn === 0) yield* Effect.yieldNow
+        if (!this.askToEnd(child)) slow.push(child)
+      }
       yield* Effect.forEach(slow, (child) => this.awaitEnd(child), { concurrency: "unbounded", discard: true })
     }
   )
 
-  /**
-   * Returns true if the child has already ended. A sleeping actor ends within this call, so thousands stop without
-   * fiber switches.
-   */
+  /** Returns true if the child has already ended. The fiber of an actor ends within this call. */
   private askToEnd(child: Child): boolean {
     const delay = child.recovery?.delay
     if (delay !== undefined) {
       delay.interruptUnsafe()
       if (child.recovery !== undefined) child.recovery.delay = undefined
-    }
-    const { start } = child.spec
-    if (child.onWatchedEnd !== undefined && start instanceof Actor) {
-      child.onWatchedEnd = undefined
-      start.unwatch()
-      this.startFiber(child, start.life)
     }
     if (child.fiber === undefined) {
       child.status = "ended"

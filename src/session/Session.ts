@@ -2,6 +2,7 @@
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
 // its end. Invariant: at most one connection is attached, and only the session changes this state.
+import { Exit } from "effect"
 import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -46,6 +47,8 @@ import type { WillCopy } from "./move/Reconciler.ts"
 
 /** The registry, as its sessions see it. */
 export interface SessionOwner {
+  /** True while all sessions are being stopped, because the broker stops. */
+  readonly isStopping: boolean
   sessionEnded(session: Session): void
   /**
    * The other node has not taken the session. `done` is called in a turn of the registry, which has the session again.
@@ -97,6 +100,7 @@ export class Session extends Actor
   cleanToken: number | null = null
   /** True once the session has ended. The registry may not know this yet. */
   isFinished = false
+  private isCleanedUp = false
 
   private lastWill: LastWill | null = null
   private keptWill: KeptWill | null = null
@@ -787,11 +791,27 @@ export class Session extends Actor
   }
 
   private conclude(): void {
+    this.isFinished = true
+    this.stop()
+  }
+
+  /**
+   * The finalizer of the fiber. An interruption ends the session. But a session keeps its state if it has crashed,
+   * because it restarts, and if the broker stops, because the store has it for the next start.
+   */
+  protected override closed(exit: Exit.Exit<void>): void {
+    if (Exit.hasInterrupts(exit) && !this.owner.isStopping) {
+      this.terminate(ReasonCode.AdministrativeAction, "its session was interrupted")
+    }
+    if (this.isFinished && !this.isCleanedUp) this.cleanUp()
+  }
+
+  private cleanUp(): void {
+    this.isCleanedUp = true
     // The most important steps come first, because a later step may throw.
     const handOver = this.leavesShared && this.durable !== null
       ? new StoredHandOver(this.services, this, this.durable, (dropped) => countDropped(this, dropped))
       : undefined
-    this.isFinished = true
     if (handOver === undefined) this.durable?.leave()
     this.keptWill?.forget()
     this.lazyMove?.end()
@@ -810,7 +830,6 @@ export class Session extends Actor
     if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
     this.timer = undefined
     if (this.isOfClient) this.services.counters.sessions_ended_total++
-    this.stop()
   }
 
   /**
@@ -842,6 +861,7 @@ export class Session extends Actor
    */
   protected override restarted(): void {
     this.services.counters.sessions_crashed_total++
+    if (this.isFinished) return this.stop()
     this.crashes++
     const reason = "its session crashed"
     if (this.crashes > crashesAllowed) return this.terminate(ReasonCode.ImplementationSpecificError, reason)

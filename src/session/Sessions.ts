@@ -147,6 +147,10 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     return count
   }
 
+  get isStopping(): boolean {
+    return !this.supervisor.isRunning
+  }
+
   get hasClaims(): boolean {
     return this.claiming.size > 0
   }

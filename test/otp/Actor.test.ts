@@ -47,7 +47,7 @@ describe("Actor", () => {
   it.effect("runs receive once for several wakes, and not inside the sender's stack", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       for (const text of ["a", "b", "c"]) actor.tell(text)
       assert.isEmpty(actor.batches)
       yield* settled(scheduler)
@@ -79,7 +79,7 @@ describe("Actor", () => {
   it.effect("stop ends the life normally and at once", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
       actor.tell("stop")
       assert.isUndefined(fiber.pollUnsafe())
       yield* settled(scheduler)
@@ -96,8 +96,8 @@ describe("Actor", () => {
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       const other = new Counter("other", scheduler)
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
-      const otherFiber = yield* Effect.forkChild(other.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
+      const otherFiber = other.live(Effect.runFork)
       actor.tell("crash")
       other.tell("fine")
       yield* settled(scheduler)
@@ -111,7 +111,7 @@ describe("Actor", () => {
   it.effect("an interruption of the fiber stops the actor", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
       actor.tell("never received")
       yield* Fiber.interrupt(fiber)
       yield* settled(scheduler)
@@ -120,22 +120,22 @@ describe("Actor", () => {
       assert.deepStrictEqual(actor.hooks, ["closed"])
     }))
 
-  it.effect("running life again starts another life, which first handles the remaining input", () =>
+  it.effect("another life first handles the remaining input", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       actor.tell("crash")
       yield* settled(scheduler)
       actor.tell("between two lives")
       yield* settled(scheduler)
       assert.lengthOf(actor.batches, 1)
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
       assert.isFalse(actor.ended)
       assert.deepStrictEqual(actor.hooks, ["closed", "restarted"])
       yield* settled(scheduler)
       assert.deepStrictEqual(actor.batches, [["crash"], ["between two lives"]])
       yield* Fiber.interrupt(fiber)
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       assert.isFalse(actor.ended)
       assert.deepStrictEqual(actor.hooks, ["closed", "restarted", "closed", "restarted"])
     }))
@@ -143,13 +143,13 @@ describe("Actor", () => {
   it.effect("a life ends if its state cannot be rebuilt, and the next one tries again", () =>
     Effect.gen(function* () {
       const { actor } = counter()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       actor.crash("x")
       actor.failInRestart = true
-      assert.strictEqual(defectOf(yield* Effect.exit(actor.life)), "Error: cannot rebuild")
+      assert.strictEqual(defectOf(yield* Fiber.await(actor.live(Effect.runFork))), "Error: cannot rebuild")
       assert.isTrue(actor.ended)
       actor.failInRestart = false
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
       assert.isFalse(actor.ended)
       assert.isUndefined(fiber.pollUnsafe())
     }))
@@ -159,14 +159,14 @@ describe("Actor", () => {
       const { actor, scheduler } = counter()
       actor.tell("crash")
       yield* settled(scheduler)
-      assert.strictEqual(defectOf(yield* Effect.exit(actor.life)), "Error: crashed as told")
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      assert.strictEqual(defectOf(yield* Fiber.await(actor.live(Effect.runFork))), "Error: crashed as told")
+      const fiber = actor.live(Effect.runFork)
       assert.isUndefined(fiber.pollUnsafe())
 
       const early = new Counter("early", scheduler)
       early.stop()
-      assert.deepStrictEqual(yield* Effect.exit(early.life), Exit.void)
-      const again = yield* Effect.forkChild(early.life, { startImmediately: true })
+      assert.deepStrictEqual(yield* Fiber.await(early.live(Effect.runFork)), Exit.void)
+      const again = early.live(Effect.runFork)
       assert.isUndefined(again.pollUnsafe())
       assert.isFalse(early.ended)
       early.tell("works")
@@ -177,8 +177,8 @@ describe("Actor", () => {
   it.effect("has one life at a time", () =>
     Effect.gen(function* () {
       const { actor } = counter()
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
-      assert.strictEqual(defectOf(yield* Effect.exit(actor.life)), "Error: counter is alive already")
+      const fiber = actor.live(Effect.runFork)
+      assert.strictEqual(defectOf(yield* Fiber.await(actor.live(Effect.runFork))), "Error: counter is alive already")
       assert.isUndefined(fiber.pollUnsafe())
       actor.stop()
       assert.deepStrictEqual(fiber.pollUnsafe(), Exit.void)
@@ -266,7 +266,7 @@ describe("MailboxActor", () => {
   it.effect("cast sends a message, and call also returns the answer", () =>
     Effect.gen(function* () {
       const { actor } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       assert.isTrue(actor.cast(add(2)))
       actor.cast(add(3))
       assert.strictEqual(actor.sum, 0)
@@ -276,7 +276,7 @@ describe("MailboxActor", () => {
   it.effect("the caller of call continues outside the actor's stack", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       const caller = yield* Effect.forkChild(
         Effect.flatMap(actor.call(sum, "1 second"), () => Effect.sync(() => actor.handled.length)),
         { startImmediately: true }
@@ -290,7 +290,7 @@ describe("MailboxActor", () => {
   it.effect("a full mailbox rejects messages, and its owner runs next", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder(2)
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       let handledBefore = 0
       scheduler.enqueue(task(() => handledBefore = actor.handled.length))
       assert.isTrue(actor.cast(add(1)))
@@ -308,7 +308,7 @@ describe("MailboxActor", () => {
   it.effect("call fails with CallTimeout if there is no answer, and ignores a late one", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       const fiber = yield* Effect.forkChild(
         Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
         { startImmediately: true }
@@ -326,7 +326,7 @@ describe("MailboxActor", () => {
   it.effect("an answer may come in a later batch", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       const fiber = yield* Effect.forkChild(
         actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds"),
         { startImmediately: true }
@@ -339,7 +339,7 @@ describe("MailboxActor", () => {
   it.effect("current and later callers get ActorEnded", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       const waiting = yield* Effect.forkChild(
         Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
         { startImmediately: true }
@@ -357,7 +357,7 @@ describe("MailboxActor", () => {
   it.effect("a message that causes a crash is lost, and the next life handles the others", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      const fiber = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const fiber = actor.live(Effect.runFork)
       for (const message of [add(1), crash, add(10), crash, add(100)]) actor.cast(message)
       const answer = yield* Effect.forkChild(actor.call(sum, "1 second"), { startImmediately: true })
       yield* settled(scheduler)
@@ -368,12 +368,12 @@ describe("MailboxActor", () => {
       yield* settled(scheduler)
       assert.strictEqual(actor.sum, 1)
 
-      const second = yield* Effect.forkChild(actor.life, { startImmediately: true })
+      const second = actor.live(Effect.runFork)
       yield* settled(scheduler)
       assert.strictEqual(defectOf(yield* Fiber.await(second)), "Error: bad question")
       assert.strictEqual(actor.sum, 11)
 
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       yield* settled(scheduler)
       assert.strictEqual(yield* Fiber.join(answer), 111)
       assert.strictEqual(actor.sum, 1111)
@@ -383,7 +383,7 @@ describe("MailboxActor", () => {
   it.effect("a call fails at once if its message was taken by the crashed life", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       const taken = yield* Effect.forkChild(
         Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
         { startImmediately: true }
@@ -396,11 +396,11 @@ describe("MailboxActor", () => {
   it.effect("accepts messages again in the next life after a stop", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       actor.cast({ _tag: "Stop" })
       yield* settled(scheduler)
       assert.isFalse(actor.cast(add(1)))
-      yield* Effect.forkChild(actor.life, { startImmediately: true })
+      actor.live(Effect.runFork)
       assert.isTrue(actor.cast(add(2)))
       yield* settled(scheduler)
       assert.strictEqual(actor.sum, 2)

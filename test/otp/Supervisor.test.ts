@@ -1,5 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber, Scope } from "effect"
+import { MixedScheduler } from "effect/Scheduler"
 import { TestClock } from "effect/testing"
 import { Actor } from "../../src/otp/Actor.ts"
 import { MailboxActor } from "../../src/otp/MailboxActor.ts"
@@ -745,10 +746,49 @@ describe("actors as children", () => {
       assert.deepStrictEqual(router.said, ["subscribe"])
     }))
 
-  it("the cost of each actor does not grow with their number", () => {
-    class Idle extends Actor {
-      protected override receive(): void {}
+  class Idle extends Actor {
+    protected override receive(): void {}
+  }
+
+  /** Runs the effect on an event loop that the test turns. Calls `afterTurn` between the turns. */
+  const runInTurns = (effect: Effect.Effect<void>, afterTurn = () => {}): void => {
+    const turns: Array<() => void> = []
+    const scheduler = new MixedScheduler("async", (turn) => {
+      turns.push(turn)
+      return () => {}
+    })
+    const fiber = Effect.runFork(effect, { scheduler })
+    for (const turn of turns) {
+      afterTurn()
+      turn()
     }
+    afterTurn()
+    assert.deepStrictEqual(fiber.pollUnsafe(), Exit.void)
+  }
+
+  it("together: the event loop gets turns while 100,000 actors stop", () => {
+    let ended = 0
+    class Counted extends Idle {
+      protected override closed(): void {
+        ended++
+      }
+    }
+    const scheduler = new Scheduler(() => 1_000)
+    const many = Supervisor.make({ name: "many", strategy: "one-for-one", ...noRestart, shutdown: "together" })
+    const startAndStop = Effect.scoped(Effect.map(many, (supervisor) => {
+      for (let id = 0; id < 100_000; id++) {
+        supervisor.startChild({ id, kind: "worker", restart: "temporary", start: new Counted("idle", scheduler) })
+      }
+    }))
+    let before = 0
+    runInTurns(startAndStop, () => {
+      assert.isAtMost(ended - before, 256)
+      before = ended
+    })
+    assert.strictEqual(ended, 100_000)
+  })
+
+  it("the cost of each actor does not grow with their number", () => {
     const scheduler = new Scheduler(() => 1_000)
     const startAndStop = Effect.fnUntraced(function* (count: number) {
       const scope = yield* Scope.make()
@@ -763,7 +803,7 @@ describe("actors as children", () => {
       assert.isTrue(actors.every((actor) => actor.ended))
       assert.strictEqual(supervisor.children, 0)
     })
-    const run = (count: number) => () => Effect.runSync(startAndStop(count))
+    const run = (count: number) => () => runInTurns(startAndStop(count))
     // Ten times as many would each cost ten times as much if a start or a stop looked at all children.
     assertCostBelow(10 * 8, run(2_000), run(20_000), { rounds: 2 })
   })
