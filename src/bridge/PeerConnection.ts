@@ -5,6 +5,7 @@
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import type { OtherAnswer } from "../connection/RuleAsking.ts"
+import { takeFrames } from "../connection/takeFrames.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
@@ -55,8 +56,6 @@ export interface PeerOwner {
 const Phase = { AwaitingConnack: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4 } as const
 type Phase = (typeof Phase)[keyof typeof Phase]
 
-const framesPerTurn = 512
-const stepsPerFrame = 8
 /** A peer that does not close its half of the connection is cut off after this time, in ms. */
 const lingerMillis = 2_000
 
@@ -160,12 +159,12 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     try {
       this.takeEvents()
       if (!this.isDeferring && this.incoming?.release() === false) this.defer()
-      isAllRead = this.takeChunks()
+      isAllRead = takeFrames(this, this.scheduler)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       return this.reject(`the peer sent a packet that is not valid: ${error.message}`, error.reasonCode)
     }
-    // `takeEvents` and `takeChunks` may have ended the connection.
+    // `takeEvents` and `takeFrames` may have ended the connection.
     if (this.isOver) return
     if (this.socketGone && isAllRead && !this.isBusy) return this.endedByPeer("the peer closed the connection")
     if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
@@ -192,17 +191,8 @@ export class PeerConnection extends SessionClient implements Publisher, Timed {
     return (!this.isDeferring && this.incoming?.isFull === true) || this.session?.isBehind === true
   }
 
-  /** Returns false if the turn ended before all packets were handled. */
-  private takeChunks(): boolean {
-    let budget = framesPerTurn
-    while (!this.isOver && !this.isBusy && (this.socketGone || !this.isHeld)) {
-      if (!this.nextFrame()) return true
-      this.onFrame()
-      if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
-      this.wake()
-      return false
-    }
-    return true
+  get takesFrames(): boolean {
+    return !this.isOver && !this.isBusy && (this.socketGone || !this.isHeld)
   }
 
   /** Part of `FrameSource`. */

@@ -1,6 +1,7 @@
 // The reason codes between a bridge and its peer: what those of the peer mean for a message, and which ones the bridge
 // may send. The bridge is a client, and MQTT 5 keeps some codes for servers. Pure.
 import type { PeerLimits } from "../config/peerLimits.ts"
+import { disconnectReasons } from "../mqtt/decodeControl.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 
 /** A DISCONNECT of the peer with one of these reasons may be about a message. */
@@ -25,26 +26,9 @@ export const passingReasons: ReadonlySet<number> = new Set([
   ReasonCode.MessageRateTooHigh
 ])
 
-const clientDisconnects: ReadonlySet<number> = new Set([
-  ReasonCode.NormalDisconnection,
-  ReasonCode.DisconnectWithWillMessage,
-  ReasonCode.UnspecifiedError,
-  ReasonCode.MalformedPacket,
-  ReasonCode.ProtocolError,
-  ReasonCode.ImplementationSpecificError,
-  ReasonCode.TopicNameInvalid,
-  ReasonCode.ReceiveMaximumExceeded,
-  ReasonCode.TopicAliasInvalid,
-  ReasonCode.PacketTooLarge,
-  ReasonCode.MessageRateTooHigh,
-  ReasonCode.QuotaExceeded,
-  ReasonCode.AdministrativeAction,
-  ReasonCode.PayloadFormatInvalid
-])
-
 /** [MQTT5-3.14.2-1] Returns a reason that a client may give in DISCONNECT. */
 export const disconnectReason = (reasonCode: number): number =>
-  clientDisconnects.has(reasonCode) ? reasonCode : ReasonCode.ImplementationSpecificError
+  disconnectReasons.includes(reasonCode) ? reasonCode : ReasonCode.ImplementationSpecificError
 
 /**
  * [MQTT5-3.4.2-1] [MQTT5-3.5.2-1] Returns the reason for PUBACK or PUBREC. Only a server may say that a message had no

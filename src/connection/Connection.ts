@@ -36,11 +36,8 @@ import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
 import { type OtherAnswer, RuleAsking } from "./RuleAsking.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
+import { takeFrames } from "./takeFrames.ts"
 
-/** Limit of packets that one connection handles in one turn, so that a busy client does not delay the others. */
-const framesPerTurn = 512
-/** The cost of a small packet, for `Scheduler.spend`. The router adds the cost of matching and delivering. */
-const stepsPerFrame = 8
 /** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
@@ -251,7 +248,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     try {
       this.ruleAsking?.goOn()
       this.request?.goOn()
-      isAllRead = this.takeChunks()
+      isAllRead = takeFrames(this, this.scheduler)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
       return this.onProtocolError(error)
@@ -276,22 +273,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /**
-   * Reads the stream of bytes in its order [MQTT-7.1.1-1] [MQTT5-4.2-1]. Returns false if the turn ended before all
-   * packets were handled.
+   * No packet is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. If a client does not read its
+   * answers, the broker stops reading from it.
    */
-  private takeChunks(): boolean {
-    let budget = framesPerTurn
-    // Packets are handled one after the other, so their answers have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. None
-    // is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. If a client does not read its answers,
-    // the broker stops reading from it.
-    while (!this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))) {
-      if (!this.nextFrame()) return true
-      this.onFrame()
-      if (--budget > 0 && !this.scheduler.spend(stepsPerFrame)) continue
-      this.wake()
-      return false
-    }
-    return true
+  get takesFrames(): boolean {
+    return !this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))
   }
 
   nextFrame(): boolean {

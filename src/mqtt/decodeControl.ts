@@ -84,7 +84,7 @@ const decodeDisconnect = (reader: FrameReader, version: ProtocolVersion): Discon
 }
 
 /** The reason codes of section 3.14.2.1 that a client may send. Only a server may send the others. */
-const disconnectReasons: ReadonlyArray<number> = [
+export const disconnectReasons: ReadonlyArray<number> = [
   ReasonCode.NormalDisconnection,
   ReasonCode.DisconnectWithWillMessage,
   ReasonCode.UnspecifiedError,

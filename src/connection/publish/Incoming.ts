@@ -26,7 +26,8 @@ import type { Journal, Waiter } from "../../store/Journal.ts"
 import { AnswerGate, type AnswerType, type WaitingAnswer } from "./AnswerGate.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
-import { type FrameSource, type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
+import type { FrameSource } from "../takeFrames.ts"
+import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
 /** The connection that an Incoming belongs to. */
 export interface Publisher extends FrameSource {

@@ -10,7 +10,7 @@ import { type Judgement, type MessageHooks, whenHookAnswers } from "../../publis
 import { isAllowed } from "../../publish/publish.ts"
 import type { Source } from "../../publish/Source.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
-import type { OtherAnswer } from "../RuleAsking.ts"
+import type { FrameSource } from "../takeFrames.ts"
 
 /** A PUBLISH that is decoded and counted, but not published yet. */
 export interface Received {
@@ -32,15 +32,6 @@ export interface PublishHandler extends Source {
   isNewExchange(packetIdentifier: number, before: number): boolean
   /** Returns false if the message has to wait. Throws ProtocolError. */
   handleReceived(received: Received, judgement: Judgement | undefined): boolean
-}
-
-export interface FrameSource {
-  /** Moves the reader to the next packet. Returns false if none has arrived completely. Throws ProtocolError. */
-  nextFrame(): boolean
-  /** Handles the packet in the reader. */
-  onFrame(): void
-  /** Reads nothing until the answers are there, then calls `next` in a turn of the connection. */
-  awaitAnswers(next: () => void, other: OtherAnswer): void
 }
 
 /** The cost of a packet, for `Scheduler.spend`. */
