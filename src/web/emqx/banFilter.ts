@@ -5,10 +5,9 @@ import { Buffer } from "node:buffer"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Ban } from "../../admin/bansApi.ts"
-import { Budget, RuleLimit } from "../../messageRules/sql/Budget.ts"
-import { compileRegex, type Regex } from "../../messageRules/sql/functions/regex/compileRegex.ts"
-import { RegexRefused } from "../../messageRules/sql/functions/regex/parseRegex.ts"
-import { RegexSearch } from "../../messageRules/sql/functions/regex/RegexSearch.ts"
+import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
+import { RegexRefused } from "../../platform/regex/parseRegex.ts"
+import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import { quoted, textParameter } from "./parameters.ts"
@@ -61,21 +60,26 @@ const regexOf = (pattern: string): Regex | RegexRefused => {
   }
 }
 
-/** The limit for one name, in steps of a Budget. A step of otp/inSlices.ts is about a hundred of these. */
+/** The limit for one name, in steps of the search. A step of otp/inSlices.ts is about a hundred of these. */
 const mostSteps = 5_000_000
 
 /** Returns undefined if a name needs too many steps. */
 function* matching(bans: ReadonlyArray<Ban>, as: string, regex: Regex): Work<ReadonlyArray<Ban> | undefined> {
   const found: Array<Ban> = []
   for (const ban of bans) {
-    const budget = new Budget(mostSteps)
+    const budget = {
+      left: mostSteps,
+      spend(steps: number) {
+        if ((this.left -= steps) < 0) throw new RangeError("the search needs too many steps")
+      }
+    }
     try {
       if (emqxKindOf(ban) === as && new RegexSearch(regex, Buffer.from(ban.value), budget).next()) found.push(ban)
     } catch (fault) {
-      if (fault instanceof RuleLimit) return undefined
+      if (budget.left < 0) return undefined
       throw fault
     }
-    yield 1 + Math.ceil(budget.spent / 100)
+    yield 1 + Math.ceil((mostSteps - budget.left) / 100)
   }
   return found
 }

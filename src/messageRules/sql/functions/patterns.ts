@@ -6,9 +6,9 @@ import { bytesOf, textOrBytes } from "../Value.ts"
 import { type Binary, byteString } from "./binary.ts"
 import { type Answer, define, type Functions, isTrial } from "./define.ts"
 import { binary } from "./parameters.ts"
-import { compileRegex, longestPattern, mostStates, type Regex } from "./regex/compileRegex.ts"
-import { RegexRefused } from "./regex/parseRegex.ts"
-import { RegexSearch } from "./regex/RegexSearch.ts"
+import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
+import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
+import { RegexSearch } from "../../../platform/regex/RegexSearch.ts"
 
 /** A pattern may come from a payload. The cache starts anew when its patterns take this much memory. */
 const mostCachedBytes = 8 * 1024 * 1024

@@ -1,10 +1,15 @@
 // Finds the matches of a regular expression in one text. It tries the alternatives in the order of PCRE, and remembers
 // each fork that it has taken at each place. Pure.
 // Invariant: all matches together take time in proportion to the length of the text, and every step is charged.
-import type { Budget } from "../../Budget.ts"
 import { wordBytes } from "./byteSets.ts"
 import { type Regex, stateKinds } from "./compileRegex.ts"
 import { anchors } from "./parseRegex.ts"
+
+/** The steps that a search may still take. `spend` throws if they are used up. */
+interface Budget {
+  readonly left: number
+  spend(steps: number): void
+}
 
 const { check, fork, mark, read, run } = stateKinds
 const stepsPerState = 4
@@ -39,7 +44,7 @@ export class RegexSearch {
     this.edges = new Int32Array(regex.groups * 2 + 2)
   }
 
-  /** Finds the next match. False: there is none. Throws RuleLimit. */
+  /** Finds the next match. False: there is none. Throws the error of the budget. */
   next(): boolean {
     const { edges, rowBytes, taken } = this
     this.budget.spend(stepsPerMatch + edges.length + rowBytes)
