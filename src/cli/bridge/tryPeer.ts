@@ -12,20 +12,19 @@ import { TopicMappings } from "../../bridge/topics/TopicMappings.ts"
 import { peerLimits } from "../../config/peerLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownPath } from "../../config/shownAddress.ts"
-import { decodeAcknowledgement } from "../../mqtt/acknowledgement.ts"
-import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack, type ReceivedConnack } from "../../mqtt/decodeConnack.ts"
-import { encodeSubscribe, pingreq, SubscriptionOption } from "../../mqtt/encodeClient.ts"
-import { writePublish } from "../../mqtt/encodePublish.ts"
+import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import { Message } from "../../mqtt/Message.ts"
-import { Output } from "../../mqtt/Output.ts"
 import { PacketType, type QoS } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import type { DialWatch, SeenCertificate } from "../../platform/dial.ts"
+import { dial, type DialWatch, type SeenCertificate } from "../../platform/dial.ts"
 import { type DialAddress, dialAddress } from "../../platform/dialAddress.ts"
 import { dialFailure } from "../../platform/dialFailure.ts"
-import { PeerDialogue, type PeerSilent } from "./PeerDialogue.ts"
+import type { TcpHandlers } from "../../platform/Tcp.ts"
+import { BrokerClient, type ClientWatch } from "../client/BrokerClient.ts"
+import { BrokerFailed } from "../client/BrokerFailed.ts"
 import type { Step, StepName } from "./Step.ts"
 
 export class StepFailed extends Data.TaggedError("StepFailed")<{
@@ -104,20 +103,20 @@ interface Attempt extends PeerTrial {
 /** Says what to try next: the peer may accept another version of MQTT, or a CONNECT that asks for less. */
 const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAddress) {
   const { isFirst, isLast, login, onStep, settings } = attempt
-  const dialogue = yield* connect(attempt, address)
-  if (isFirst && address.path !== undefined) onStep({ step: "websocket", path: shownPath(address.path) })
-  const answered = yield* Effect.result(
-    dialogue.ask(
-      connectPacket(login),
-      (reader) => reader.header >> 4 === PacketType.Connack ? decodeConnack(reader, login.version) : undefined
-    )
-  )
-  if (answered._tag === "Failure") {
-    const { reason, reasonCode } = answered.failure
-    if (!isLast && reasonCode === undefined) return "another version"
-    return yield* silentAt("connack", { reason, reasonCode })
+  let connack: ReceivedConnack | undefined
+  const admits = (reader: FrameReader): boolean => {
+    const type = reader.header >> 4
+    if (type === PacketType.Connack) connack ??= decodeConnack(reader, login.version)
+    // The test acknowledges no message, so the peer sends it to the bridge again.
+    return type !== PacketType.Publish && type !== PacketType.Pubrel
   }
-  const connack = answered.success
+  const client = yield* connect(attempt, address, { admits, maximumPacketSize: login.maximumPacketSize })
+  if (isFirst && address.path !== undefined) onStep({ step: "websocket", path: shownPath(address.path) })
+  const answered = yield* Effect.result(ask(attempt, "connack", "", () => client.logIn(connectPacket(login))))
+  if (connack === undefined) {
+    if (answered._tag === "Success" || (!isLast && answered.failure.code === "")) return "another version"
+    return yield* answered.failure
+  }
   const { reasonCode, reasonString } = connack
   if (reasonCode !== ReasonCode.Success) {
     if (!isLast && reasonCode === ReasonCode.UnsupportedProtocolVersion) return "another version"
@@ -134,22 +133,23 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
     connack
   })
   const filters = new TopicMappings(settings.topics, peerLimits(settings.peer)).remoteFilters
-  let identifier = 1
   for (const [topicFilter, qos] of filters) {
     const unsupported = unsupportedReason(connack, topicFilter)
     if (unsupported !== undefined) {
       const code = reasonName(unsupported)
       return yield* new StepFailed({ step: "suback", code, reason: `the peer refuses ${topicFilter}: ${code}` })
     }
-    yield* subscribe(attempt, dialogue, identifier++, topicFilter, qos)
+    yield* subscribe(attempt, client, topicFilter, qos)
   }
-  if (attempt.publish !== undefined) yield* publish(attempt, dialogue, identifier, attempt.publish, connack)
+  if (attempt.publish !== undefined) yield* publish(attempt, client, attempt.publish, connack)
   return "done"
 })
 
+/** The connection is open until the scope ends. */
 const connect = (
   { access, address, isFirst, login, onStep, settings }: Attempt,
-  { host, isSecure, port }: DialAddress
+  { host, isSecure, port }: DialAddress,
+  clientWatch: ClientWatch
 ) => {
   let certificate: SeenCertificate | undefined
   let secured: Step | undefined
@@ -163,81 +163,76 @@ const connect = (
     }
   }
   const destination = { address, timeoutMillis: settings.connectTimeoutMillis, tls: access.tls }
-  return PeerDialogue.open(destination, watch, login).pipe(
-    Effect.tap(() => Effect.sync(() => isFirst && isSecure && secured !== undefined && onStep(secured))),
-    Effect.mapError(({ code, reason, step }) => new StepFailed({ step, code, reason, certificate }))
-  )
+  const opening = Effect.callback<BrokerClient, StepFailed>((resume) => {
+    const handlers: TcpHandlers<BrokerClient> = {
+      open: (socket) => {
+        if (isFirst && isSecure && secured !== undefined) onStep(secured)
+        const client = BrokerClient.over(socket, login, clientWatch)
+        resume(Effect.succeed(client))
+        return client
+      },
+      data: (client, chunk) => client.onData(chunk),
+      drain: () => {},
+      close: (client, error) => client.onClosed(error ?? "the peer closed the connection")
+    }
+    return Effect.sync(
+      dial(destination, handlers, (failure) => resume(Effect.fail(new StepFailed({ ...failure, certificate }))), watch)
+    )
+  })
+  return Effect.acquireRelease(opening, (client) => Effect.promise(() => client.close()), { interruptible: true })
 }
 
-const silentAt = (step: StepName, { reason, reasonCode }: Pick<PeerSilent, "reason" | "reasonCode">) =>
-  new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason })
+/** Waits for an answer of the peer. The reason of a failure begins with `prefix`. */
+const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: () => Promise<A>) => {
+  const failed = (reason: string, reasonCode?: number) =>
+    new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason: prefix + reason })
+  const explain = (error: unknown): StepFailed => {
+    const failure = error instanceof BrokerFailed ? error.failure : undefined
+    if (failure?._tag === "Ended") {
+      return failed(`the peer ended the connection: ${reasonName(failure.reasonCode)}`, failure.reasonCode)
+    }
+    if (failure?._tag !== "Lost" || failure.reason === undefined) return failed(String(error))
+    const { fault, reason } = failure
+    if (fault instanceof ProtocolError && fault.reasonCode === ReasonCode.PacketTooLarge) {
+      return failed(`the peer sent ${reason}`, fault.reasonCode)
+    }
+    return failed(fault === undefined ? reason : `the peer sent a packet that is not valid: ${reason}`)
+  }
+  return Effect.timeoutOrElse(Effect.tryPromise({ try: request, catch: explain }), {
+    duration: settings.connectTimeoutMillis,
+    orElse: () => Effect.fail(failed("the peer does not answer"))
+  })
+}
 
-const subscribe = Effect.fnUntraced(function* (
-  { login: { version }, onStep }: Attempt,
-  dialogue: PeerDialogue,
-  identifier: number,
-  topicFilter: string,
-  qos: QoS
-) {
+const subscribe = Effect.fnUntraced(function* (attempt: Attempt, client: BrokerClient, topicFilter: string, qos: QoS) {
   // The test does not ask for retained messages, because it would drop them.
   const options = bridgeOptions(topicFilter) | SubscriptionOption.NoRetained
-  const packet = encodeSubscribe(version, identifier, { topicFilters: [topicFilter], qos, options, properties: [] })
-  const granted = yield* dialogue.ask(packet, (reader) => subackOf(reader, version === 5, identifier)).pipe(
-    Effect.mapError(({ reason, reasonCode }) => silentAt("suback", { reason: `${topicFilter}: ${reason}`, reasonCode }))
-  )
-  if (granted < 0x80) return onStep({ step: "suback", topicFilter, qos, granted })
-  const code = version === 5 ? reasonName(granted) : ""
+  const request = () => client.subscribe({ topicFilters: [topicFilter], qos, options, properties: [] })
+  const [granted = ReasonCode.MalformedPacket] = yield* ask(attempt, "suback", `${topicFilter}: `, request)
+  if (granted < 0x80) return attempt.onStep({ step: "suback", topicFilter, qos, granted })
+  const code = attempt.login.version === 5 ? reasonName(granted) : ""
   const why = code === "" ? "the peer gives no reason" : code
   return yield* new StepFailed({ step: "suback", code, reason: `the peer refuses ${topicFilter}: ${why}` })
 })
 
-const subackOf = (reader: FrameReader, hasProperties: boolean, identifier: number): number | undefined => {
-  if (reader.header >> 4 !== PacketType.Suback) return undefined
-  const bytes = new ByteReader(reader.buffer, reader.bodyStart, reader.end)
-  if (bytes.uint16() !== identifier) return undefined
-  if (hasProperties) {
-    const length = bytes.variableByteInteger()
-    bytes.position += length
-  }
-  return bytes.byte()
-}
-
 const publish = Effect.fnUntraced(function* (
-  { login: { version }, onStep, settings }: Attempt,
-  dialogue: PeerDialogue,
-  packetIdentifier: number,
+  attempt: Attempt,
+  client: BrokerClient,
   topic: string,
   { maximumQoS }: ReceivedConnack
 ) {
   const qos = maximumQoS === 0 ? 0 : 1
   const now = Date.now()
-  const payload = Buffer.from(`Test of the bridge ${settings.name}`)
+  const payload = Buffer.from(`Test of the bridge ${attempt.settings.name}`)
   const message = Message.make({ topic, payload, qos, retain: false, publisher: "", properties: null, now })
-  const out = new Output(256)
-  writePublish(out, message, {
-    version,
-    qos,
-    dup: false,
-    retain: false,
-    packetIdentifier: qos === 0 ? 0 : packetIdentifier,
-    subscriptionIdentifiers: undefined,
-    remainingExpiry: 0,
-    topicAlias: 0,
-    omitTopic: false
-  }, now)
-  // QoS 0 has no answer. If the peer still answers a PINGREQ, the message has not made the peer close the connection.
-  const packet = Buffer.concat([out.buffer.subarray(0, out.position), ...(qos === 0 ? [pingreq] : [])])
   const begun = performance.now()
-  const code = yield* dialogue.ask(packet, (reader) => {
-    const type = reader.header >> 4
-    if (qos === 0) return type === PacketType.Pingresp ? 0 : undefined
-    if (type !== PacketType.Puback) return undefined
-    const acknowledgement = decodeAcknowledgement(reader, version)
-    return (acknowledgement & 0xffff) === packetIdentifier ? acknowledgement >>> 16 : undefined
-  }).pipe(
-    Effect.mapError(({ reason, reasonCode }) => silentAt("publish", { reason: `${topic}: ${reason}`, reasonCode }))
-  )
-  if (code < 0x80) return onStep({ step: "publish", topic, qos, millis: performance.now() - begun })
+  const code = yield* ask(attempt, "publish", `${topic}: `, async () => {
+    const answer = await client.publish(message, now)
+    // QoS 0 has no answer. If the peer still answers a PINGREQ, the message has not made it close the connection.
+    if (qos === 0) await client.ping()
+    return answer
+  })
+  if (code < 0x80) return attempt.onStep({ step: "publish", topic, qos, millis: performance.now() - begun })
   const name = reasonName(code)
   return yield* new StepFailed({ step: "publish", code: name, reason: `the peer refuses ${topic}: ${name}` })
 })

@@ -1,7 +1,7 @@
-// An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it.
+// An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it,
+// and `bridge test` does on a socket of its own.
 // Invariant: each request gets exactly one answer or fails, at the latest when the broker has been silent for
 // `patienceMillis`.
-import type { Socket } from "node:net"
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"
@@ -23,12 +23,15 @@ import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { codeOf } from "../../platform/dialFailure.ts"
 import { hostPort } from "../../platform/hostPort.ts"
+import type { TcpSocket } from "../../platform/Tcp.ts"
 import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
 import { type BrokerAccess, socketTo } from "./BrokerAccess.ts"
-import { PacketWriter } from "./PacketWriter.ts"
+import { type ClientSocket, PacketWriter } from "./PacketWriter.ts"
 
 /** The CONNECT without user name and password, which are in the BrokerAccess. */
 export type ClientSession = Omit<ClientConnect, "username" | "password">
+
+type Identity = Pick<ClientSession, "clientId" | "version">
 
 export interface ClientWatch {
   /** Gets a line for each packet, in the words of mosquitto's `-d`. */
@@ -37,6 +40,10 @@ export interface ClientWatch {
   readonly onDelivery?: ((delivery: Delivery) => void) | undefined
   /** Called once if the connection ends without `close` after the broker has accepted the client. */
   readonly onLost?: ((failed: BrokerFailed) => void) | undefined
+  /** Sees each packet first. The client ignores the packet if this returns false. */
+  readonly admits?: (reader: FrameReader) => boolean
+  /** A larger packet ends the connection. */
+  readonly maximumPacketSize?: number
 }
 
 /** Reason codes: one for a message, one for each topic filter of a subscription. */
@@ -67,22 +74,25 @@ export class BrokerClient {
   private readonly version: ProtocolVersion
   private readonly watch: ClientWatch
   private readonly trace: ((line: string) => void) | undefined
-  private readonly socket: Socket
-  private readonly reader = new FrameReader(noMaximumPacketSize)
+  private readonly socket: ClientSocket
+  private readonly reader: FrameReader
   private readonly waiting = new Map<number, Waiter>()
   private pings: Array<Waiter> = []
   private readonly released = new Map<number, Delivery>()
-  private readonly closed: Promise<void>
+  private readonly closed = Promise.withResolvers<void>()
   private readonly writer: PacketWriter
   private keepAlive: ReturnType<typeof setInterval> | undefined
   private failure: BrokerFailed | undefined
   private lastIdentifier = 0
-  private isConnected = false
+  private isConnected = true
   private hasAnswered = false
   private isAccepted = false
 
-  private constructor(broker: BrokerAccess, session: ClientSession, watch: ClientWatch) {
-    this.name = hostPort(broker.host, broker.port)
+  private constructor(name: string, socket: ClientSocket, session: Identity, watch: ClientWatch) {
+    this.name = name
+    this.socket = socket
+    this.writer = new PacketWriter(socket)
+    this.reader = new FrameReader(watch.maximumPacketSize ?? noMaximumPacketSize)
     this.version = session.version
     this.clientId = session.clientId
     this.watch = watch
@@ -91,20 +101,6 @@ export class BrokerClient {
     if (trace !== undefined) {
       this.trace = (line) => trace(`Client ${this.clientId === "" ? "(null)" : this.clientId} ${line}`)
     }
-    this.socket = socketTo(broker)
-    this.writer = new PacketWriter(this.socket)
-    this.socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => this.isConnected = true)
-    this.socket.setTimeout(patienceMillis, () => {
-      if (this.waiting.size + this.pings.length > 0) this.end("the broker does not answer", "ETIMEDOUT")
-    })
-    this.socket.on("error", (error) => this.lost(error.message, codeOf(error)))
-    this.closed = new Promise((resolve) =>
-      this.socket.on("close", () => {
-        this.lost("the broker closed the connection", "")
-        resolve()
-      })
-    )
-    this.socket.on("data", (chunk: Buffer) => this.onData(chunk))
   }
 
   /** Connects with MQTT 5, and falls back to 3.1.1. The session ends with the connection. */
@@ -127,15 +123,24 @@ export class BrokerClient {
   /** Rejects with a BrokerFailed. */
   static async connect(broker: BrokerAccess, session: ClientSession, watch: ClientWatch = {}): Promise<BrokerClient> {
     const { password, username } = broker
-    const client = new BrokerClient(broker, session, watch)
-    client.trace?.("sending CONNECT")
-    const [code = 0] = await client.ask(connackKey, encodeConnect({ ...session, username, password }))
+    const socket = socketTo(broker)
+    const client = new BrokerClient(hostPort(broker.host, broker.port), socket, session, watch)
+    client.isConnected = false
+    socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => client.isConnected = true)
+    socket.setTimeout(patienceMillis, () => {
+      if (client.waiting.size + client.pings.length > 0) client.end("the broker does not answer", "ETIMEDOUT")
+    })
+    socket.on("data", (chunk: Buffer) => client.onData(chunk))
+    socket.on("drain", () => client.writer.onDrain())
+    socket.on("error", (error) => client.lost(error.message, codeOf(error)))
+    socket.on("close", () => {
+      client.lost("the broker closed the connection", "")
+      client.closed.resolve()
+    })
+    const code = await client.logIn(encodeConnect({ ...session, username, password }))
     if (code !== 0) {
       void client.close()
-      throw new BrokerFailed(`${client.name} refuses the connection: ${reasonText(code)}`, {
-        _tag: "Refused",
-        reasonCode: code
-      })
+      throw client.refusal(code)
     }
     if (session.keepAliveSeconds > 0) {
       client.keepAlive = setInterval(() => {
@@ -144,6 +149,37 @@ export class BrokerClient {
       }, session.keepAliveSeconds * 1000)
     }
     return client
+  }
+
+  /** A client with few packets on an open socket. The caller calls `logIn`, `onData` and `onClosed`. */
+  static over(socket: TcpSocket, session: Identity, watch: ClientWatch): BrokerClient {
+    const write = (bytes: Uint8Array): boolean => {
+      socket.write(Buffer.from(bytes), 0, bytes.length)
+      return true
+    }
+    return new BrokerClient(
+      hostPort(socket.remoteAddress, socket.remotePort),
+      {
+        write,
+        end: (bytes) => {
+          write(bytes)
+          socket.end()
+        },
+        destroy: () => socket.destroy(),
+        pause: () => socket.pause(),
+        resume: () => socket.resume(),
+        setTimeout: (millis, onIdle) => setTimeout(onIdle, millis).unref()
+      },
+      session,
+      watch
+    )
+  }
+
+  /** Sends CONNECT, and returns the code of CONNACK. */
+  async logIn(packet: Uint8Array): Promise<number> {
+    this.trace?.("sending CONNECT")
+    const [code = 0] = await this.ask(connackKey, packet)
+    return code
   }
 
   /** Returns a reason code for each topic filter. The codes 0 to 2 are the granted QoS. */
@@ -228,7 +264,7 @@ export class BrokerClient {
     this.socket.resume()
     this.socket.end(encodeDisconnect(this.version, reasonCode, properties))
     this.socket.setTimeout(farewellMillis, () => this.socket.destroy())
-    await this.closed
+    await this.closed.promise
   }
 
   private nextIdentifier(): number {
@@ -270,33 +306,37 @@ export class BrokerClient {
 
   private lost(reason: string, code: string): void {
     // Old brokers close the connection of an MQTT 5 client without an answer.
-    if (this.version === 5 && this.isConnected && !this.hasAnswered) this.refuseVersion()
-    else this.end(reason, code)
+    if (this.version === 5 && this.isConnected && !this.hasAnswered) {
+      this.fail(this.refusal(ReasonCode.UnsupportedProtocolVersion))
+    } else this.end(reason, code)
   }
 
   private end(reason: string, code: string): void {
-    if (this.isConnected) this.fail(new BrokerFailed(`${this.name}: ${reason}`))
+    if (this.isConnected) this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Lost", reason }))
     else this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Unreachable", code }, this.name))
   }
 
-  private refuseVersion(): void {
-    const reasonCode = ReasonCode.UnsupportedProtocolVersion
-    this.fail(
-      new BrokerFailed(`${this.name} refuses the connection: ${reasonText(reasonCode)}`, {
-        _tag: "Refused",
-        reasonCode
-      })
-    )
+  private refusal(reasonCode: number): BrokerFailed {
+    const line = `${this.name} refuses the connection: ${reasonText(reasonCode)}`
+    return new BrokerFailed(line, { _tag: "Refused", reasonCode })
   }
 
-  private onData(chunk: Buffer): void {
+  onClosed(reason: string): void {
+    this.end(reason, "")
+    this.closed.resolve()
+  }
+
+  onData(chunk: Buffer): void {
     this.hasAnswered = true
     if (this.failure !== undefined) return
     try {
       this.reader.push(chunk)
-      while (this.failure === undefined && this.reader.next()) this.onPacket()
+      while (this.failure === undefined && this.reader.next()) {
+        if (this.watch.admits?.(this.reader) !== false) this.onPacket()
+      }
     } catch (error) {
-      this.fail(new BrokerFailed(`${this.name}: ${error instanceof Error ? error.message : String(error)}`))
+      const reason = error instanceof Error ? error.message : String(error)
+      this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Lost", reason, fault: error }))
     }
   }
 
@@ -372,7 +412,7 @@ export class BrokerClient {
       this.clientId = connack.assignedClientId ?? this.clientId
     }
     this.trace?.(`received CONNACK (${code})`)
-    if (isOld) return this.refuseVersion()
+    if (isOld) return this.fail(this.refusal(ReasonCode.UnsupportedProtocolVersion))
     this.isAccepted = code === 0
     this.answer(connackKey, [code])
   }

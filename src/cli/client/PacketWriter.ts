@@ -1,20 +1,28 @@
 // Writes the packets of a client to its socket. All packets of one turn of the event loop go out in one write.
-import type { Socket } from "node:net"
 import { Output } from "../../mqtt/Output.ts"
+
+/** The part of a socket of node:net that a client needs. */
+export interface ClientSocket {
+  write(bytes: Buffer): boolean
+  end(bytes: Uint8Array): void
+  destroy(): void
+  pause(): void
+  resume(): void
+  setTimeout(idleMillis: number, onIdle: () => void): void
+}
 
 export class PacketWriter {
   /** True while the socket has too many unsent bytes. `drained` says when to continue. */
   isFull = false
-  private readonly socket: Socket
+  private readonly socket: ClientSocket
   private readonly out = new Output()
   private written = 0
   private isFlushing = false
   private isOver = false
   private drains: Array<() => void> = []
 
-  constructor(socket: Socket) {
+  constructor(socket: ClientSocket) {
     this.socket = socket
-    socket.on("drain", () => this.resume())
   }
 
   /** The caller writes `size` bytes at once. */
@@ -48,7 +56,7 @@ export class PacketWriter {
   end(): void {
     this.flush()
     this.isOver = true
-    this.resume()
+    this.onDrain()
   }
 
   private flush(): void {
@@ -59,7 +67,7 @@ export class PacketWriter {
     if (!this.socket.write(bytes)) this.isFull = true
   }
 
-  private resume(): void {
+  onDrain(): void {
     this.isFull = false
     const all = this.drains
     this.drains = []

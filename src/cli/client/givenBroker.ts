@@ -1,6 +1,6 @@
 // Turns options into the address of the broker, TLS settings, the session and the will. `emqttd pub`, `sub` and `bench`
 // use it. Options that do not fit together throw a UsageFault.
-import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs"
+import { readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { SecureVersion } from "node:tls"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
@@ -15,6 +15,7 @@ import type { BrokerAccess, BrokerTls } from "./BrokerAccess.ts"
 import { type Given, UsageFault } from "./Given.ts"
 import type { GivenProperties } from "./givenProperties.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
+import type { Warn } from "./printError.ts"
 
 type BrokerOption = Extract<keyof typeof benchOptions, keyof typeof pubOptions>
 type SessionName = Extract<keyof typeof subOptions, keyof typeof pubOptions>
@@ -62,33 +63,33 @@ const pemOf = (file: string): string =>
   Buffer.from(contentOf(file).filter((byte) => byte > 0 && byte < 0x80)).toString()
 
 /** Reads all PEM files, so the directory needs no links from `openssl rehash`. */
-const authoritiesIn = (directory: string): ReadonlyArray<string> => {
+const authoritiesIn = (directory: string, warn: Warn): ReadonlyArray<string> => {
   if (statSync(directory, { throwIfNoEntry: false })?.isDirectory() !== true) {
     throw new Error(`--capath ${directory}: there is no such directory`)
   }
   return readdirSync(directory).filter((name) => /\.(?:pem|crt|cer|\d+)$/i.test(name))
     .map((name) => join(directory, name))
-    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() === true && isReadable(file))
-    .flatMap((file) => [...pemBlocks(pemOf(file), "CERTIFICATE")])
+    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile() !== false)
+    .flatMap((file) => certificatesIn(file, warn))
 }
 
-/** A directory of certificates may also have keys that only another user can read. */
-const isReadable = (file: string): boolean => {
+/** A directory of certificates may also have keys that only another user can read, so such a file is no error. */
+const certificatesIn = (file: string, warn: Warn): ReadonlyArray<string> => {
   try {
-    accessSync(file, constants.R_OK)
-    return true
-  } catch {
-    return false
+    return [...pemBlocks(pemOf(file), "CERTIFICATE")]
+  } catch (error) {
+    warn(`--capath skips a file: ${error instanceof Error ? error.message : String(error)}`)
+    return []
   }
 }
 
 /** Undefined = those of the system. */
-const givenAuthorities = (given: Given<BrokerOption>): string | undefined => {
+const givenAuthorities = (given: Given<BrokerOption>, warn: Warn): string | undefined => {
   const [file, directory] = [given.text("caFile"), given.text("caPath")]
   if (file === undefined && directory === undefined) return undefined
   const all = new Set([
     ...file === undefined ? [] : [pemOf(file)],
-    ...directory === undefined ? [] : authoritiesIn(directory),
+    ...directory === undefined ? [] : authoritiesIn(directory, warn),
     ...given.has("systemCa") ? systemAuthorities() : []
   ])
   if (all.size === 0) throw new Error(`--capath ${directory}: it has no certificate in a file *.pem, *.crt or *.0`)
@@ -109,11 +110,11 @@ const givenTlsVersion = (given: Given<BrokerOption>): SecureVersion | undefined 
   return version
 }
 
-const givenTls = (given: Given<BrokerOption>, isSecure: boolean): BrokerTls | undefined => {
+const givenTls = (given: Given<BrokerOption>, isSecure: boolean, warn: Warn): BrokerTls | undefined => {
   const [certificate, key] = [given.text("certificate"), given.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
   const oldestVersion = givenTlsVersion(given)
-  const ca = givenAuthorities(given)
+  const ca = givenAuthorities(given, warn)
   if (ca === undefined && !given.has("systemCa") && !isSecure) {
     if (certificate === undefined && !given.has("insecure")) return undefined
     throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
@@ -122,9 +123,9 @@ const givenTls = (given: Given<BrokerOption>, isSecure: boolean): BrokerTls | un
   return { ca, certificate: read(certificate), key: read(key), oldestVersion, isAnyHost: given.has("insecure") }
 }
 
-export const givenBroker = (given: Given<BrokerOption>, url?: GivenUrl): BrokerAccess => {
+export const givenBroker = (given: Given<BrokerOption>, warn: Warn, url?: GivenUrl): BrokerAccess => {
   const port = given.integer("port", 1, 65_535) ?? url?.port
-  const tls = givenTls(given, url?.isSecure === true || port === 8883)
+  const tls = givenTls(given, url?.isSecure === true || port === 8883, warn)
   const path = given.text("unix")
   return {
     host: path === undefined ? given.text("host") ?? url?.host ?? "localhost" : `unix:${path}`,

@@ -1,4 +1,8 @@
-// Prints a line on stderr. On a terminal, Bun's console.error would print it in red.
+// Prints lines on stderr. On a terminal, Bun's console.error would print them in red.
+
+/** Prints a line after the name of the command. It does nothing with --quiet. */
+export type Warn = (line: string) => void
+
 export const printError = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }

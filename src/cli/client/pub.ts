@@ -9,6 +9,7 @@ import { type Given, UsageFault } from "./Given.ts"
 import { contentOf, givenBroker, givenSession, givenUrl } from "./givenBroker.ts"
 import { givenProperties } from "./givenProperties.ts"
 import type { pubOptions } from "./options.ts"
+import type { Warn } from "./printError.ts"
 import { publishLines } from "./publishLines.ts"
 import { pause } from "./reconnecting.ts"
 import { StandardOutput } from "./StandardOutput.ts"
@@ -18,7 +19,7 @@ type PubGiven = Given<keyof typeof pubOptions>
 const sources = ["message", "file", "lines", "input", "empty"] as const
 
 /** Reads and checks all options before the client connects. */
-const requestOf = (given: PubGiven) => {
+const requestOf = (given: PubGiven, warn: Warn) => {
   const url = givenUrl(given.text("url"))
   const topic = given.text("topic") ?? url?.topic
   if (topic === undefined) throw new UsageFault("say where to publish: -t TOPIC")
@@ -31,7 +32,7 @@ const requestOf = (given: PubGiven) => {
   const properties = givenProperties(given.groups("property"))
   const alias = properties.publish.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
   return {
-    broker: givenBroker(given, url),
+    broker: givenBroker(given, warn, url),
     session: givenSession(given, properties),
     properties,
     topic,
@@ -58,8 +59,8 @@ const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer
  * Returns the exit code. Rejects with a BrokerFailed or a UsageFault, or if a file cannot be read. `warn` gets lines
  * for people.
  */
-export const pub = async (given: PubGiven, warn: (line: string) => void): Promise<number> => {
-  const request = requestOf(given)
+export const pub = async (given: PubGiven, warn: Warn): Promise<number> => {
+  const request = requestOf(given, warn)
   const { broker, properties, qos, retain, session, source, topic, topicAlias } = request
   const payload = source === "file"
     ? contentOf(request.file)

@@ -3,7 +3,7 @@
 // mosquitto clients.
 import { BrokerFailed, type Failure } from "./BrokerFailed.ts"
 import { Given, UsageFault } from "./Given.ts"
-import { printError } from "./printError.ts"
+import { printError, type Warn } from "./printError.ts"
 import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
 
 const exitCodeOf = (failure: Failure): number => {
@@ -48,8 +48,7 @@ const textOf = ({ failure, message, address }: BrokerFailed): string => {
 
 const tell = (name: string) => (line: string): void => printError(`emqttd ${name}: ${line}`)
 
-/** `warn` does nothing with --quiet. */
-const orFailed = async (command: () => Promise<number>, warn: (line: string) => void): Promise<number> => {
+const orFailed = async (command: () => Promise<number>, warn: Warn): Promise<number> => {
   try {
     return await command()
   } catch (error) {
@@ -87,13 +86,13 @@ const commands: {
     if (given === undefined) return 0
     const warn = given.has("quiet") ? () => {} : tell("sub")
     const [{ sub }, { subRequest }] = await Promise.all([import("./sub.ts"), import("./subRequest.ts")])
-    return await orFailed(() => sub(subRequest(given), warn), warn)
+    return await orFailed(() => sub(subRequest(given, warn), warn), warn)
   },
   bench: async (words) => {
     const given = await givenFor("bench", benchOptions, words)
     if (given === undefined) return 0
     const { bench } = await import("./bench/bench.ts")
-    return await orFailed(() => bench(given), tell("bench"))
+    return await orFailed(() => bench(given, tell("bench")), tell("bench"))
   }
 }
 

@@ -7,6 +7,7 @@ import { givenBroker, givenSession, givenUrl } from "./givenBroker.ts"
 import { givenProperties } from "./givenProperties.ts"
 import { givenFormat, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
+import type { Warn } from "./printError.ts"
 
 type SubGiven = Given<keyof typeof subOptions>
 
@@ -28,7 +29,7 @@ const formatOf = (given: SubGiven): MessageFormat => {
   return given.has("verbose") ? verboseFormat(end) : payloadFormat(end)
 }
 
-export const subRequest = (given: SubGiven) => {
+export const subRequest = (given: SubGiven, warn: Warn) => {
   const url = givenUrl(given.text("url"))
   const topics = filters(given, "topic", url === undefined ? [] : [url.topic])
   const unsubscribe = filters(given, "unsubscribe")
@@ -41,7 +42,7 @@ export const subRequest = (given: SubGiven) => {
   const count = given.integer("count", 1, Number.MAX_SAFE_INTEGER)
   const properties = givenProperties(given.groups("property"))
   return {
-    broker: givenBroker(given, url),
+    broker: givenBroker(given, warn, url),
     // The broker should not send more messages than the user has asked for.
     session: givenSession(given, properties, count !== undefined && count < 20 ? count : undefined),
     properties,

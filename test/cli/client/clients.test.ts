@@ -1,6 +1,6 @@
 // `emqttd pub`, `sub` and `bench` as processes: every way to connect, what they say when it fails, and what they do when the connection is lost.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs"
 import * as net from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -78,6 +78,13 @@ describe("a connection", () => {
     await roundTrip("mutual", "-h", "localhost", "-p", port(4), ...ca, ...own)
 
     await roundTrip("capath", "-h", "localhost", "-p", port(2), "--capath", folder, "--tls-version", "tlsv1.3")
+
+    symlinkSync(join(folder, "missing"), join(folder, "unreadable.pem"))
+    const withUnreadable = ["-h", "localhost", "-p", port(2), "--capath", folder, "-t", "a", "-m", "b"]
+    const skipping = await pub(...withUnreadable)
+    assert.strictEqual(skipping.code, 0)
+    assert.match(skipping.stderr, /^emqttd pub: --capath skips a file: cannot read \S+unreadable\.pem: ENOENT.*\n$/)
+    assert.strictEqual((await pub(...withUnreadable, "--quiet")).stderr, "")
 
     const unknown = await pub("-h", "localhost", "-p", port(2), "--tls-use-os-certs", "-t", "a", "-m", "b")
     assert.strictEqual(unknown.code, 1)

@@ -5,21 +5,21 @@ import { onSignals } from "../../../platform/Signals.ts"
 import { type Given, UsageFault } from "../Given.ts"
 import { givenBroker, givenVersion } from "../givenBroker.ts"
 import type { benchOptions } from "../options.ts"
-import { printError } from "../printError.ts"
+import { printError, type Warn } from "../printError.ts"
 import { pause } from "../reconnecting.ts"
 import { GeneratorLoad } from "./GeneratorLoad.ts"
 import { Load, type LoadRequest } from "./Load.ts"
 
 type BenchGiven = Given<keyof typeof benchOptions>
 
-const requestOf = (given: BenchGiven): LoadRequest => {
+const requestOf = (given: BenchGiven, warn: Warn): LoadRequest => {
   const clients = given.integer("clients", 1, 60_000) ?? 10
   const publishers = given.integer("publishers", 1, 60_000) ?? clients
   const topics = given.integer("topics", 1, 60_000) ?? clients
   if (publishers > clients) throw new UsageFault(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
   if (topics > clients) throw new UsageFault(`-t ${topics}: there are only ${clients} clients (-n)`)
   return {
-    broker: givenBroker(given),
+    broker: givenBroker(given, warn),
     version: givenVersion(given),
     clients,
     publishers,
@@ -94,8 +94,8 @@ const limits = {
 }
 
 /** Returns the exit code. Rejects with a BrokerFailed if no client can connect. */
-export const bench = async (given: BenchGiven): Promise<number> => {
-  const request = requestOf(given)
+export const bench = async (given: BenchGiven, warn: Warn): Promise<number> => {
+  const request = requestOf(given, warn)
   const seconds = given.integer("seconds", 1, 2_000_000) ?? 10
   const load = new Load(request)
   await load.connect()
