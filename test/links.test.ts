@@ -39,11 +39,13 @@ const isThere = (name: string): boolean =>
 
 it("the pages for contributors name files that exist", () => {
   const folders = ["src", "test", "scripts", "etc", "packaging", ...fs.readdirSync(path.join(root, "src"))]
-  const missing = ["architecture", "actors", "style", "testing", "CONTRIBUTING"].flatMap((page) => {
-    const text = withoutCode(fs.readFileSync(path.join(root, "docs", `${page}.md`), "utf8"))
-    return [...text.matchAll(/`([\w-]+)(\/[\w./-]+)`/g)].flatMap(([, folder = "", rest = ""]) =>
-      !folders.includes(folder) || isThere(folder + rest) ? [] : [`docs/${page}.md: ${folder}${rest}`]
-    )
-  })
+  const missing = ["architecture", "actors", "style", "testing", "CONTRIBUTING", "cluster-internals"].flatMap(
+    (page) => {
+      const text = withoutCode(fs.readFileSync(path.join(root, "docs", `${page}.md`), "utf8"))
+      return [...text.matchAll(/`([\w-]+)(\/[\w./-]+)`/g)].flatMap(([, folder = "", rest = ""]) =>
+        !folders.includes(folder) || isThere(folder + rest) ? [] : [`docs/${page}.md: ${folder}${rest}`]
+      )
+    }
+  )
   assert.deepStrictEqual(missing, [])
 })

@@ -8,7 +8,6 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { startEmqttd } from "./brokers.ts"
 import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
-import { median } from "./report.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => Number(process.env[name] || otherwise)
@@ -76,8 +75,6 @@ const once = async (more: ReadonlyArray<string>, load: string): Promise<number> 
   }
 }
 
-const grouped = (value: number): string => Math.round(value).toString().replace(/\B(?=(\d{3})+$)/g, ",")
-
 const main = async (): Promise<void> => {
   buildLoadGenerator()
   const only = process.env["ONLY"] ?? ""
@@ -95,10 +92,7 @@ const main = async (): Promise<void> => {
       const without = Math.max(...pairs.map((pair) => pair.without))
       const best = Math.max(...pairs.map((pair) => pair.with))
       const spread = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`
-      lines.push(
-        `| ${variant.title} | ${name} | ${grouped(without)} | ${grouped(best)} | ${(best / without).toFixed(3)} | ` +
-          `${(median(ratios) ?? NaN).toFixed(2)} (${spread}) |`
-      )
+      lines.push(`| ${variant.title} | ${name} | ${(best / without).toFixed(2)} | ${spread} |`)
       console.log(lines.at(-1))
     }
   }
@@ -106,11 +100,11 @@ const main = async (): Promise<void> => {
   const section = [
     `${new Date().toISOString().slice(0, 10)}, ${os.cpus()[0]?.model ?? "?"}, ${os.cpus().length} cores, load average ${
       (os.loadavg()[1] ?? 0).toFixed(1)
-    }; \`RUNS=${runs} SECS=${seconds} make bench WHAT=costs\`. Messages per CPU second in the best of ${runs} runs, and the median ratio of ` +
-    "the pairs of runs with its range.",
+    }; \`RUNS=${runs} SECS=${seconds} make bench WHAT=costs\`. ` +
+    `The ratio compares the messages per CPU second with and without, in the best of ${runs} runs each.`,
     "",
-    "| | load | without | with | ratio | pairs |",
-    "| --- | --- | ---: | ---: | ---: | ---: |",
+    "| | load | ratio | range of single runs |",
+    "| --- | --- | ---: | ---: |",
     ...lines
   ].join("\n")
   writeSection("benchmarks.md", "bench WHAT=costs", section)

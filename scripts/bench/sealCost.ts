@@ -1,5 +1,4 @@
-// Measures how long the encryption between two nodes takes for one batch of frames, for several sizes. docs/cluster.md
-// has the figures.
+// Measures how long the encryption between two nodes takes for one batch of frames, for several sizes.
 import { randomBytes } from "node:crypto"
 import { RecordOpener, SealedWriter } from "../../src/cluster/links/Seal.ts"
 

@@ -30,7 +30,7 @@ const publishers: Readonly<Record<string, readonly [clientId: RegExp, user: stri
   "compatible endpoints, user": [/^http:ann$/, "ann", local],
   "compatible endpoints, key": [/^http:publisher-key$/, null, local],
   "bridge, from its peer": [/^bridge:b\d+$/, "ann", null],
-  "rule that publishes": [/^rule:maker$/, null, null]
+  "message rule that publishes": [/^rule:maker$/, null, null]
 }
 
 describe("the publisher of a message", () => {
@@ -69,7 +69,7 @@ describe("the publisher of a message", () => {
       // A client with the id of a connection would end that connection.
       const ready = async (id: string) => void (id.includes(":") && await mallory(id))
       // The messages of rules cause no events.
-      const hasEvent = name !== "rule that publishes"
+      const hasEvent = name !== "message rule that publishes"
       for (const way of ways) {
         await way(site, { topic: "who/am/i", text: "mine", times: 1, ready })
         const { "seen/delivered": delivered, "seen/message": message, "seen/plugin": plugin } = await reports(

@@ -130,7 +130,7 @@ export const waysIn: ReadonlyArray<Entrance> = [
   { name: "compatible endpoints, key", ways: compatible("publisher") },
   { name: "`emqttd ctl publish`", ways: [ctl] },
   { name: "bridge, from its peer", ways: [fromPeer] },
-  { name: "rule that publishes", ways: [ofRule] },
+  { name: "message rule that publishes", ways: [ofRule] },
   { name: "plugin that publishes", ways: [ofPlugin("plugin")] },
   { name: "plugin that changes a message", ways: [ofPlugin("change")] }
 ]
