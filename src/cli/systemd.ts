@@ -1,5 +1,5 @@
-// Tells the service manager (systemd) that the broker is ready, reloads, stops or is alive. Used by start.ts and
-// workers/runWorkers.ts.
+// Tells the service manager (systemd) that the broker is ready, reloads, stops or is alive. Used by start.ts,
+// reloadSettings.ts and workers/runWorkers.ts.
 // Invariant: without NOTIFY_SOCKET nothing is sent. If systemd cannot be reached, the broker logs a warning and runs
 // on.
 import { Effect, type Scope } from "effect"

@@ -1,6 +1,9 @@
-// The single actor of the cluster. It runs links, membership, routes, forwarder, directory and replicas, so that none
-// of them is called from two places. Sockets and other actors leave input and wake it.
-// Invariant: only this actor calls the parts. After a link went down, a part gets nothing more from that link.
+// The single actor of the cluster. In its turns, the parts (membership, routes, forwarder, directory, replicas) get
+// their frames, ticks and changes of links. Sockets leave input and wake it. Other actors also call parts in their own
+// turns: publishers forward messages, the router reports filters, the registry claims client ids, and the owners of
+// replicated data report changes.
+// Invariants: only this actor gives frames to the parts. After a link went down, a part gets nothing more from that
+// link.
 import { Actor } from "../otp/Actor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { BusPart } from "./Bus.ts"

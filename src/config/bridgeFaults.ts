@@ -1,5 +1,6 @@
 // Checks of `[bridges.<name>]` that need several settings. They find missing settings, topics that cannot work or would
-// loop, and values that a cloud service refuses. Pure; used only by decodeSettings.
+// loop, and values that a cloud service refuses. Pure; used by decodeSettings, and for a bridge that the management API
+// adds.
 import { Redacted } from "effect"
 import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"

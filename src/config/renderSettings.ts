@@ -1,5 +1,5 @@
 // Writes settings as a configuration file. Reading that file gives the same settings, except that secrets become
-// ********. Used by `emqttd config dump`. Pure.
+// ********. Used by `emqttd config dump` and `emqttd import`. Pure.
 import { Record, Schema } from "effect"
 import { withoutPassword } from "./Secret.ts"
 import type { Settings } from "./Settings.ts"

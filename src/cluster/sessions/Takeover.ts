@@ -1,6 +1,7 @@
 // Moves sessions to the nodes where their clients connect. Claims of the registry go to the directory. Sessions of
 // other nodes arrive in parts (Arrivals.ts), and sessions of this node leave when another node claims them
-// (Departures.ts). This code runs in the cluster's turns. The registry sees it as RemoteSessions.
+// (Departures.ts). The registry calls it as RemoteSessions in its own turns. Frames and time-outs arrive in the
+// cluster's turns.
 // Invariants: every claim is answered, with the session if it arrives in time. A session leaves only when all of its
 // parts have arrived here.
 import type { Claimed, ClaimRequest, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
