@@ -146,7 +146,7 @@ const firstMatch = (command: string, args: ReadonlyArray<string>, pattern: RegEx
   return pattern.exec(`${done.stdout ?? ""}${done.stderr ?? ""}`)?.[1]
 }
 
-const mosquitto = (): Broker => {
+export const mosquitto = (): Broker => {
   const named = process.env["MOSQUITTO"]
   const candidates = named ? [named] : ["mosquitto", "/usr/sbin/mosquitto", "/usr/local/sbin/mosquitto"]
   for (const program of candidates) {
@@ -206,8 +206,14 @@ const storeLines = (keeping: Keeping): ReadonlyArray<string> => {
     : []
 }
 
-export const startEmqttd = async (options: {
+export interface EmqttdProgram {
+  /** The executable with its first arguments. The default is emqttdCommand(). */
+  readonly command?: ReadonlyArray<string>
+  /** Options of Bun for the default command. */
   readonly runtime?: ReadonlyArray<string>
+}
+
+export const startEmqttd = async (options: EmqttdProgram & {
   readonly transport?: Transport
   readonly keeping?: Keeping
   readonly seconds?: number
@@ -217,8 +223,6 @@ export const startEmqttd = async (options: {
   readonly data?: string
   /** Additional lines at the end of the settings file. */
   readonly more?: ReadonlyArray<string>
-  /** The executable with its first arguments. The default is emqttdCommand(). */
-  readonly command?: ReadonlyArray<string>
 } = {}): Promise<RunningBroker> => {
   const { transport = "tcp", keeping = "default", runtime = [], seconds = 3, users = "none", workers = 1 } = options
   const command = options.command ?? emqttdCommand(runtime)
@@ -283,7 +287,7 @@ const emqttd = (): Broker => {
   }
 }
 
-const flashmq = (program: string): Broker => {
+export const flashmq = (program: string): Broker => {
   const version = firstMatch(program, ["--version"], /FlashMQ Version (\S+)/i) ?? "of unknown version"
   return {
     id: "flashmq",
