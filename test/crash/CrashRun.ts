@@ -12,6 +12,7 @@ import { brokerProgram } from "../support/brokerCommand.ts"
 import { freePort } from "../support/freePort.ts"
 import { Publisher, RetainedUpdater, Subscriber } from "./clients.ts"
 import { MiniClient } from "./MiniClient.ts"
+import { RecordedDisk, someSectors } from "./RecordedDisk.ts"
 
 export interface Findings {
   readonly lost: ReadonlyArray<string>
@@ -20,6 +21,15 @@ export interface Findings {
   readonly subscriptions: ReadonlyArray<string>
   readonly retained: ReadonlyArray<string>
   readonly refused: ReadonlyArray<string>
+}
+
+export interface CrashOptions {
+  /** The lines of the table `[store]` in the settings. */
+  readonly store?: string
+  /** The test expects losses: it makes sure that there is something to lose, and waits only briefly. */
+  readonly careless?: boolean
+  /** Each crash is a power cut, which loses writes that were not synced. */
+  readonly cutsPower?: boolean
 }
 
 export class CrashRun {
@@ -33,19 +43,19 @@ export class CrashRun {
   kills = 0
   private readonly random: (below: number) => number
   private readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-crash-"))
+  private readonly data = path.join(this.folder, "data")
+  private readonly disk: RecordedDisk | undefined
   private readonly store: string
   private readonly careless: boolean
   private readonly patienceMillis: number
   private port = 0
   private kill: () => Promise<void> = () => Promise.resolve()
+  private ended: Promise<void> = Promise.resolve()
   private printed = ""
   private round = 0
 
-  /**
-   * `store` is the `[store]` table of the settings. With `careless` the test expects losses: it makes sure that there
-   * is something to lose, and waits only briefly.
-   */
-  constructor(seed: number, store: string, careless = false) {
+  constructor(seed: number, { careless = false, cutsPower = false, store = "" }: CrashOptions = {}) {
+    this.disk = cutsPower ? new RecordedDisk(this.data, this.folder) : undefined
     this.random = seeded(seed)
     this.careless = careless
     this.patienceMillis = careless ? 1_000 : 15_000
@@ -78,6 +88,7 @@ export class CrashRun {
     void this.churnOn(churning)
     await new Promise((resolve) => setTimeout(resolve, 20 + this.random(700)))
     while (this.careless && !this.hasSomethingOfAll) await new Promise((resolve) => setTimeout(resolve, 5)) // A careless run waits until the broker has something to lose.
+    if (this.disk !== undefined) await this.cutPower(this.disk)
     churning.on = false
     this.updater.running = false
     for (const publisher of this.publishers) publisher.running = false
@@ -132,6 +143,12 @@ export class CrashRun {
   private get hasSomethingOfAll(): boolean {
     return this.publishers.every(({ acknowledged }) => acknowledged.size > 0) &&
       this.updater.topics.every(({ acknowledged }) => acknowledged > 0) && [...this.filters.values()].includes(true)
+  }
+
+  private async cutPower(disk: RecordedDisk): Promise<void> {
+    disk.killAt(1 + this.random(500))
+    await this.ended
+    disk.cutPower(this.careless ? () => false : someSectors(this.random))
   }
 
   private async churnOn(churning: { readonly on: boolean }): Promise<void> {
@@ -233,19 +250,20 @@ export class CrashRun {
   private async startBroker(): Promise<void> {
     this.port = await freePort()
     const settings = path.join(this.folder, "emqttd.toml")
-    fs.writeFileSync(settings, `[queue]\ncapacity = 1_000_000\n[log]\nlevel = "warning"\n${this.store}\n`)
-    const data = path.join(this.folder, "data")
-    const args = ["--host", "127.0.0.1", "--port", String(this.port), "--data", data, "--config", settings]
+    fs.writeFileSync(settings, `[queue]\ncapacity = 1_000_000\n[log]\nlevel = "warning"\n[store]\n${this.store}\n`)
+    this.disk?.begin()
+    const args = ["--host", "127.0.0.1", "--port", String(this.port), "--data", this.data, "--config", settings]
     const child = spawn(brokerProgram.command, [...brokerProgram.args, ...args], {
       cwd: this.folder,
+      env: { ...process.env, ...this.disk?.environment },
       stdio: ["ignore", "ignore", "pipe"]
     })
     child.stderr.on("data", (chunk: Buffer) => (this.printed += chunk.toString()))
     let over = false
-    const ended = once(child, "exit").then(() => void (over = true))
+    this.ended = once(child, "exit").then(() => void (over = true))
     this.kill = async () => {
       if (child.pid !== undefined && !over) process.kill(child.pid, "SIGKILL")
-      await ended
+      await this.ended
     }
     const deadline = Date.now() + 100_000
     while (!(await answers(this.port))) {

@@ -1,9 +1,11 @@
-// After kill -9 at any moment, no acknowledged message is lost and no QoS 2 message arrives twice. CRASH_ROUNDS sets
-// the number of rounds: 5 by default, 30 in `make test-crash`. CRASH_SEED repeats a run with its printed seed.
+// After kill -9 or a power cut at any moment, no acknowledged message is lost and no QoS 2 message arrives twice.
+// CRASH_ROUNDS sets the number of rounds: 5 by default, 30 in `make test-crash`. CRASH_SEED repeats a run with its
+// printed seed.
 import { randomInt } from "node:crypto"
 import { describe, expect, it } from "vitest"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { CrashRun, type Findings } from "./CrashRun.ts"
+import { missingRecorder } from "./RecordedDisk.ts"
 
 const rounds = Number(process.env["CRASH_ROUNDS"] ?? 5)
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
@@ -31,7 +33,7 @@ const crashing = async (run: CrashRun, times: number, use: (findings: Findings, 
 
 describe(`kill -9 under load, seed ${seed}`, () => {
   it(`sqlite: ${rounds} times, and nothing acknowledged is lost`, { timeout }, async () => {
-    const acknowledged = await crashing(new CrashRun(seed, ""), rounds, (findings, run) => {
+    const acknowledged = await crashing(new CrashRun(seed), rounds, (findings, run) => {
       expect(shown(findings), `seed ${seed}, kill ${run.kills}\n${run.log}`).toEqual(nothing)
     })
     expect(acknowledged).toBeGreaterThan(0)
@@ -41,7 +43,7 @@ describe(`kill -9 under load, seed ${seed}`, () => {
     if (missingPostgres !== undefined) return context.skip(missingPostgres)
     const server = PostgresServer.start()
     try {
-      const run = new CrashRun(seed, `[store]\nengine = "postgres"\nurl = "${server.url("crash")}"`)
+      const run = new CrashRun(seed, { store: `engine = "postgres"\nurl = "${server.url("crash")}"` })
       const acknowledged = await crashing(run, rounds, (findings) => {
         expect(shown(findings), `seed ${seed}, kill ${run.kills}\n${run.log}`).toEqual(nothing)
       })
@@ -53,10 +55,35 @@ describe(`kill -9 under load, seed ${seed}`, () => {
 
   it(`durability "memory": this test is able to fail`, { timeout }, async () => {
     const found: Array<string> = []
-    const run = new CrashRun(seed, `[store]\ndurability = "memory"`, true)
+    const run = new CrashRun(seed, { store: `durability = "memory"`, careless: true })
     await crashing(run, 1, (findings) => {
       for (const [kind, all] of Object.entries(findings)) if (all.length > 0) found.push(kind)
     })
     expect(found).toEqual(expect.arrayContaining(["lost", "sessions", "subscriptions", "retained"]))
+  })
+})
+
+describe.skipIf(missingRecorder !== undefined)(`a power cut under load, seed ${seed}`, () => {
+  it(`sqlite: ${rounds} times, and nothing acknowledged is lost or damaged`, { timeout }, async () => {
+    const acknowledged = await crashing(new CrashRun(seed, { cutsPower: true }), rounds, (findings, run) => {
+      expect(shown(findings), `seed ${seed}, cut ${run.kills}\n${run.log}`).toEqual(nothing)
+      expect(run.log).not.toMatch(/damaged/)
+    })
+    expect(acknowledged).toBeGreaterThan(0)
+  })
+
+  it(`durability "process": this test notices a missing sync`, { timeout }, async () => {
+    const run = new CrashRun(seed, { store: `durability = "process"`, careless: true, cutsPower: true })
+    try {
+      await run.begin()
+      // A cut directly after a checkpoint loses nothing, because a checkpoint syncs.
+      do {
+        expect(run.kills, "cuts that lost nothing").toBeLessThan(10)
+        await run.crash()
+      } while ((await run.check()).lost.length === 0)
+      expect(run.log).not.toMatch(/damaged/)
+    } finally {
+      await run.end()
+    }
   })
 })
