@@ -17,7 +17,6 @@ import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
 import type { Overload } from "../listener/Overload.ts"
 import type { Counters } from "../metrics/Counters.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { TreeNode } from "../otp/ChildSpec.ts"
 import type { IntensityExceeded, Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
@@ -27,7 +26,6 @@ import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { adminNode } from "./admin/adminNode.ts"
-import type { OpenStreams } from "./admin/adminStreams.ts"
 import { makeLoginLink } from "./admin/makeLoginLink.ts"
 import { startAdmin } from "./admin/startAdmin.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
@@ -38,11 +36,11 @@ import { lazySite } from "./http/lazySite.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
 import { makeFoundation } from "./makeFoundation.ts"
-import { openListeners, type Shutdown } from "./openListeners.ts"
+import { openListeners } from "./openListeners.ts"
+import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
-import { commitLastBatches } from "./store/commitLastBatches.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 
@@ -76,7 +74,10 @@ interface BrokerParts {
 }
 
 /** If a cluster node has no name, its name is made from its address. */
-const withNodeName = (given: Settings): Settings => ({ ...given, node: { ...given.node, name: nodeNameOf(given) } })
+const withNodeName = (settings: Settings): Settings => ({
+  ...settings,
+  node: { ...settings.node, name: nodeNameOf(settings) }
+})
 
 /** Failures without an exit code are failures of files in the data directory. */
 const startFailed = ({ exitCode = 74, message }: { readonly message: string; readonly exitCode?: number }) =>
@@ -101,7 +102,9 @@ export class Broker {
    */
   readonly run: Effect.Effect<never, IntensityExceeded>
   /** The open event streams of the HTTP API. */
-  readonly streams: OpenStreams = new Set()
+  readonly streams: Shutdown["streams"]
+  /** Disconnects the clients and writes state to disk. The end of the scope frees the rest. */
+  readonly shutdown: Effect.Effect<void>
   /** Plugins, message rules and bridges, in the order in which they take settings. */
   readonly extensions: Extensions["all"]
   readonly plugins: Extensions["plugins"]
@@ -147,13 +150,18 @@ export class Broker {
     this.counters = core.services.counters
     this.sessions = core.sessions
     this.settings = this.current = core.services.settings
+    this.shutdown = shutdown.run
     this.shutdownState = shutdown
+    this.streams = shutdown.streams
   }
 
-  /** The broker listens when this returns. Tests may pass `openEngine` to replace the engine of `[store]`. */
+  /**
+   * The broker listens when this returns. `openEngine` replaces the engine of `[store]`. A caller that interrupts the
+   * start has to run the effect that `offerShutdown` has got, before it closes the scope.
+   */
   static readonly start = Effect.fn("Broker.start")(
-    function* (given: Settings, openEngine?: OpenEngine) {
-      const settings = withNodeName(given)
+    function* (configured: Settings, openEngine?: OpenEngine, offerShutdown?: (shutdown: Effect.Effect<void>) => void) {
+      const settings = withNodeName(configured)
       // A second broker on the same data directory fails here.
       const adminSocket = adminSocketPath(settings)
       if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, settings.node.dataDir)
@@ -186,6 +194,8 @@ export class Broker {
       // 4. Cluster
       const sys = startSystemTopics(core, clusteredNode)
       yield* startCluster(clusteredNode, core, access.builtIn, store.engine)
+      const shutdown = new Shutdown(core.services, clusteredNode)
+      offerShutdown?.(shutdown.run)
       yield* beginSessions
       health.joined(clusteredNode)
       // This may record a change, which then has to reach the other nodes.
@@ -196,7 +206,6 @@ export class Broker {
       yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners
-      const shutdown = { isAnnounced: false, hasBegun: false }
       const listeners = yield* openListeners(foundation, core, clusteredNode, shutdown)
 
       const run = yield* runTree(core.root)
@@ -292,9 +301,9 @@ export class Broker {
    * from now on. No connection or message is lost. Settings that need a restart keep their former values, and the log
    * names them.
    */
-  reload(given: Settings): Effect.Effect<Reloaded> {
+  reload(configured: Settings): Effect.Effect<Reloaded> {
     return Effect.gen({ self: this }, function* () {
-      const next = withNodeName(given)
+      const next = withNodeName(configured)
       const { log } = this.services
       const faults: Array<string> = []
       const unchanged = (what: string, found: ReadonlyArray<string>) =>
@@ -327,30 +336,6 @@ export class Broker {
       log.answer("info", "settings read again", { not_changed: failed.length === 0 ? undefined : failed.join(", ") })
       faults.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
       return { faults, need_restart: needRestart }
-    })
-  }
-
-  /**
-   * Makes /readyz fail and waits for `node.shutdown_delay`, so that a load balancer can notice. Then it refuses new
-   * clients and disconnects the connected ones. MQTT 5 clients get 0x8B. Waits until they have received what was sent
-   * to them, for `node.shutdown_timeout` at most.
-   */
-  get shutdown(): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function* () {
-      this.shutdownState.isAnnounced = true
-      yield* Effect.sleep(this.settings.node.shutdownDelayMillis)
-      this.shutdownState.hasBegun = true
-      for (const stream of this.streams) stream.end("the broker stops")
-      yield* this.listeners.stopAccepting
-      const drained = this.clusteredNode?.prepareStop() ?? Effect.void
-      for (const listener of this.listeners.open) {
-        listener.disconnectAll(ReasonCode.ServerShuttingDown, "the server is shutting down")
-      }
-      const emptied = Effect.forEach(this.listeners.open, (listener) => listener.emptied, { discard: true })
-      yield* Effect.timeoutOption(emptied, this.settings.node.shutdownTimeoutMillis)
-      yield* drained
-      yield* commitLastBatches(this.services)
-      yield* this.clusteredNode?.goAway ?? Effect.void
     })
   }
 }

@@ -11,13 +11,8 @@ import { disconnectBanned } from "./access/disconnectBanned.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
 import type { Foundation } from "./makeFoundation.ts"
+import type { Shutdown } from "./Shutdown.ts"
 import type { Core } from "./startCore.ts"
-
-export interface Shutdown {
-  /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
-  isAnnounced: boolean
-  hasBegun: boolean
-}
 
 const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
@@ -52,6 +47,7 @@ export const openListeners = Effect.fn("openListeners")(function* (
     prepareLeaving(clusteredNode, takeover, listeners, sessions, services)
   }
   services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
+  shutdown.listeners = listeners
   yield* listeners.startAll
   return listeners
 })

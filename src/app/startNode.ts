@@ -5,14 +5,16 @@ import type { Settings } from "../config/Settings.ts"
 import { Broker } from "./Broker.ts"
 import { startWatchdog } from "./watchdog/startWatchdog.ts"
 
-export const startNode = Effect.fnUntraced(function* (settings: Settings) {
-  const broker = yield* Broker.start(settings)
-  yield* startWatchdog(broker.services)
-  const { clusteredNode, engine } = broker
-  if (clusteredNode === undefined) return broker
-  clusteredNode.shareSettings(broker.currentSettings)
-  if (engine === undefined || settings.store.engine !== "postgres") return broker
-  const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
-  yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))
-  return broker
-})
+export const startNode = Effect.fnUntraced(
+  function* (settings: Settings, offerShutdown: (shutdown: Effect.Effect<void>) => void) {
+    const broker = yield* Broker.start(settings, undefined, offerShutdown)
+    yield* startWatchdog(broker.services)
+    const { clusteredNode, engine } = broker
+    if (clusteredNode === undefined) return broker
+    clusteredNode.shareSettings(broker.currentSettings)
+    if (engine === undefined || settings.store.engine !== "postgres") return broker
+    const { adoptDeadMembers } = yield* Effect.promise(() => import("./cluster/adoption/adoptDeadMembers.ts"))
+    yield* Effect.forkScoped(adoptDeadMembers(broker, clusteredNode, engine))
+    return broker
+  }
+)

@@ -19,6 +19,7 @@ import { helpText } from "./helpText.ts"
 import { importCommand } from "./import/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
 import { pluginCommand } from "./plugin/command.ts"
+import { collectHangUps } from "./reloadSettings.ts"
 import { storeCommand } from "./store/command.ts"
 
 const setting = (name: string, metavar: string, description: string) =>
@@ -246,18 +247,19 @@ const ofWorker = (loaded: LoadedSettings): LoadedSettings => ({ ...loaded, setti
 export const emqttd = base.pipe(
   Command.withHandler((flags) =>
     Effect.gen(function* () {
+      const { hangUp } = yield* collectHangUps
       const loaded = yield* settings(flags)
       const { worker, workers } = loaded.settings.node
       if (workers > 1 && worker === 0) {
         const { runWorkers } = yield* Effect.promise(() => import("./workers/runWorkers.ts"))
-        return yield* runWorkers(loaded, process.argv.slice(2))
+        return yield* runWorkers(loaded, process.argv.slice(2), hangUp)
       }
       const { start } = yield* Effect.promise(() => import("./start.ts"))
       const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
       // The same flags were valid when `loaded` was read, so wrong usage here is a defect.
       const again = Effect.map(Effect.catchTag(settingsOf(flags), "ExitWith", Effect.die), ofWorker)
-      return yield* start(startNode, ofWorker(loaded), again, packageJson.version)
-    })
+      return yield* start(startNode, { loaded: ofWorker(loaded), again, hangUp, version: packageJson.version })
+    }).pipe(Effect.scoped)
   ),
   Command.withDescription(
     "Run an MQTT broker for MQTT 3.1, 3.1.1 and 5. Without a subcommand, emqttd starts the broker."

@@ -1,10 +1,24 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
 // Invariant: no failure, not even a crash in this code, stops the broker or prevents the next reload.
-import { Cause, Effect, Semaphore } from "effect"
+import { Cause, Effect, Queue, Semaphore } from "effect"
 import type { Reloaded } from "../admin/Api.ts"
 import { type LoadedSettings, lostSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
+import { onSignals } from "../platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
+
+/**
+ * Collects SIGHUP signals until the scope ends, and returns an effect that waits for one. So a signal during the start
+ * causes a reload after the start, instead of ending the process. Several waiting signals cause one reload.
+ */
+export const collectHangUps = Effect.gen(function* () {
+  const hangUps = yield* Queue.sliding<void>(1)
+  yield* Effect.acquireRelease(
+    Effect.sync(() => onSignals(["SIGHUP"], () => void Queue.offerUnsafe(hangUps, undefined))),
+    (stopListening) => Effect.sync(stopListening)
+  )
+  return { hangUp: Queue.take(hangUps) }
+})
 
 /**
  * Returns the effect that reloads. `first` has the settings that the broker started with; `again` reads them from the

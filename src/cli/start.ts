@@ -1,8 +1,8 @@
 // `emqttd` without a subcommand: starts the broker, reloads its settings on SIGHUP, and stops it on a signal. The
 // command line loads this file only to start a broker, so `--help` and `check` stay fast.
-// Invariant: SIGINT and SIGTERM always end the process. An orderly shutdown takes at most node.shutdown_timeout. A
-// second SIGINT ends the process at once.
-import { Console, Effect, Queue, type Scope } from "effect"
+// Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
+// node.shutdown_timeout. A second SIGINT ends the process at once.
+import { Console, Effect, type Scope } from "effect"
 import type { Reloaded } from "../admin/Api.ts"
 import type { Refused } from "../admin/faults.ts"
 import type { HostProgram } from "../admin/HostProgram.ts"
@@ -18,7 +18,7 @@ import { claimDataDirectory } from "./dataDirectory.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
 import { reloadSettings } from "./reloadSettings.ts"
-import { type Systemd, systemd } from "./systemd.ts"
+import { systemd } from "./systemd.ts"
 import { warnOfUnreadData } from "./workers/warnOfUnreadData.ts"
 import { endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
 
@@ -44,8 +44,6 @@ export interface RunningBroker {
   reloadSettings: Effect.Effect<Reloaded, Refused>
   /** For the administrator. start.ts sets it. */
   program: HostProgram
-  /** Disconnects the clients and writes state to disk. The end of the scope frees the rest. */
-  readonly shutdown: Effect.Effect<void>
   /** Fails when a part of the broker has crashed too often. */
   readonly run: Effect.Effect<never, unknown>
   readonly engine?: Pick<Engine, "whenLost"> | undefined
@@ -57,7 +55,14 @@ export interface BrokerFailure {
   readonly exitCode: number
 }
 
-export type StartBroker = (settings: Settings) => Effect.Effect<RunningBroker, BrokerFailure, Scope.Scope>
+/**
+ * Calls `offerShutdown` as soon as the broker can get messages. Its argument disconnects the clients and writes state to
+ * disk. The end of the scope frees the rest.
+ */
+export type StartBroker = (
+  settings: Settings,
+  offerShutdown: (shutdown: Effect.Effect<void>) => void
+) => Effect.Effect<RunningBroker, BrokerFailure, Scope.Scope>
 
 const anonymousClients: { readonly [Access in AnonymousAccess]: string } = {
   loopback: "from loopback only",
@@ -65,25 +70,27 @@ const anonymousClients: { readonly [Access in AnonymousAccess]: string } = {
   nowhere: "refused"
 }
 
-/** `again` reads the settings again from the same sources as `loaded`. */
-export const start = <R>(
-  startBroker: StartBroker,
-  loaded: LoadedSettings,
-  again: Effect.Effect<LoadedSettings, SettingsInvalid, R>,
-  version: string
-) => {
+interface Launch<R> {
+  readonly loaded: LoadedSettings
+  /** Reads the settings again from the same sources as `loaded`. */
+  readonly again: Effect.Effect<LoadedSettings, SettingsInvalid, R>
+  /** Waits for a SIGHUP. */
+  readonly hangUp: Effect.Effect<void>
+  readonly version: string
+}
+
+export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, version }: Launch<R>) => {
   const { file, settings, warnings } = loaded
+  const stopMillis = settings.node.shutdownDelayMillis + settings.node.shutdownTimeoutMillis
+  let shutdown: Effect.Effect<void> | undefined
   return Effect.gen(function* () {
-    const { shutdownDelayMillis, shutdownTimeoutMillis } = settings.node
-    const stopMillis = shutdownDelayMillis + shutdownTimeoutMillis
     yield* leaveOnSecondInterrupt(stopMillis)
-    const hangUps = yield* hangUpSignals
     const isWorker = settings.node.worker > 0
     if (isWorker) endWithParent()
     const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
     if (!isWorker) yield* warnOfUnreadData(directory, 1)
-    const broker = yield* startBroker(settings).pipe(
+    const broker = yield* startBroker(settings, (offered) => shutdown = offered).pipe(
       Effect.catch((error) => exitWith(error.exitCode, [`emqttd: ${error.message}`]))
     )
     yield* Effect.logInfo(`settings: ${file ?? "defaults, no file"}`)
@@ -144,7 +151,6 @@ export const start = <R>(
       yield* Effect.context<R>()
     )
     broker.reloadSettings = reload
-    yield* Effect.forkScoped(Effect.forever(Effect.andThen(Queue.take(hangUps), reload)))
     yield* manager.ready(`${nodeNameOf(settings)} listens`)
     yield* Effect.logInfo(`emqttd ${version} is ready`, {
       node: nodeNameOf(settings),
@@ -158,9 +164,12 @@ export const start = <R>(
         Effect.andThen(Effect.logFatal("the broker cannot continue and stops", cause), exitWith(ExitCode.Crash, []))
       ),
       Effect.raceFirst(exitWithoutStore(broker)),
-      Effect.onInterrupt(() => stop(broker, manager, stopMillis))
+      // A reload ends before the shutdown begins, so it cannot open a listener again.
+      Effect.raceFirst(Effect.forever(Effect.andThen(hangUp, reload))),
+      Effect.onInterrupt(() => manager.stopping)
     )
   }).pipe(
+    Effect.onInterrupt(() => shutdown === undefined ? Effect.void : stop(shutdown, stopMillis)),
     Effect.annotateLogs(settings.node.worker > 0 ? { worker: settings.node.worker } : {}),
     Effect.scoped,
     Effect.provide(logLayer(settings.log))
@@ -187,23 +196,9 @@ const showLoginLink = ({ loginLink }: RunningBroker) =>
 /** A worker does not talk to systemd. Its parent does that for the whole node. */
 const withoutManager = { notifySocket: undefined, watchdogMillis: undefined }
 
-/**
- * Collects SIGHUP signals. A signal during the start causes a reload after the start, instead of ending the process.
- * Several waiting signals cause one reload.
- */
-const hangUpSignals = Effect.gen(function* () {
-  const hangUps = yield* Queue.sliding<true>(1)
-  yield* Effect.acquireRelease(
-    Effect.sync(() => onSignals(["SIGHUP"], () => void Queue.offerUnsafe(hangUps, true))),
-    (stopListening) => Effect.sync(stopListening)
-  )
-  return hangUps
-})
-
-const stop = Effect.fnUntraced(function* (broker: RunningBroker, manager: Systemd, timeoutMillis: number) {
-  yield* manager.stopping
+const stop = Effect.fnUntraced(function* (shutdown: Effect.Effect<void>, timeoutMillis: number) {
   yield* Effect.logInfo("stopping: disconnecting clients and writing state to disk")
-  const done = yield* Effect.interruptible(broker.shutdown).pipe(Effect.timeoutOption(timeoutMillis))
+  const done = yield* Effect.interruptible(shutdown).pipe(Effect.timeoutOption(timeoutMillis))
   if (done._tag === "None") {
     yield* Effect.logWarning("stopped before the shutdown was complete: node.shutdown_timeout is over")
   } else yield* Effect.logInfo("stopped")

@@ -2,7 +2,7 @@
 // says.
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
-import { type RunningBroker, start } from "../../src/cli/start.ts"
+import { type RunningBroker, start, type StartBroker } from "../../src/cli/start.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { chooseExitCode } from "../../src/cli/chooseExitCode.ts"
 
@@ -13,7 +13,6 @@ const broker: RunningBroker = {
   httpAddresses: [],
   reload: () => Effect.succeed({ faults: [], need_restart: [] }),
   reloadSettings: Effect.succeed({ faults: [], need_restart: [] }),
-  shutdown: misbehaviour === "never-shuts-down" ? Effect.never : Effect.void,
   run: misbehaviour === "crashes" ? Effect.fail("router crashed 11 times in 10 s") : Effect.never
 }
 
@@ -24,14 +23,16 @@ const settings = {
 
 const loaded = { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
 
-const startBroker = Effect.fnUntraced(function* () {
+const startBroker = Effect.fnUntraced(function* (_: unknown, offerShutdown: Parameters<StartBroker>[1]) {
   if (misbehaviour === "never-ends") yield* Effect.addFinalizer(() => Effect.never)
   if (misbehaviour === "has-no-disk") return yield* Effect.fail({ message: "the disk is full", exitCode: 74 })
   if (misbehaviour === "waits-to-start") {
     yield* Effect.logInfo("waiting")
     return yield* Effect.never
   }
+  offerShutdown(misbehaviour === "never-shuts-down" ? Effect.never : Effect.void)
   return broker
 })
 
-NodeRuntime.runMain(start(startBroker, loaded, Effect.succeed(loaded), "0.0.0"), { teardown: chooseExitCode })
+const launch = { loaded, again: Effect.succeed(loaded), hangUp: Effect.never, version: "0.0.0" }
+NodeRuntime.runMain(start(startBroker, launch), { teardown: chooseExitCode })

@@ -8,7 +8,6 @@ import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { workersFault, workersFile } from "../../config/workerSettings.ts"
 import { replaceDataFile } from "../../platform/dataFiles.ts"
-import { onSignals } from "../../platform/Signals.ts"
 import { claimDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { logLayer } from "../logLayer.ts"
@@ -26,7 +25,8 @@ interface Ending {
   readonly signal: string | undefined
 }
 
-export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<string>) =>
+/** `hangUp` waits for a SIGHUP. */
+export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<string>, hangUp: Effect.Effect<void>) =>
   Effect.gen(function* () {
     const { dataDir, shutdownDelayMillis, shutdownTimeoutMillis, workers } = settings.node
     const fault = workersFault(settings)
@@ -103,13 +103,10 @@ export const runWorkers = ({ settings }: LoadedSettings, args: ReadonlyArray<str
       fs.rmSync(workersFile(dataDir), { force: true })
     })
 
-    yield* Effect.acquireRelease(
-      Effect.sync(() => onSignals(["SIGHUP"], () => pool.forEach((one) => one.hangUp()))),
-      (stopListening) => Effect.sync(stopListening)
-    )
     return yield* Effect.gen(function* () {
       replaceDataFile(workersFile(dataDir), `${workers}\n`)
       for (let worker = 1; worker <= workers; worker++) start(worker)
+      yield* Effect.forkScoped(Effect.forever(Effect.map(hangUp, () => pool.forEach((one) => one.hangUp()))))
       const failed = yield* Effect.raceFirst(
         Effect.as(Deferred.await(allReady), undefined),
         Queue.take(endings)

@@ -1,0 +1,47 @@
+// The orderly end of a broker. A signal can ask for it during the start too, as soon as other nodes or bridges can bring
+// messages. Invariant: the store has the last changes before the node says goodbye to its cluster.
+import { Effect } from "effect"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { Listeners } from "../listener/Listeners.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import { commitLastBatches } from "./store/commitLastBatches.ts"
+
+export class Shutdown {
+  /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
+  isAnnounced = false
+  hasBegun = false
+  /** The start sets this before it opens the first listener. */
+  listeners: Listeners | undefined
+  /** The open event streams of the HTTP API. */
+  readonly streams = new Set<{ readonly end: (reason: string) => void }>()
+  private readonly services: ConnectionServices
+  private readonly clusteredNode: ClusteredNode | undefined
+
+  constructor(services: ConnectionServices, clusteredNode: ClusteredNode | undefined) {
+    this.services = services
+    this.clusteredNode = clusteredNode
+  }
+
+  /**
+   * Makes /readyz fail and waits for `node.shutdown_delay`, so that a load balancer can notice. Then it refuses new
+   * clients and disconnects the connected ones. MQTT 5 clients get 0x8B. Waits until they have received what was sent
+   * to them, for `node.shutdown_timeout` at most.
+   */
+  readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
+    const { clusteredNode, listeners, services } = this
+    const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
+    this.isAnnounced = true
+    if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
+    this.hasBegun = true
+    for (const stream of this.streams) stream.end("the broker stops")
+    yield* listeners?.stopAccepting ?? Effect.void
+    const drained = clusteredNode?.prepareStop() ?? Effect.void
+    const open = [...listeners?.open ?? []]
+    for (const listener of open) listener.disconnectAll(ReasonCode.ServerShuttingDown, "the server is shutting down")
+    yield* Effect.timeoutOption(Effect.forEach(open, ({ emptied }) => emptied), shutdownTimeoutMillis)
+    yield* drained
+    yield* commitLastBatches(services)
+    yield* clusteredNode?.goAway ?? Effect.void
+  })
+}

@@ -1,0 +1,25 @@
+// A program for startSignals.test.ts: the real broker, whose start stands still after the listener has opened.
+import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
+import { Effect } from "effect"
+import { startNode } from "../../src/app/startNode.ts"
+import { chooseExitCode } from "../../src/cli/chooseExitCode.ts"
+import { start, type StartBroker } from "../../src/cli/start.ts"
+import { defaultSettings } from "../../src/config/Settings.ts"
+
+const { http, listeners, node } = defaultSettings
+const settings = {
+  ...defaultSettings,
+  node: { ...node, dataDir: "data" },
+  http: { ...http, enabled: false },
+  listeners: listeners.filter(({ type }) => type === "tcp").map((one) => ({ ...one, address: "127.0.0.1", port: 0 }))
+}
+const loaded = { settings, file: undefined, hasContent: false, originOf: () => undefined, warnings: [] }
+
+const startBroker: StartBroker = (...args) =>
+  Effect.flatMap(
+    startNode(...args),
+    ({ addresses }) => Effect.andThen(Effect.logInfo(`port ${addresses[0]?.port} is open`), Effect.never)
+  )
+
+const launch = { loaded, again: Effect.succeed(loaded), hangUp: Effect.never, version: "0.0.0" }
+NodeRuntime.runMain(start(startBroker, launch), { teardown: chooseExitCode })
