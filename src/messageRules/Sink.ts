@@ -3,6 +3,7 @@
 import { Data, type Effect, type Scope } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
+import type { Parsed } from "./template.ts"
 
 /**
  * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that the
@@ -65,8 +66,8 @@ export interface Writer {
 }
 
 export interface Sink {
-  /** Returns a text with the fault if the sink cannot use this template. "" = the default of this type. */
-  readonly writer: (template: string) => Writer | string
+  /** The template "" stands for the default of this type. */
+  readonly writer: (template: string) => Parsed<Writer>
 }
 
 export interface SinkHost {

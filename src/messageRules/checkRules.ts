@@ -8,7 +8,7 @@ import { openSink } from "./openSink.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
 import { parseRule } from "./sql/parseRule.ts"
-import { parseTemplate, type Template } from "./template.ts"
+import { type Parsed, parseTemplate, type Template } from "./template.ts"
 import { bridgeFault } from "./topicSources.ts"
 
 /** The rule cannot start. `message` begins with the key of the setting. */
@@ -23,6 +23,9 @@ export class MessageRuleInvalid extends Data.TaggedError("MessageRuleInvalid")<{
 
 const invalid = ({ name }: MessageRuleSettings, message: string) => new MessageRuleInvalid({ rule: name, message })
 
+const inSetting = <A>(rule: MessageRuleSettings, key: string, parsed: Parsed<A>) =>
+  Effect.mapError(Effect.fromResult(parsed), ({ message }) => invalid(rule, `${key}: ${message}`))
+
 export const readRule = Effect.fnUntraced(function* (rule: MessageRuleSettings, { bridges, sinks }: Settings) {
   const parsed = parseRule(rule.sql)
   if ("message" in parsed) return yield* invalid(rule, `sql:${parsed.line}:${parsed.column}: ${parsed.message}`)
@@ -36,8 +39,7 @@ export const readRule = Effect.fnUntraced(function* (rule: MessageRuleSettings, 
 /** The sink stays open until the scope ends. */
 export const openWriter = Effect.fnUntraced(function* (rule: MessageRuleSettings, sink: SinkSettings, host: SinkHost) {
   const opened = yield* Effect.mapError(openSink(sink, host), ({ message }) => invalid(rule, `sink: ${message}`))
-  const writer = opened.writer(rule.template)
-  return typeof writer === "string" ? yield* invalid(rule, `template: ${writer}`) : writer
+  return yield* inSetting(rule, "template", opened.writer(rule.template))
 })
 
 /** `qos` and `retain` are each a fixed value or one placeholder. */
@@ -46,10 +48,7 @@ export type RepublishTemplates = { readonly [Part in "topic" | "qos" | "retain" 
 /** Reads the templates of a rule without a sink. */
 export const readTemplates = (rule: MessageRuleSettings): Effect.Effect<RepublishTemplates, MessageRuleInvalid> => {
   if (rule.publishTopic === "") return Effect.fail(invalid(rule, "sink: a rule needs a sink or publish_topic"))
-  const read = (key: string, text: string) => {
-    const template = parseTemplate(text)
-    return typeof template === "string" ? Effect.fail(invalid(rule, `${key}: ${template}`)) : Effect.succeed(template)
-  }
+  const read = (key: string, text: string) => inSetting(rule, key, parseTemplate(text))
   return Effect.all({
     topic: read("publish_topic", rule.publishTopic),
     qos: read("publish_qos", String(rule.publishQoS)),

@@ -1,5 +1,5 @@
 // Finds the mistakes of a rule and its templates that do not keep it from starting. Pure.
-import { Redacted } from "effect"
+import { Redacted, Result } from "effect"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 import { parseTemplate, type Template } from "./template.ts"
@@ -17,7 +17,7 @@ export const templatesOf = (
     : []
   return [["template", template] as const, ...ofTarget].flatMap(([key, text]) => {
     const parsed = parseTemplate(text)
-    return typeof parsed === "string" ? [] : [[key, parsed] as const]
+    return Result.isFailure(parsed) ? [] : [[key, parsed.success] as const]
   })
 }
 

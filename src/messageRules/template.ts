@@ -1,5 +1,6 @@
 // Templates of message rules, such as "INSERT INTO t VALUES (${temp})": text with placeholders for parts of a result. The
 // sinks decide how a value is written, because a statement, a line and a URL need different forms. Pure.
+import { Data, Result } from "effect"
 import { bytesOf, jsonOf, parseJson, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Template {
@@ -7,6 +8,13 @@ export interface Template {
   readonly texts: ReadonlyArray<string>
   readonly paths: ReadonlyArray<ReadonlyArray<Step>>
 }
+
+export class TemplateInvalid extends Data.TaggedError("TemplateInvalid")<{ readonly message: string }> {}
+
+/** The outcome of reading the text of a template. */
+export type Parsed<A> = Result.Result<A, TemplateInvalid>
+
+export const invalidTemplate = (message: string): Parsed<never> => Result.fail(new TemplateInvalid({ message }))
 
 /** `${.}` is the whole result. */
 const placeholder = /\$\{([^{}]*)\}/g
@@ -27,20 +35,21 @@ const stepsOf = (path: string): ReadonlyArray<Step> | undefined => {
   return steps
 }
 
-/** Returns an error text if the template has a fault. */
-export const parseTemplate = (text: string): Template | string => {
+export const parseTemplate = (text: string): Parsed<Template> => {
   const texts: Array<string> = []
   const paths: Array<ReadonlyArray<Step>> = []
   let at = 0
   for (const match of text.matchAll(placeholder)) {
     const steps = stepsOf(match[1] ?? "")
-    if (steps === undefined) return `${match[0]} is not a placeholder, expected a name, as in \${payload.temp}`
+    if (steps === undefined) {
+      return invalidTemplate(`${match[0]} is not a placeholder, expected a name, as in \${payload.temp}`)
+    }
     texts.push(text.slice(at, match.index))
     paths.push(steps)
     at = match.index + match[0].length
   }
   texts.push(text.slice(at))
-  return { texts, paths }
+  return Result.succeed({ texts, paths })
 }
 
 /** The last texts that were read as JSON, the newest first. A template often reads several parts of one text. */

@@ -3,7 +3,7 @@
 // message.
 import { Buffer } from "node:buffer"
 import { isSystemTopic, validateTopicName } from "../mqtt/Topic.ts"
-import { type Change, failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"
+import { failed, type Hook, type MessageInput, type Outcome, pass } from "./calls.ts"
 import type { Properties } from "./PluginApi.ts"
 
 type Fields = Readonly<Record<string, unknown>>
@@ -46,8 +46,7 @@ export const readOutcome = (hook: Hook, result: unknown, message?: MessageInput)
   if (!isFields(result)) return failed(`${hook} has returned ${shown(result)}, which has no meaning`)
   if ("refuse" in result) return readRefusal(hook, result)
   if (hook !== "onMessage") return failed(`${hook} has returned an object without "refuse"`)
-  const change = readChange(result, message)
-  return typeof change === "string" ? failed(`onMessage: ${change}`) : { _tag: "Change", change }
+  return readChange(result, message)
 }
 
 const readRefusal = (hook: Hook, { reasonCode, refuse }: Fields): Outcome => {
@@ -62,27 +61,30 @@ const changeable: ReadonlySet<string> = new Set(["topic", "payload", "qos", "ret
 /** A result may have these fields, because `{ ...message, topic: "…" }` copies them. */
 const fixed = ["clientId", "userName", "receivedAt"] as const
 
-/** Returns an error text if the change has a fault. */
-const readChange = (given: Fields, message: MessageInput | undefined): Change | string => {
-  const isSame = (name: string): boolean => fixed.some((one) => one === name && given[one] === message?.[one])
-  const unknown = Object.keys(given).find((name) => !changeable.has(name) && !isSame(name))
-  if (unknown !== undefined) return `a message has no field ${shown(unknown)} that can change`
-  const { payload, properties, qos, retain, topic } = given
+const invalid = (reason: string): Outcome => failed(`onMessage: ${reason}`)
+
+const readChange = (result: Fields, message: MessageInput | undefined): Outcome => {
+  const isSame = (name: string): boolean => fixed.some((one) => one === name && result[one] === message?.[one])
+  const unknown = Object.keys(result).find((name) => !changeable.has(name) && !isSame(name))
+  if (unknown !== undefined) return invalid(`a message has no field ${shown(unknown)} that can change`)
+  const { payload, properties, qos, retain, topic } = result
   const fault = topic === undefined || topic === message?.topic ? undefined : topicFault(topic)
-  if (fault !== undefined) return fault
-  if (qos !== undefined && !isQoS(qos)) return `qos is ${shown(qos)}`
-  if (retain !== undefined && typeof retain !== "boolean") return `retain is ${shown(retain)}`
+  if (fault !== undefined) return invalid(fault)
+  if (qos !== undefined && !isQoS(qos)) return invalid(`qos is ${shown(qos)}`)
+  if (retain !== undefined && typeof retain !== "boolean") return invalid(`retain is ${shown(retain)}`)
   const bytes = payload === undefined ? undefined : payloadOf(payload)
-  if (payload !== undefined && bytes === undefined) return "payload is neither text, bytes nor JSON"
-  const read = properties === undefined ? undefined : readProperties(properties)
-  if (typeof read === "string") return read
-  return {
+  if (payload !== undefined && bytes === undefined) return invalid("payload is neither text, bytes nor JSON")
+  if (properties !== undefined && !isFields(properties)) return invalid(`properties is ${shown(properties)}`)
+  const wrongProperty = properties && propertyFault(properties)
+  if (wrongProperty !== undefined) return invalid(wrongProperty)
+  const change = {
     ...(typeof topic === "string" ? { topic } : {}),
     ...(bytes === undefined ? {} : { payload: bytes }),
     ...(qos === undefined ? {} : { qos }),
     ...(retain === undefined ? {} : { retain }),
-    ...(read === undefined ? {} : { properties: read })
+    ...(properties === undefined ? {} : { properties })
   }
+  return { _tag: "Change", change }
 }
 
 const isText = (value: unknown): boolean =>
@@ -99,13 +101,12 @@ const propertyChecks: { readonly [Name in keyof Properties]-?: (value: unknown) 
   userProperties: (value) => Array.isArray(value) && value.every(isPair)
 }
 
-const readProperties = (given: unknown): Properties | string => {
-  if (!isFields(given)) return `properties is ${shown(given)}`
+const propertyFault = (properties: Fields): string | undefined => {
   const checks = new Map<string, (value: unknown) => boolean>(Object.entries(propertyChecks))
-  for (const [name, value] of Object.entries(given)) {
+  for (const [name, value] of Object.entries(properties)) {
     const check = checks.get(name)
     if (check === undefined) return `there is no property ${shown(name)}`
     if (value !== undefined && !check(value)) return `the property ${name} is ${shown(value)}`
   }
-  return given
+  return undefined
 }

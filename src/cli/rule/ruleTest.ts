@@ -94,8 +94,10 @@ export const ruleTest = Effect.fn("ruleTest")(function* (given: RuleTest) {
   if ("message" in rule) return yield* usageError(pointedOut(sql, rule))
   const unknown = eventFault(rule.sources)
   if (unknown !== undefined) return yield* usageError(unknown)
-  const template = given.template === undefined ? undefined : parseTemplate(given.template)
-  if (typeof template === "string") return yield* usageError(`--template: ${template}`)
+  const template = given.template === undefined ? undefined : yield* Effect.catch(
+    Effect.fromResult(parseTemplate(given.template)),
+    ({ message }) => usageError(`--template: ${message}`)
+  )
   const [first = ""] = rule.sources
   const topic = given.topic ?? exampleOf(first)
   const more = given.fields === undefined ? {} : parseJson(given.fields)

@@ -1,6 +1,6 @@
 // Writes results into a file: a line of JSON or CSV for each, or a line of the rule's template.
 // Invariant: a line is on disk before its result leaves the broker.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { resolve } from "node:path"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
@@ -67,15 +67,14 @@ export const openSink: OpenSink = (settings, { dataDir }) =>
           return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ trouble: "data", message, refused }))
         }))
     return {
-      writer: (template) => {
-        const parsed = parseTemplate(template)
-        if (typeof parsed === "string") return parsed
-        if (template === "" && settings.format === "csv") return { write: table }
-        const lineOf = template === "" ? ({ fields }: Envelope) => jsonOf(fields) : lineWriter(settings, parsed)
-        return {
-          write: (results) =>
-            writeFitting(name, results, lineOf, (lines) => inTurn(() => file.append(`${lines.join("\n")}\n`)))
-        }
-      }
+      writer: (template) =>
+        Result.map(parseTemplate(template), (parsed) => {
+          if (template === "" && settings.format === "csv") return { write: table }
+          const lineOf = template === "" ? ({ fields }: Envelope) => jsonOf(fields) : lineWriter(settings, parsed)
+          return {
+            write: (results) =>
+              writeFitting(name, results, lineOf, (lines) => inTurn(() => file.append(`${lines.join("\n")}\n`)))
+          }
+        })
     }
   })

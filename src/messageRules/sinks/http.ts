@@ -1,6 +1,6 @@
 // Sends results to a web service: a request for each, or one request with a list of them. Placeholders may stand in the
 // address, in headers and in the body. Invariant: a value cannot break out of its placeholder, whatever it contains.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
@@ -13,12 +13,11 @@ import { needsUrl } from "./reach.ts"
 import { headersOf, type HttpSend, openHttp } from "./sendHttp.ts"
 import { writeFitting } from "./writeFitting.ts"
 
-const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> => {
-  const parsed = parseTemplate(text)
-  return typeof parsed === "string"
-    ? Effect.fail(new SinkFailed({ trouble: "setting", message: `${where}: ${parsed}` }))
-    : Effect.succeed(parsed)
-}
+const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> =>
+  Effect.mapError(
+    Effect.fromResult(parseTemplate(text)),
+    ({ message }) => new SinkFailed({ trouble: "setting", message: `${where}: ${message}` })
+  )
 
 export const openSink: OpenSink = (settings) =>
   Effect.gen(function* () {
@@ -45,48 +44,47 @@ export const openSink: OpenSink = (settings) =>
     )
     const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
     return {
-      writer: (template) => {
-        const body = parseTemplate(template)
-        if (typeof body === "string") return body
-        const isWhole = template === "" || template.trim() === "${.}"
-        const isJson = isWhole || isJsonTemplate(body)
-        const fill = bodyWriter(body, contentType ?? "", settings.body === "lines")
-        const bodyOf = (result: Envelope): string | Buffer => {
-          if (isWhole) return jsonOf(result.fields)
-          if (settings.body !== "list") return fill(templateFields(result))
-          const text = plainOrJson(body, templateFields(result))
-          return isJson ? text : jsonOf(text)
-        }
-        const typeOf = (content: string | Buffer): string => {
-          if (isJson || settings.body === "list") return "application/json"
-          return typeof content === "string" ? "text/plain; charset=utf-8" : "application/octet-stream"
-        }
-        const requestOf = (content: string | Buffer, fields = {}): HttpSend => ({
-          url: filledUrl(url, fields),
-          headers: [
-            ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
-            ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
-          ],
-          body: isJson && isForm(contentType ?? "") ? asOneField(content.toString()) : content
+      writer: (template) =>
+        Result.map(parseTemplate(template), (body) => {
+          const isWhole = template === "" || template.trim() === "${.}"
+          const isJson = isWhole || isJsonTemplate(body)
+          const fill = bodyWriter(body, contentType ?? "", settings.body === "lines")
+          const bodyOf = (result: Envelope): string | Buffer => {
+            if (isWhole) return jsonOf(result.fields)
+            if (settings.body !== "list") return fill(templateFields(result))
+            const text = plainOrJson(body, templateFields(result))
+            return isJson ? text : jsonOf(text)
+          }
+          const typeOf = (content: string | Buffer): string => {
+            if (isJson || settings.body === "list") return "application/json"
+            return typeof content === "string" ? "text/plain; charset=utf-8" : "application/octet-stream"
+          }
+          const requestOf = (content: string | Buffer, fields = {}): HttpSend => ({
+            url: filledUrl(url, fields),
+            headers: [
+              ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
+              ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
+            ],
+            body: isJson && isForm(contentType ?? "") ? asOneField(content.toString()) : content
+          })
+          return {
+            adviceIfAllRefused: "check url, headers and template",
+            write: (results) =>
+              settings.body === "single"
+                ? writeFitting(
+                  table,
+                  results,
+                  (result) => requestOf(bodyOf(result), templateFields(result)),
+                  (requests) => eachAlone(requests, send)
+                )
+                : writeFitting(
+                  table,
+                  results,
+                  bodyOf,
+                  (bodies) =>
+                    send(requestOf(settings.body === "list" ? `[${bodies.join(",")}]` : `${bodies.join("\n")}\n`))
+                )
+          }
         })
-        return {
-          adviceIfAllRefused: "check url, headers and template",
-          write: (results) =>
-            settings.body === "single"
-              ? writeFitting(
-                table,
-                results,
-                (result) => requestOf(bodyOf(result), templateFields(result)),
-                (requests) => eachAlone(requests, send)
-              )
-              : writeFitting(
-                table,
-                results,
-                bodyOf,
-                (bodies) =>
-                  send(requestOf(settings.body === "list" ? `[${bodies.join(",")}]` : `${bodies.join("\n")}\n`))
-              )
-        }
-      }
     }
   })

@@ -1,6 +1,6 @@
 // Writes results as lines of InfluxDB's protocol, which other databases for time series read too. Each line has a time.
 // So a line that is written twice, as after a partial write, replaces itself.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { lineOf, pointFor } from "./influx/linePoint.ts"
@@ -37,38 +37,42 @@ export const openSink: OpenSink = (settings) =>
     const headers = headersOf(settings)
     const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
     return {
-      writer: (template) => {
-        const line = parseLine(template)
-        if (typeof line === "string") return line
-        const precision = precisionOf(settings.url, line.time !== undefined)
-        if (precision === undefined) {
-          const message = `${name}: precision in url must be ns, us, ms or s`
-          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
-        }
-        const clashes = new PointClashes()
-        const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
-        const pointOf = (result: Envelope): PointOfResult => {
-          const point = pointFor(line, templateFields(result), precision)
-          return { ...point, id: result.id, time: point.time ?? stampOf(result) / precision.nanoseconds }
-        }
-        const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
-          const { password } = yield* reach(settings)
-          yield* send({
-            url: precision.url,
-            headers: [
-              ["content-type", "text/plain; charset=utf-8"],
-              ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
-              ...headers
-            ],
-            body: points.map(lineOf).join("\n")
+      writer: (template) =>
+        Result.map(parseLine(template), (line) => {
+          const precision = precisionOf(settings.url, line.time !== undefined)
+          if (precision === undefined) {
+            const message = `${name}: precision in url must be ns, us, ms or s`
+            return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
+          }
+          const clashes = new PointClashes()
+          const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
+          const pointOf = (result: Envelope): PointOfResult => {
+            const point = pointFor(line, templateFields(result), precision)
+            return { ...point, id: result.id, time: point.time ?? stampOf(result) / precision.nanoseconds }
+          }
+          const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
+            const { password } = yield* reach(settings)
+            yield* send({
+              url: precision.url,
+              headers: [
+                ["content-type", "text/plain; charset=utf-8"],
+                ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
+                ...headers
+              ],
+              body: points.map(lineOf).join("\n")
+            })
+            if (remembers) clashes.remember(points)
           })
-          if (remembers) clashes.remember(points)
+          return {
+            adviceIfAllRefused: "check url and template",
+            write: (results) =>
+              writeFitting(
+                name,
+                results,
+                pointOf,
+                (points) => writeFitting(name, points, clashes.checker(points), post)
+              )
+          }
         })
-        return {
-          adviceIfAllRefused: "check url and template",
-          write: (results) =>
-            writeFitting(name, results, pointOf, (points) => writeFitting(name, points, clashes.checker(points), post))
-        }
-      }
     }
   })

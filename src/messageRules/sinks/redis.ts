@@ -1,10 +1,10 @@
 // Sends a command to Redis or Valkey for each result, such as `XADD readings * temp ${temp}`. A value is one argument,
 // whatever it contains.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { openRedis } from "../../access/backends/openRedis.ts"
 import { templateFields } from "../Envelope.ts"
 import type { OpenSink } from "../Sink.ts"
-import { parseTemplate, type Template } from "../template.ts"
+import { invalidTemplate, type Parsed, parseTemplate, type Template } from "../template.ts"
 import { databaseFailure, type Judge } from "./databaseFailure.ts"
 import { eachAlone, together } from "./eachResult.ts"
 import { filledRaw } from "./formats/filledRaw.ts"
@@ -39,12 +39,11 @@ const judge = (hasFixedKey: boolean): Judge => ({ code, text }) => {
 }
 
 /** Words are separated by spaces. A word in double quotes may contain spaces. */
-const wordsOf = (template: string): ReadonlyArray<Template> | string => {
+const wordsOf = (template: string): Parsed<ReadonlyArray<Template>> => {
   const words = template.match(/"[^"]*"|[^\s"]+/g) ?? []
-  if (words.length === 0) return "a command is needed, as in HSET ${clientid} temp ${temp}"
-  if (words[0]?.includes("${") === true) return "the name of the command must not be a placeholder"
-  const parsed = words.map((word) => parseTemplate(word.replace(/^"(.*)"$/s, "$1")))
-  return parsed.find((one) => typeof one === "string") ?? parsed as ReadonlyArray<Template>
+  if (words.length === 0) return invalidTemplate("a command is needed, as in HSET ${clientid} temp ${temp}")
+  if (words[0]?.includes("${") === true) return invalidTemplate("the name of the command must not be a placeholder")
+  return Result.all(words.map((word) => parseTemplate(word.replace(/^"(.*)"$/s, "$1"))))
 }
 
 /** These commands have keys after their first argument. */
@@ -62,35 +61,35 @@ export const openSink: OpenSink = (settings) =>
       )
     )
     return {
-      writer: (template) => {
-        const words = wordsOf(template)
-        if (typeof words === "string") return words
-        const failureOf = databaseFailure(
-          name,
-          judge(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
-        )
-        // Redis also runs the commands behind one that fails. So after a failure, each command waits for its answer.
-        let isCareful = false
-        const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
-          const all = isCareful
-            ? eachAlone(commands, (one) =>
-              connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf))))
-            : connections.use(({ command }) =>
-              together(commands, (one) =>
-                Effect.asVoid(Effect.mapError(command(one), failureOf)))
-            )
-          return all.pipe(
-            Effect.tap(Effect.sync(() => isCareful = false)),
-            Effect.tapError(({ trouble }) => Effect.sync(() => isCareful = trouble !== "data"))
+      writer: (template) =>
+        Result.map(wordsOf(template), (words) => {
+          const failureOf = databaseFailure(
+            name,
+            judge(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
           )
-        }
-        return {
-          write: (results) =>
-            writeFitting(name, results, (result) => {
-              const fields = templateFields(result)
-              return words.map((word) => filledRaw(word, fields))
-            }, send)
-        }
-      }
+          // Redis also runs the commands behind one that fails. So after a failure, each command waits for its answer.
+          let isCareful = false
+          const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
+            const all = isCareful
+              ? eachAlone(
+                commands,
+                (one) => connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
+              )
+              : connections.use(({ command }) =>
+                together(commands, (one) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
+              )
+            return all.pipe(
+              Effect.tap(Effect.sync(() => isCareful = false)),
+              Effect.tapError(({ trouble }) => Effect.sync(() => isCareful = trouble !== "data"))
+            )
+          }
+          return {
+            write: (results) =>
+              writeFitting(name, results, (result) => {
+                const fields = templateFields(result)
+                return words.map((word) => filledRaw(word, fields))
+              }, send)
+          }
+        })
     }
   })

@@ -1,5 +1,5 @@
 // Opens a sink for a test: alone, or behind rules in a real broker.
-import { Effect, Exit, Scope } from "effect"
+import { Effect, Exit, Result, Scope } from "effect"
 import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { defaultSettings, type MessageRuleSettings, type SinkSettings } from "../../../src/config/Settings.ts"
@@ -36,8 +36,7 @@ export const withSink = async (
     const settings = { ...sinkDefaults, name: "s", timeoutMillis: 20_000, ...given }
     const host = { dataDir: defaultSettings.node.dataDir }
     const sink = await Effect.runPromise(openSink(settings, host).pipe(Effect.provideService(Scope.Scope, scope)))
-    const writer = sink.writer(template)
-    if (typeof writer === "string") throw new Error(writer)
+    const writer = Result.getOrThrow(sink.writer(template))
     await run((rows) =>
       Effect.runPromise(
         Effect.match(writer.write(rows), { onFailure: (failure) => failure, onSuccess: () => undefined })

@@ -1,5 +1,6 @@
 // Reads the template of InfluxDB's line protocol: `temps,client=${clientid} value=${temp} ${time}`. Pure.
-import { parseTemplate, type Template } from "../../template.ts"
+import { Result } from "effect"
+import { invalidTemplate, type Parsed, parseTemplate, type Template } from "../../template.ts"
 
 export interface Pair {
   readonly key: Template
@@ -38,37 +39,25 @@ const split = (text: string, separator: string): ReadonlyArray<string> => {
 
 const example = "expected a line as in temps,client=${clientid} value=${temp}"
 
-const pairOf = (text: string, isField: boolean): Pair | string => {
+const pairOf = (text: string, isField: boolean): Parsed<Pair> => {
   const [key = "", ...rest] = split(text, "=")
-  const given = rest.join("=")
-  if (key === "" || given === "") return `${JSON.stringify(text)} is not a pair: ${example}`
-  const isText = isField && /^".*"$/s.test(given)
-  const isInteger = isField && /^\$\{[^{}]*\}[iu]$/.test(given)
-  const parsed = [
-    parseTemplate(key),
-    parseTemplate(isText ? given.slice(1, -1) : isInteger ? given.slice(0, -1) : given)
-  ]
-  const [parsedKey, value] = parsed
-  if (typeof parsedKey !== "object" || typeof value !== "object") {
-    return String(parsed.find((one) => typeof one === "string"))
-  }
-  return {
-    key: parsedKey,
-    value,
-    form: isText ? "text" : !isInteger ? "value" : given.endsWith("i") ? "integer" : "unsigned"
-  }
+  const value = rest.join("=")
+  if (key === "" || value === "") return invalidTemplate(`${JSON.stringify(text)} is not a pair: ${example}`)
+  const isText = isField && /^".*"$/s.test(value)
+  const isInteger = isField && /^\$\{[^{}]*\}[iu]$/.test(value)
+  const form: Pair["form"] = isText ? "text" : !isInteger ? "value" : value.endsWith("i") ? "integer" : "unsigned"
+  const inner = isText ? value.slice(1, -1) : isInteger ? value.slice(0, -1) : value
+  return Result.all({ key: parseTemplate(key), value: parseTemplate(inner), form: Result.succeed(form) })
 }
 
-/** Returns an error text if the template has a fault. */
-export const parseLine = (template: string): LineTemplate | string => {
+export const parseLine = (template: string): Parsed<LineTemplate> => {
   const [head = "", fieldPart = "", time, ...more] = split(template.trim(), " ").filter((part) => part !== "")
   const [name = "", ...tagParts] = split(head, ",")
-  if (name === "" || fieldPart === "" || more.length > 0) return example
-  const measurement = parseTemplate(name)
-  const when = time === undefined ? undefined : parseTemplate(time)
-  const tags = tagParts.map((part) => pairOf(part, false))
-  const fields = split(fieldPart, ",").map((part) => pairOf(part, true))
-  const fault = [measurement, when, ...tags, ...fields].find((one) => typeof one === "string")
-  if (typeof fault === "string") return fault
-  return { measurement, tags, fields, time: when } as LineTemplate // no part is a text
+  if (name === "" || fieldPart === "" || more.length > 0) return invalidTemplate(example)
+  return Result.all({
+    measurement: parseTemplate(name),
+    time: time === undefined ? Result.succeed(undefined) : parseTemplate(time),
+    tags: Result.all(tagParts.map((part) => pairOf(part, false))),
+    fields: Result.all(split(fieldPart, ",").map((part) => pairOf(part, true)))
+  })
 }

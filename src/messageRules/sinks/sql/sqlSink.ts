@@ -1,6 +1,6 @@
 // The common part of the sinks for PostgreSQL and MySQL. Before each batch it asks for the types of the columns, so a
 // changed table needs no reload. Invariant: a value that its column would cut or round is refused, not sent.
-import { Effect, type Scope } from "effect"
+import { Effect, Result, type Scope } from "effect"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
 import { type Sink, SinkFailed } from "../../Sink.ts"
@@ -66,45 +66,46 @@ export const openSqlSink = <Connection extends KeptConnection, Parameter>(
     const name = `sinks.${settings.name}`
     const connections = yield* KeptConnections.make(settings, Effect.flatMap(reach(settings), open))
     return {
-      writer: (template) => {
-        const statement = parseStatement(template)
-        if (typeof statement === "string") return statement
-        if (statement.places.some(({ isQuoted }) => isQuoted)) {
-          const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
-          return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
-        }
-        const atOnce = resultsAtOnce(statement)
-        const texts = new Map<number, string>()
-        const sqlOf = (rows: number): string => {
-          if (texts.size > rememberedTexts) texts.clear()
-          const sql = texts.get(rows) ?? sqlFor(statement, rows, sign)
-          texts.set(rows, sql)
-          return sql
-        }
-        return {
-          // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
-          fitting: (results) => {
-            if (atOnce === 1) return results
-            const most = Math.min(atOnce, settings.batchSize)
-            return results >= most ? most : 2 ** Math.floor(Math.log2(results))
-          },
-          write: (results) =>
-            Effect.gen(function* () {
-              const rows = results.map((result) => valuesOf(statement, result))
-              const { isAtomic, run, slots } = yield* connections.use((connection) => plan(connection, statement, rows))
-              const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
-                const parameters: Array<Parameter | null> = []
-                for (const row of some) parameters.push(...row)
-                return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
-              }
-              yield* writeFitting(
-                name,
-                rows,
-                (row) => parametersOf(slots, row),
-                (all) => isAtomic && all.length <= atOnce ? together(all) : eachAlone(all, (row) => together([row]))
-              )
-            })
-        }
-      }
+      writer: (template) =>
+        Result.map(parseStatement(template), (statement) => {
+          if (statement.places.some(({ isQuoted }) => isQuoted)) {
+            const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
+            return { write: () => Effect.fail(new SinkFailed({ trouble: "setting", message })) }
+          }
+          const atOnce = resultsAtOnce(statement)
+          const texts = new Map<number, string>()
+          const sqlOf = (rows: number): string => {
+            if (texts.size > rememberedTexts) texts.clear()
+            const sql = texts.get(rows) ?? sqlFor(statement, rows, sign)
+            texts.set(rows, sql)
+            return sql
+          }
+          return {
+            // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
+            fitting: (results) => {
+              if (atOnce === 1) return results
+              const most = Math.min(atOnce, settings.batchSize)
+              return results >= most ? most : 2 ** Math.floor(Math.log2(results))
+            },
+            write: (results) =>
+              Effect.gen(function* () {
+                const rows = results.map((result) => valuesOf(statement, result))
+                const { isAtomic, run, slots } = yield* connections.use((connection) =>
+                  plan(connection, statement, rows)
+                )
+                const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
+                  const parameters: Array<Parameter | null> = []
+                  for (const row of some) parameters.push(...row)
+                  return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
+                }
+                yield* writeFitting(
+                  name,
+                  rows,
+                  (row) => parametersOf(slots, row),
+                  (all) => isAtomic && all.length <= atOnce ? together(all) : eachAlone(all, (row) => together([row]))
+                )
+              })
+          }
+        })
     }
   })

@@ -1,8 +1,9 @@
 // The statement of a rule for a SQL database. The values of a result are parameters, never a part of the text. An INSERT
 // with one row of VALUES takes many results at once. Pure.
+import { Result } from "effect"
 import type { Envelope } from "../../Envelope.ts"
 import type { Value } from "../../sql/Value.ts"
-import { parseTemplate, type Template, valueAt } from "../../template.ts"
+import { invalidTemplate, type Parsed, parseTemplate, type Template, valueAt } from "../../template.ts"
 import { findPlaces, type Place } from "./findPlaces.ts"
 
 export interface SqlStatement {
@@ -16,15 +17,16 @@ export interface SqlStatement {
 /** The sink reads no rows, and the library cannot decode every type. A function in RETURNING may have an effect. */
 const plainReturning = /\sreturning\s+[\w\s,.*]+;?\s*$/i
 
-/** Returns an error text if the statement has a fault. */
-export const parseStatement = (given: string): SqlStatement | string => {
-  const text = given.replace(plainReturning, "")
-  if (text.trim() === "") return "a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})"
-  const template = parseTemplate(text)
-  if (typeof template === "string") return template
-  const isQuoted = text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
-  if (isQuoted) return "a placeholder must not stand in quotes, because its value is a parameter"
-  return { template, places: findPlaces(template), rows: rowsOf(text) }
+export const parseStatement = (statement: string): Parsed<SqlStatement> => {
+  const text = statement.replace(plainReturning, "")
+  if (text.trim() === "") return invalidTemplate("a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})")
+  return Result.flatMap(
+    parseTemplate(text),
+    (template) =>
+      text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
+        ? invalidTemplate("a placeholder must not stand in quotes, because its value is a parameter")
+        : Result.succeed({ template, places: findPlaces(template), rows: rowsOf(text) })
+  )
 }
 
 /** Finds the only row after VALUES by its brackets. */
@@ -43,7 +45,7 @@ const rowsOf = (text: string): SqlStatement["rows"] => {
       const row = parseTemplate(text.slice(start, at + 1))
       const after = text.slice(at + 1)
       const isOnly = !/^\s*,/.test(after) && !after.includes("${")
-      return typeof row !== "string" && isOnly ? { before: text.slice(0, start), row, after } : undefined
+      return Result.isSuccess(row) && isOnly ? { before: text.slice(0, start), row: row.success, after } : undefined
     }
   }
   return undefined
