@@ -5,7 +5,7 @@ import { createHash } from "node:crypto"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import { hasBytes, withSequences } from "./bytesIn.ts"
-import { isList, isMap, newMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
+import { isList, isMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 import { storedJson, storedRecord } from "./storedJson.ts"
 
 export interface Envelope {
@@ -83,11 +83,13 @@ export const sealed = (result: Envelope, now: number, maxAgeMillis: number): Mes
     now
   })
 
-export const opened = (payload: Buffer): Envelope => envelopeOf(storedRecord(payload))
+/** Returns undefined if the stored result is damaged. */
+export const opened = (payload: Buffer): Envelope | undefined => envelopeOf(storedRecord(payload) ?? null)
 
-export const envelopeOf = (value: Value): Envelope => {
-  const { bytes, clientId, fields: given, hops, id, topic } = isMap(value) ? value : newMap()
-  const fields = isMap(given) ? given : newMap()
+export const envelopeOf = (value: Value): Envelope | undefined => {
+  if (!isMap(value)) return undefined
+  const { bytes, clientId, fields = null, hops, id, topic } = value
+  if (!isMap(fields)) return undefined
   const isEncoded = isList(bytes) && bytes.length > 0
   return {
     id: textOf(id ?? null),

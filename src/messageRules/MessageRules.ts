@@ -30,7 +30,7 @@ import type { RuleSessions } from "./RuleSessions.ts"
 import type { RuleStatus } from "./RuleStatus.ts"
 import { type RuleHealth, RuleStatuses } from "./RuleStatuses.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
-import { type RefusedResult, SetAside, setAsideKind } from "./SetAside.ts"
+import { type RefusedResult, ruleOfKey, SetAside, setAsideKind } from "./SetAside.ts"
 import type { Writer } from "./Sink.ts"
 import { JsonMemo } from "./sql/JsonMemo.ts"
 import { topicFiltersOf } from "./topicSources.ts"
@@ -81,6 +81,11 @@ const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | u
   active.fault === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))
 
+const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, bytes: number): void => {
+  countDrop(zoneDrops.of(ruleZone(rule)), "damaged")
+  log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes })
+}
+
 export class MessageRules implements Extension {
   readonly setAside: SetAside
   private readonly parts: MessageRulesParts
@@ -96,7 +101,9 @@ export class MessageRules implements Extension {
     ruleSessions: RuleSessions
   ) {
     const setAside = new SetAside(services.journal)
-    yield* restore(setAsideKind, ({ key, value }) => setAside.restore(key, value))
+    yield* restore(setAsideKind, ({ key, value }) => {
+      if (!setAside.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
+    })
     const fork = Effect.runForkWith(yield* Effect.context<never>())
     // The callers go on in a turn of their own, so a sink that answers at once cannot fill the stack.
     const run: RunWrite = (write, done) =>
@@ -271,6 +278,7 @@ export class MessageRules implements Extension {
         rule: one,
         topicFilters,
         window: Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut)),
+        damaged: (bytes) => reportDamaged(this.parts.services, one.name, bytes),
         take: (taken) => active.writer?.push(taken)
       }, present?.readers)
       this.active.set(one.name, active)

@@ -29,6 +29,8 @@ export interface Taken {
 export interface ReaderParts extends ConsumerParts {
   readonly window: number
   readonly take: (taken: ReadonlyArray<Taken>) => void
+  /** A stored result of this size cannot be read, and is dropped. */
+  readonly damaged: (bytes: number) => void
   /** The session has its subscriptions, so no message is missed from now on. */
   readonly opened: () => void
   readonly ended: (reason: string) => void
@@ -47,6 +49,7 @@ class PacketSocket implements OutletSocket {
   private readonly unread: Array<Buffer> = []
   acknowledge: (packetIdentifier: number) => void = () => {}
   take: ReaderParts["take"] = () => {}
+  damaged: (done: () => void, bytes: number) => void = () => {}
   drained: () => void = () => {}
 
   write(buffer: Buffer, start: number, end: number): boolean {
@@ -83,7 +86,9 @@ class PacketSocket implements OutletSocket {
       const leftSeconds = publishPropertiesOf(properties)?.messageExpiryInterval ?? Infinity
       const expiresAt = performance.now() + leftSeconds * 1000
       const done = () => this.acknowledge(packetIdentifier)
-      taken.push({ done, bytes: payload.length, result: opened(payload), expiresAt })
+      const result = opened(payload)
+      if (result === undefined) this.damaged(done, payload.length)
+      else taken.push({ done, bytes: payload.length, result, expiresAt })
     }
     if (taken.length > 0) this.take(taken)
   }
@@ -106,6 +111,12 @@ export class ResultReader extends SessionClient {
       this.session?.wake()
     }
     socket.acknowledge = (packetIdentifier) => this.session?.acknowledge(packetIdentifier | PacketType.Puback << 24)
+    // A damaged result must not block the others.
+    socket.damaged = (done, bytes) => {
+      if (this.ended) return
+      parts.damaged(bytes)
+      done()
+    }
     socket.take = (taken) => {
       if (this.ended) return
       this.held.push({ batch: this.session instanceof RuleSession ? this.session.qos2Batch : 0, taken })

@@ -8,7 +8,7 @@ import type { Supervisor } from "../otp/Supervisor.ts"
 import { type ReaderParts, ResultReader } from "./ResultReader.ts"
 import type { RuleSessions } from "./RuleSessions.ts"
 
-export interface RuleReadersParts extends Pick<ReaderParts, "services" | "sessions" | "take" | "window"> {
+export interface RuleReadersParts extends Pick<ReaderParts, "damaged" | "services" | "sessions" | "take" | "window"> {
   readonly rule: MessageRuleSettings
   readonly topicFilters: ReadonlyArray<string>
   readonly ruleSessions: RuleSessions

@@ -10,6 +10,8 @@ import { storedJson, storedRecord } from "./storedJson.ts"
 
 export const setAsideKind = "set aside"
 
+export const ruleOfKey = (key: string): string => key.slice(0, key.indexOf("/"))
+
 export interface RefusedResult {
   readonly result: Envelope
   readonly reason: string
@@ -69,14 +71,16 @@ export class SetAside {
     this.journal.deleteRecord(setAsideKind, `${rule}/${id}`)
   }
 
-  /** At the start of the broker, for each record of `setAsideKind`. */
-  restore(key: string, value: Uint8Array): void {
-    const { at, reason, result } = storedRecord(value)
-    if (result === undefined) return
-    this.keep(key.slice(0, key.indexOf("/")), {
-      at: typeof at === "number" ? at : 0,
-      reason: textOf(reason ?? null),
-      result: { ...envelopeOf(result), hops: 0 }
-    }, value.length)
+  /** Takes a stored record of `setAsideKind`. Returns false if it is damaged, and deletes it. */
+  restore(key: string, value: Uint8Array): boolean {
+    const { at, reason = null, result: stored = null } = storedRecord(value) ?? {}
+    const result = envelopeOf(stored)
+    if (result === undefined) {
+      this.journal.deleteRecord(setAsideKind, key)
+      return false
+    }
+    const refused = { at: typeof at === "number" ? at : 0, reason: textOf(reason), result: { ...result, hops: 0 } }
+    this.keep(ruleOfKey(key), refused, value.length)
+    return true
   }
 }

@@ -1,8 +1,9 @@
 // The JSON in which results are stored. Most have only values that the runtime's own JSON keeps, which is fastest. The
 // others begin with a mark. Invariant: a broker that does not know the mark still reads them as JSON.
+import { isUtf8 } from "node:buffer"
 import { JsonFault, readJson, readLazily } from "../platform/json/readJson.ts"
 import { isOrdinary, writeJson } from "../platform/json/writeJson.ts"
-import { bytesOf, isMap, newMap, type Value, type ValueMap } from "./sql/Value.ts"
+import { bytesOf, isMap, type Value, type ValueMap } from "./sql/Value.ts"
 
 const mark = `{"exact":true,`
 
@@ -23,8 +24,8 @@ const parsed = (text: string): Value | JsonFault => {
   }
 }
 
-/** Invalid bytes become an empty record, so that they do not block the other results. */
-export const storedRecord = (bytes: Uint8Array): ValueMap => {
-  const value = parsed(bytesOf(bytes).toString("utf8"))
-  return !(value instanceof JsonFault) && isMap(value) ? value : newMap()
+/** Returns undefined if the bytes are damaged. */
+export const storedRecord = (bytes: Uint8Array): ValueMap | undefined => {
+  const value = isUtf8(bytes) ? parsed(bytesOf(bytes).toString("utf8")) : null
+  return !(value instanceof JsonFault) && isMap(value) ? value : undefined
 }

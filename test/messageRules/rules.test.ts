@@ -7,6 +7,9 @@ import { join } from "node:path"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { MessageRuleSettings, SinkSettings } from "../../src/config/Settings.ts"
+import { RuleSession } from "../../src/messageRules/RuleSession.ts"
+import { setAsideKind } from "../../src/messageRules/SetAside.ts"
+import { Message } from "../../src/mqtt/Message.ts"
 import type { RuleStatus } from "../../src/messageRules/RuleStatus.ts"
 import type { LazyExtension } from "../../src/extension/Extension.ts"
 import { withPlugins } from "../plugin/support.ts"
@@ -161,6 +164,26 @@ describe("a message rule", () => {
       client.send({ cmd: "publish", topic: "t/a", payload: Buffer.of(0xff, 0), qos: 0, dup: false, retain: false })
       await eventually("the result is in the file", () => linesOf(at).length === 1)
       assert.deepEqual(linesOf(at), [{ payload: "/wA=", list: ["/wA="] }])
+    }))
+
+  it("counts and logs stored results that are damaged, and writes the others", () =>
+    withRules([rule({ sink: "f" })], [file], async (at) => {
+      at.broker.services.journal.putRecord(setAsideKind, "r/1", Buffer.from(`{"at":1,"res`))
+      await at.restart()
+      const { services: { log, scheduler: { now } }, sessions } = at.broker
+      const logged = vi.spyOn(log, "about")
+      assert.deepEqual(statusOf(at).dropped, { damaged: 1 })
+      const session = [...sessions.all()].find((one) => one instanceof RuleSession) ?? assert.fail("no session")
+      const damaged = [`{"id":"1","fiel`, `{"exact":true,"id`, `{"id":"1"}`, `{"fields":{"n":"\xff"}}`]
+      session.keep(damaged.map((text) => {
+        const payload = Buffer.from(text, "latin1")
+        return Message.make({ topic: "t", payload, qos: 1, retain: false, publisher: "c", properties: null, now })
+      }))
+      await (await at.connect(5)).publish("t/a", `{"n": 1}`, { qos: 1 })
+      await eventually("the session is empty", () => statusOf(at).written > 0 && statusOf(at).stored === 0)
+      assert.deepEqual(linesOf(at), [{ n: 1 }])
+      assert.deepEqual(statusOf(at).dropped, { damaged: 5 })
+      assert.lengthOf(logged.mock.calls.filter(([, , line]) => line.includes("damaged")), 4)
     }))
 
   it("that is gone from the settings gets no more messages, and its results wait for a week", async () => {

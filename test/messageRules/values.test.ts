@@ -154,7 +154,7 @@ describe("a stored result", () => {
       deleteRecord: () => {}
     }
     const [before, after] = [new SetAside(journal), new SetAside(journal)]
-    const queued = opened(sealed({ ...result, fields }, 0, Infinity).payload)
+    const queued = opened(sealed({ ...result, fields }, 0, Infinity).payload) ?? assert.fail("it is damaged")
     before.add({ ...messageRuleDefaults, name: "r" }, { result: queued, reason: "no", at: 0 })
     after.restore("r/1", record)
     assert.deepEqual({ ...after.of("r")[0]?.result.fields }, fields)
@@ -162,7 +162,7 @@ describe("a stored result", () => {
 
   it("of the first release is still read", () => {
     const stored = `{"id":"1","clientId":"c","topic":"t","hops":0,"fields":{"p":"AQMCAPq4","bytes":[0],"n":1e+21}}`
-    const { fields, ...rest } = opened(Buffer.from(stored))
+    const { fields, ...rest } = opened(Buffer.from(stored)) ?? assert.fail("it is damaged")
     assert.deepInclude(rest, result)
     assert.strictEqual(jsonOf(fields), `{"p":"AQMCAPq4","bytes":[0],"n":1e+21}`)
   })

@@ -7,6 +7,7 @@ export type SessionDrop =
   | "mailbox_full"
   | "expired"
   | "too_large"
+  | "damaged"
   | "denied"
   | "offline_qos0"
   | "slow_qos0"
