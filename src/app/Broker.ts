@@ -166,7 +166,7 @@ export class Broker {
       const adminSocket = adminSocketPath(settings)
       if (adminSocket !== undefined) yield* claimAdminSocket(adminSocket, settings.node.dataDir)
       const foundation = yield* makeFoundation(settings)
-      // Faults in rule files end the start before it touches the store.
+      // Faults in the files of access rules end the start before it touches the store.
       const rules = yield* readAccessRules(foundation)
       // Workers of one node share the ports of MQTT. The first one answers over HTTP for all.
       const hasHttp = settings.node.worker <= 1
@@ -272,21 +272,21 @@ export class Broker {
   }
 
   /**
-   * Reads the rule files again. The new rules hold from the next packet on. If a file has a fault, the former rules
+   * Reads the access rules again. They hold from the next packet on. If a file has a fault, the former rules
    * stay.
    */
-  private replaceRules(settings: Settings): Effect.Effect<void, RulesInvalid> {
+  private replaceAccessRules(settings: Settings): Effect.Effect<void, RulesInvalid> {
     return Effect.map(this.access.rules.read(settings), (authorization) => {
       this.services.rules.authorization = authorization.replacing(this.builtIn.rules.set)
     })
   }
 
   /**
-   * Reads the rule files again and applies them to connected clients too. If a file has a fault, the former rules stay.
+   * Reads the access rules again and applies them to connected clients too. If a file has a fault, the former rules stay.
    */
   reloadRules(): Effect.Effect<void, RulesInvalid> {
     return Effect.gen({ self: this }, function* () {
-      yield* this.replaceRules(this.current)
+      yield* this.replaceAccessRules(this.current)
       yield* recheckClients(this, this.current)
       this.services.log.info("access rules read again", {})
     })
@@ -311,7 +311,7 @@ export class Broker {
           for (const fault of found) log.error(`${what} not changed`, { fault })
           faults.push(...found.map((fault) => `${what} not changed: ${fault}`))
         })
-      yield* Effect.catch(this.replaceRules(next), ({ faults }) => unchanged("access rules", faults))
+      yield* Effect.catch(this.replaceAccessRules(next), ({ faults }) => unchanged("access rules", faults))
       this.builtIn.change(next)
       yield* Effect.catch(this.access.authentication.reload(next), ({ faults }) => unchanged("authentication", faults))
       yield* Effect.catch(

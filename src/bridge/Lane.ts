@@ -28,7 +28,7 @@ import { type PeerAccess, peerAccess } from "./peerAccess.ts"
 import { peerLimits } from "../config/peerLimits.ts"
 import { PeerConnection, type PeerEnding, type PeerOwner } from "./PeerConnection.ts"
 import { PeerHabits } from "./PeerHabits.ts"
-import { loginOf, sendsRetain, statusPayload, waysTo } from "./peerLogin.ts"
+import { loginOf, protocolsFor, sendsRetain, statusPayload } from "./peerLogin.ts"
 import type { FiltersAtPeer } from "./PeerSubscriptions.ts"
 import { RetryPause } from "./RetryPause.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
@@ -97,7 +97,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private reason = ""
   private since: number
   /** The last state that was passed to `onState`. */
-  private told: boolean | undefined
+  private reportedState: boolean | undefined
   private failure = ""
   private failedAt: number | undefined
   private retryAt = 0
@@ -107,8 +107,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
   private address = 0
   /** Addresses that have failed since the last pause. */
   private tried = 0
-  private ways: ReturnType<typeof waysTo>
-  private way = 0
+  private protocols: ReturnType<typeof protocolsFor>
+  private protocolIndex = 0
   /**
    * True if the earlier protocol versions got no answer from the peer, not even a refusal. If the peer accepts this
    * version, the lane tries the first version once more.
@@ -138,7 +138,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.services = parts.services
     this.statusQueue = new PublishQueue(parts.services, brokerSource, maxWaitingStatuses)
     this.since = this.scheduler.refresh()
-    this.ways = waysTo(parts.settings)
+    this.protocols = protocolsFor(parts.settings)
     this.barred = { state: "stopped", reason: "it was not started yet" }
   }
 
@@ -164,8 +164,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
     limitQueue(parts)
     this.address = 0
     this.tried = 0
-    this.ways = waysTo(parts.settings)
-    this.way = 0
+    this.protocols = protocolsFor(parts.settings)
+    this.protocolIndex = 0
     this.accepted.clear()
     this.habitsOfPeers.clear()
     this.retryAt = 0
@@ -313,8 +313,8 @@ export class Lane extends Actor implements PeerOwner, Timed {
   }
 
   private tell(isConnected: boolean | undefined): void {
-    if (this.told === isConnected) return
-    this.told = isConnected
+    if (this.reportedState === isConnected) return
+    this.reportedState = isConnected
     this.parts.onState(this.parts.peerClientId, isConnected)
     this.publishStatus(isConnected === true)
   }
@@ -376,7 +376,12 @@ export class Lane extends Actor implements PeerOwner, Timed {
     const { habits, services: { scheduler, settings: { connection }, topics } } = this
     const limits = peerLimits(settings.peer)
     const login = habits.fitted(
-      loginOf(settings, this.ways[this.way], { ...access, clientId: peerClientId, brokerName: identity(), connection })
+      loginOf(settings, this.protocols[this.protocolIndex], {
+        ...access,
+        clientId: peerClientId,
+        brokerName: identity(),
+        connection
+      })
     )
     const atPeer: FiltersAtPeer = this.filtersAtPeers.get(this.addressInUse) ?? new Map()
     this.filtersAtPeers.set(this.addressInUse, atPeer)
@@ -418,13 +423,13 @@ export class Lane extends Actor implements PeerOwner, Timed {
     this.usedAt = this.scheduler.now
     this.habits.mayHaveNewSession = false
     if (this.isGuess) {
-      this.way = 0
+      this.protocolIndex = 0
       this.isGuess = false
       this.isAskedAgain = true
       return connection.disconnect("the peer answers, so it is asked for the newest version of MQTT again")
     }
     this.isAskedAgain = false
-    if (this.way === 0) this.accepted.add(this.addressInUse)
+    if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
     this.enter("connected", "")
     this.services.log.info("bridge connected", {
       bridge: this.parts.settings.name,
@@ -444,7 +449,7 @@ export class Lane extends Actor implements PeerOwner, Timed {
       this.enter("connecting", ending.reason)
       return this.wake()
     }
-    if (ending.step === "connack" && this.tryOtherWay(ending)) return this.wake()
+    if (ending.step === "connack" && this.tryNextProtocol(ending)) return this.wake()
     this.failed(ending.reason)
   }
 
@@ -453,15 +458,15 @@ export class Lane extends Actor implements PeerOwner, Timed {
    * it while it starts, or behind a proxy. So a missing answer counts as a refusal only if the peer has never accepted
    * the version.
    */
-  private tryOtherWay({ reasonCode }: PeerEnding): boolean {
+  private tryNextProtocol({ reasonCode }: PeerEnding): boolean {
     const isSilent = reasonCode === undefined
     if (isSilent ? this.accepted.has(this.addressInUse) : reasonCode !== ReasonCode.UnsupportedProtocolVersion) {
       return false
     }
-    this.way = (this.way + 1) % this.ways.length
-    if (this.way === 0) this.isAskedAgain = false
-    this.isGuess = this.way > 0 && !this.isAskedAgain && (isSilent || this.isGuess)
-    return this.way > 0
+    this.protocolIndex = (this.protocolIndex + 1) % this.protocols.length
+    if (this.protocolIndex === 0) this.isAskedAgain = false
+    this.isGuess = this.protocolIndex > 0 && !this.isAskedAgain && (isSilent || this.isGuess)
+    return this.protocolIndex > 0
   }
 
   private failed(reason: string): void {

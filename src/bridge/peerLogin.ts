@@ -36,26 +36,26 @@ export interface LoginParts
   readonly connection: ConnectionSettings
 }
 
-export type PeerWay = Pick<PeerLogin, "version" | "asBridge">
+export type PeerProtocol = Pick<PeerLogin, "version" | "asBridge">
 
 /** The bridge tries these MQTT versions in this order. With 3.1.1 it first sets the bridge bit. */
-const ways = [
+const protocols = [
   { version: 5, asBridge: false },
   { version: 4, asBridge: true },
   { version: 4, asBridge: false }
 ] as const
 
-export const waysTo = (settings: BridgeSettings): ReadonlyArray<PeerWay> => {
+export const protocolsFor = (settings: BridgeSettings): ReadonlyArray<PeerProtocol> => {
   const { bridgeBit, password, passwordCommand, peer, protocol, username } = settings
   const { knowsBridgeBit, speaksMqtt5 } = peerLimits(peer)
   // [MQTT-3.1.2-22] MQTT 3.1.1 has no password without a user name.
   const needs5 = protocol === "5" ||
     (username === "" && (Redacted.value(password) !== "" || passwordCommand.length > 0))
-  const usable = ways.filter(({ asBridge, version }) => {
+  const usable = protocols.filter(({ asBridge, version }) => {
     if (version === 5) return protocol !== "3.1.1" && speaksMqtt5
     return !needs5 && (!asBridge || (knowsBridgeBit && bridgeBit))
   })
-  return usable.length === 0 ? ways.slice(0, 1) : usable
+  return usable.length === 0 ? protocols.slice(0, 1) : usable
 }
 
 /** The payload of the status topics, as Mosquitto's bridges write it. */
@@ -76,13 +76,13 @@ export const statusPacket = (
 export const sendsRetain = ({ outgoingRetain, peer }: BridgeSettings): boolean =>
   outgoingRetain && peerLimits(peer).retainAvailable
 
-/** Without a `way`, it uses the first version of MQTT that the bridge tries. */
+/** Without a `protocol`, it uses the first version of MQTT that the bridge tries. */
 export const loginOf = (
   settings: BridgeSettings,
-  way: PeerWay | undefined,
+  protocol: PeerProtocol | undefined,
   { brokerName, clientId, connection, password, username }: LoginParts
 ): PeerLogin => ({
-  ...(way ?? ways[0]),
+  ...(protocol ?? protocols[0]),
   clientId,
   username,
   password,

@@ -176,7 +176,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     })
   }
 
-  /** The rules may need time for their answer. They recognise the packet by object identity. */
+  /** The access rules may need time for their answer. They recognise the packet by object identity. */
   private ask(session: SessionHandle, packet: Subscribe): void {
     const allowed = permitted(packet, this, null)
     if (allowed === undefined) return this.asking.wait(() => this.ask(session, packet))

@@ -1,5 +1,5 @@
-// Wraps a result of a rule for the rule's session. The result is the payload of a message that only this session gets.
-// So it is stored, ordered and limited like any other message.
+// Wraps a result of a message rule for the rule's session. The result is the payload of a message that only this
+// session gets. So it is stored, ordered and limited like any other message.
 import { Buffer, isUtf8 } from "node:buffer"
 import { createHash } from "node:crypto"
 import { Message } from "../mqtt/Message.ts"

@@ -1,8 +1,8 @@
-// Brings the results of one rule to its sink, in batches. Results of one client stay in their order, because they go
-// through the same partition. While the target does not answer, one batch is tried now and then, and the others wait.
-// If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. If a
-// refusal may also mean wrong settings, the result is held until the target has taken another one. Invariant:
-// each result is reported once, as written, refused or expired.
+// Brings the results of one message rule to its sink, in batches. Results of one client stay in their order, because
+// they go through the same partition. While the target does not answer, one batch is tried now and then, and the others
+// wait. If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. If a
+// refusal may also mean wrong settings, the result is held until the target has taken another one. Invariant: each
+// result is reported once, as written, refused or expired.
 import type { SinkSettings } from "../config/Settings.ts"
 import { Effect, type Fiber } from "effect"
 import { fnv1a } from "../router/textHash.ts"

@@ -1,5 +1,5 @@
-// Gives events to the rules that select them. Only the sessions of clients have events. Messages that rules have
-// published cause none, because a rule would otherwise feed itself.
+// Gives events to the message rules that select them. Only the sessions of clients have events. Messages that rules
+// have published cause none, because a rule would otherwise feed itself.
 import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, FollowedClientFacts } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"

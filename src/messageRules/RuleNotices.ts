@@ -1,5 +1,5 @@
-// Tells the operator about messages that a rule could not handle as they came: in the log, and in the status of the rule.
-// Invariant: no log line has a part of a payload.
+// Tells the operator about messages that a message rule could not handle as they came: in the log, and in the status of
+// the rule. Invariant: no log line has a part of a payload.
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Unreadable } from "./sql/Scope.ts"
 
@@ -17,7 +17,7 @@ export interface UnreadableExample {
 }
 
 /** The message that a notice is about. */
-export interface Origin {
+export interface MessageLabel {
   readonly topic: string
   readonly clientId: string
 }
@@ -40,7 +40,7 @@ const faultOf = ({ fault: { at, reason } }: Unreadable) => ({ reason, position: 
 export class RuleNotices {
   /** The number of messages that the rule could not read as JSON. */
   unreadable = 0
-  private last: { readonly unreadable: Unreadable; readonly origin: Origin; readonly at: number } | undefined
+  private last: { readonly unreadable: Unreadable; readonly label: MessageLabel; readonly at: number } | undefined
   private readonly rule: string
   private readonly log: Pick<EventLog, "about">
   private hasEncoded = false
@@ -53,18 +53,18 @@ export class RuleNotices {
   /** Every message of a device may be unreadable, so the example is made only when somebody asks. */
   get lastUnreadable(): UnreadableExample | undefined {
     if (this.last === undefined) return undefined
-    const { at, origin, unreadable } = this.last
-    return { ...origin, at, ...faultOf(unreadable), excerpt: excerptOf(unreadable) }
+    const { at, label, unreadable } = this.last
+    return { ...label, at, ...faultOf(unreadable), excerpt: excerptOf(unreadable) }
   }
 
-  notJson(unreadable: Unreadable, origin: Origin): void {
+  notJson(unreadable: Unreadable, label: MessageLabel): void {
     this.unreadable++
-    this.last = { unreadable, origin, at: Date.now() }
-    this.warn("message rule: a payload is not JSON, so its parts are null", origin, () => faultOf(unreadable))
+    this.last = { unreadable, label, at: Date.now() }
+    this.warn("message rule: a payload is not JSON, so its parts are null", label, () => faultOf(unreadable))
   }
 
-  tooLarge(reason: string, origin: Origin): void {
-    this.warn("message rule: a message has reached a limit, its results are dropped", origin, () => ({ reason }))
+  tooLarge(reason: string, label: MessageLabel): void {
+    this.warn("message rule: a message has reached a limit, its results are dropped", label, () => ({ reason }))
   }
 
   /** Logs only the first time. */
@@ -77,7 +77,11 @@ export class RuleNotices {
     })
   }
 
-  private warn(message: string, { clientId, topic }: Origin, fields: () => Record<string, string | number>): void {
+  private warn(
+    message: string,
+    { clientId, topic }: MessageLabel,
+    fields: () => Record<string, string | number>
+  ): void {
     this.log.about(this.rule, "warning", message, () => ({ rule: this.rule, client_id: clientId, topic, ...fields() }))
   }
 }

@@ -1,5 +1,5 @@
-// Finds out when all results that a rule's session has now are gone from it, although later results keep coming and
-// the sink finishes them in any order. Plain state of one RuleSession.
+// Finds out when all results that a message rule's session has now are gone from it, although later results keep coming
+// and the sink finishes them in any order. Plain state of one RuleSession.
 import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import type { Session } from "../session/Session.ts"
 

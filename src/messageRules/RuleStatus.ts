@@ -1,4 +1,4 @@
-// The status of a rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
+// The status of a message rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
 import type { UnreadableExample } from "./RuleNotices.ts"
 
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */

@@ -1,4 +1,4 @@
-// Collects the status of each rule from its counters, its sessions and its refused results.
+// Collects the status of each message rule from its counters, its sessions and its refused results.
 import { Effect } from "effect"
 import { ruleZone } from "../config/ruleNames.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"

@@ -1,11 +1,11 @@
-// One rule of the settings on this node: it decides for each message whether there is a result, and counts the
+// One message rule of the settings on this node: it decides for each message whether there is a result, and counts the
 // outcomes. Invariant: matched = written + set aside + dropped + stored, once nothing is on its way.
 import { createHash, randomBytes } from "node:crypto"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
 import { labelOf, sealed } from "./Envelope.ts"
-import type { Origin, RuleNotices } from "./RuleNotices.ts"
+import type { MessageLabel, RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
 import { RuleLimit } from "./sql/Budget.ts"
 import type { JsonMemo } from "./sql/JsonMemo.ts"
@@ -52,7 +52,7 @@ export const newMessageId = (): string => {
 const proportionalBytes = (messageBytes: number, results: number, labelBytes: number): number =>
   1024 * 1024 + 2 * messageBytes + results * (256 + labelBytes)
 
-const originOf = (columns: Columns): Origin => ({
+const messageLabelOf = (columns: Columns): MessageLabel => ({
   topic: textOf(columns.get("topic") ?? null),
   clientId: textOf(columns.get("clientid") ?? null)
 })
@@ -135,11 +135,11 @@ export class RunningRule {
 
   /** The second half of `resultsOf`. It counts the outcome, and applies `on_change` and `every`. */
   accept({ limit, messages, results, scope }: Outcome, now: number): ReadonlyArray<Message> {
-    if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, originOf(scope.columns))
+    if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, messageLabelOf(scope.columns))
     if (limit !== undefined) {
       this.tally.matched++
       this.tally.tooLarge++
-      this.notices.tooLarge(limit, originOf(scope.columns))
+      this.notices.tooLarge(limit, messageLabelOf(scope.columns))
     } else if (results.length === 0) this.tally.withoutResult++
     else if (this.isWanted(scope.columns, results, now)) {
       this.tally.matched += results.length
@@ -151,7 +151,7 @@ export class RunningRule {
   /** Throws RuleLimit if the results are too large. */
   private *seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): Work<Array<Message>> {
     const { maxAgeMillis, maxResultBytes, sql } = this.settings
-    const origin = originOf(scope.columns)
+    const origin = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
     const isSingle = results.length === 1
     const topic = isSingle ? origin.topic : labelOf(origin.topic)
@@ -180,7 +180,7 @@ export class RunningRule {
   private isWanted(columns: Columns, results: ReadonlyArray<ValueMap>, now: number): boolean {
     const { everyMillis, onChange } = this.settings
     if (everyMillis === 0 && !onChange) return true
-    const origin = originOf(columns)
+    const origin = messageLabelOf(columns)
     // Events about connections have no topic.
     const topic = digestOf(origin.topic === "" ? origin.clientId : origin.topic)
     const last = this.last.get(topic)

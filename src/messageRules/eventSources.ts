@@ -1,4 +1,5 @@
-// The events that a rule can name after FROM, such as "$events/client_connected". EMQX has two spellings for them. Pure.
+// The events that a message rule can name after FROM, such as "$events/client_connected". EMQX has two spellings for
+// them. Pure.
 
 export const eventNames = [
   "client_connected",

@@ -1,5 +1,5 @@
-// The fields of a message for the SQL of rules, with the names that EMQX gives them. A field is computed when the first
-// rule reads it. The other rules reuse it.
+// The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
+// the first rule reads it. The other rules reuse it.
 import { kindOf, shownId } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../mqtt/Packet.ts"

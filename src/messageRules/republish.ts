@@ -1,5 +1,5 @@
-// Publishes the results of a rule again, under another topic. Each message counts how many rules it has passed. So
-// rules that feed each other cannot loop for ever.
+// Publishes the results of a message rule again, under another topic. Each message counts how many rules it has passed.
+// So rules that feed each other cannot loop for ever.
 import { Effect } from "effect"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"

@@ -1,4 +1,4 @@
-// Finds the mistakes of a rule and its templates that do not keep it from starting. Pure.
+// Finds the mistakes of a message rule and its templates that do not keep it from starting. Pure.
 import { Redacted, Result } from "effect"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"

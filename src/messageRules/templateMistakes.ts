@@ -1,4 +1,5 @@
-// Finds the placeholders of a rule that are null for every message, because its SQL never gives their value. Pure.
+// Finds the placeholders of a message rule that are null for every message, because its SQL never gives their value.
+// Pure.
 import { nearest } from "../config/suggest.ts"
 import { fieldsOf } from "./sql/fields.ts"
 import type { Path, Statement } from "./sql/Syntax.ts"

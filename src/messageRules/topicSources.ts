@@ -1,5 +1,5 @@
-// The message sources that a rule can name after FROM. A source is a topic filter, or "$bridges/mqtt:NAME" for the
-// incoming messages of a bridge. Pure.
+// The message sources that a message rule can name after FROM. A source is a topic filter, or "$bridges/mqtt:NAME" for
+// the incoming messages of a bridge. Pure.
 import { isOfBridge } from "../config/bridgeNames.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"

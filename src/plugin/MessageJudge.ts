@@ -1,4 +1,5 @@
-// Takes messages to the plugins that want their topics, one plugin after the other. The publish step calls it.
+// Takes messages to the plugins that want their topics, one plugin after the other. `publish` calls it, and so
+// does a connection whose messages wait for a thread.
 // Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
 // when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
 import { shownId } from "../config/sessionIds.ts"

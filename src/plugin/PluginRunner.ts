@@ -1,5 +1,5 @@
-// Runs one plugin: calls its hooks, checks what they return, and gives them their context. It is used in the thread of a
-// plugin, in the broker for `in_process`, and by `emqttd plugin test`.
+// Runs one plugin: calls its hooks, checks what they return, and gives them their context. pluginThread.ts uses it in
+// the thread of a plugin, and InProcessHost.ts in the broker.
 // Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
 // the next message of a publisher only when it has answered the last one, or is late.
 import { Buffer } from "node:buffer"

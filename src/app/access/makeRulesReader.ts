@@ -1,5 +1,5 @@
-// Makes the function that reads the sources of `[authorization]`, at the start and at each reload. Rules with a fault
-// are never in force. When new rules come into force, the connections of the former rule sources are closed.
+// Makes the function that reads the sources of `[authorization]`, at the start and at each reload. Access rules with
+// a fault are never in force. When new ones come into force, the connections of the former sources are closed.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect, Exit, Scope } from "effect"
 import type { Authorization } from "../../access/rules/Authorization.ts"
@@ -37,7 +37,7 @@ export const makeRulesReader = (parts: Omit<SourceParts, "fork">): Effect.Effect
       })
   })
 
-/** For commands that evaluate rules without a running node. `sink` gets the warnings about the rules. */
+/** For commands that evaluate access rules without a running node. `sink` gets the warnings about them. */
 export const makeRulesReaderWith = (sink: LogSink): Effect.Effect<ReadRules, never, Scope.Scope> =>
   Effect.flatMap(Clock.Clock, (clock) => {
     const now = () => clock.currentTimeMillisUnsafe()

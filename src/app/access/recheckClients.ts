@@ -71,9 +71,9 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
         user_name: connection.subject.userName,
         reason
       })
-      const told = "not allowed any more"
-      const detail = `${told}: ${reason}`
-      return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: told, detail })
+      const summary = "not allowed any more"
+      const detail = `${summary}: ${reason}`
+      return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: summary, detail })
     }
     // The session may be attached already while the CONNACK still waits for the store.
     const session = sessions.ofClient(clientId)

@@ -36,17 +36,17 @@ interface Made {
 
 export const startAuthentication = Effect.fn("startAuthentication")(function* (
   settings: Settings,
-  given: Omit<AuthenticatorParts, "passwords">
+  services: Omit<AuthenticatorParts, "passwords">
 ): Effect.fn.Return<ReloadableAuthentication, AuthenticationInvalid, Scope.Scope> {
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const fork = (effect: Effect.Effect<void>): () => void => {
     const fiber = run(effect)
     return () => fiber.interruptUnsafe()
   }
-  const passwords = new PasswordChecks(settings.authentication, given.counters)
+  const passwords = new PasswordChecks(settings.authentication, services.counters)
   const guard = new FailureGuard(settings.authentication)
   const load = { waiting: 0 }
-  const parts: AuthenticatorParts = { ...given, passwords }
+  const parts: AuthenticatorParts = { ...services, passwords }
   const make = Effect.fnUntraced(function* (from: Settings): Effect.fn.Return<Made, AuthenticationInvalid> {
     const scope = yield* Scope.make()
     const close = Scope.close(scope, Exit.void)

@@ -38,8 +38,8 @@ export class MessageTracer implements PublishTracer {
   }
 
   published(message: Message, receivers: number, scheduler: TurnSource): void {
-    const given = message.properties?.userProperties?.find(([name]) => name === "traceparent")
-    const parent = given === undefined ? undefined : parseTraceParent(given[1])
+    const property = message.properties?.userProperties?.find(([name]) => name === "traceparent")
+    const parent = property === undefined ? undefined : parseTraceParent(property[1])
     if (!this.isSampled(parent)) return
     if (scheduler.now >= this.renewsAt) {
       this.renewsAt = scheduler.now + this.settings.everyMillis

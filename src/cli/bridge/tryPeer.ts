@@ -6,7 +6,7 @@ import { isIP } from "node:net"
 import type { PeerAccess } from "../../bridge/peerAccess.ts"
 import { PeerHabits } from "../../bridge/PeerHabits.ts"
 import type { LoginParts, PeerLogin } from "../../bridge/peerLogin.ts"
-import { connectPacket, loginOf, waysTo } from "../../bridge/peerLogin.ts"
+import { connectPacket, loginOf, protocolsFor } from "../../bridge/peerLogin.ts"
 import { bridgeOptions, unsupportedReason } from "../../bridge/PeerSubscriptions.ts"
 import { TopicMappings } from "../../bridge/topics/TopicMappings.ts"
 import { peerLimits } from "../../config/peerLimits.ts"
@@ -52,11 +52,11 @@ export const tryPeer = Effect.fnUntraced(function* (trial: PeerTrial) {
   const address = dialAddress(trial.address)
   if (typeof address === "string") return yield* new StepFailed({ step: "name", code: "", reason: address })
   yield* findName(trial, address)
-  const ways = waysTo(trial.settings)
+  const protocols = protocolsFor(trial.settings)
   const habits = new PeerHabits()
-  for (let index = 0, isFirst = true; index < ways.length; isFirst = false) {
-    const wanted = loginOfTrial(trial, loginOf(trial.settings, ways[index], { ...trial, ...trial.access }))
-    const isLast = index === ways.length - 1
+  for (let index = 0, isFirst = true; index < protocols.length; isFirst = false) {
+    const wanted = loginOfTrial(trial, loginOf(trial.settings, protocols[index], { ...trial, ...trial.access }))
+    const isLast = index === protocols.length - 1
     const next = yield* Effect.scoped(
       converse({ ...trial, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
     )

@@ -1,5 +1,5 @@
-// Writes results into a file: a line of JSON or CSV for each, or a line of the rule's template.
-// Invariant: a line is on disk before its result leaves the broker.
+// Writes results into a file: a line of JSON or CSV for each, or a line of the message rule's template. Invariant: a
+// line is on disk before its result leaves the broker.
 import { Effect, Result } from "effect"
 import { resolve } from "node:path"
 import type { SinkSettings } from "../../config/Settings.ts"

@@ -1,4 +1,4 @@
-// Reads the texts of one message as JSON, each only once. All rules of the message share it. Pure.
+// Reads the texts of one message as JSON, each only once. All message rules of the message share it. Pure.
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import { JsonFault } from "../../platform/json/readJson.ts"
 import { type Budget, jsonSteps } from "./Budget.ts"

@@ -1,5 +1,5 @@
-// The state of one rule while it runs on one message or event: the fields, the names that AS has given, and the work
-// that is left.
+// The state of one message rule while it runs on one message or event: the fields, the names that AS has given, and the
+// work that is left.
 import { JsonFault } from "../../platform/json/readJson.ts"
 import { Budget } from "./Budget.ts"
 import { JsonMemo } from "./JsonMemo.ts"

@@ -1,4 +1,4 @@
-// Finds comparisons of a rule whose answer is the same for every message. Pure.
+// Finds comparisons of a message rule whose answer is the same for every message. Pure.
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { eventOf, isEventSource } from "../eventSources.ts"
 import type { Kind } from "./fields.ts"

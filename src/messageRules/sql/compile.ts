@@ -1,5 +1,6 @@
-// Makes plain functions of the expressions of a rule, so that a rule is parsed once and runs fast. Undefined stands for a
-// missing value. Pure. Invariant: work that depends on the size of a value is charged to the budget of the scope.
+// Makes plain functions of the expressions of a message rule, so that a rule is parsed once and runs fast. Undefined
+// stands for a missing value. Pure. Invariant: work that depends on the size of a value is charged to the budget of the
+// scope.
 import { negated, numericOf } from "./numbers.ts"
 import { calculating, comparing, isEqual, rangeOf } from "./operators.ts"
 import type { Scope } from "./Scope.ts"

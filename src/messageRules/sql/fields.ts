@@ -1,5 +1,5 @@
-// The fields that each source after FROM has, and their types. The checks of rules use this table, and a test compares
-// it with real messages and events. Pure.
+// The fields that each source after FROM has, and their types. The checks of message rules use this table, and a test
+// compares it with real messages and events. Pure.
 import { type EventName, eventNames, eventOf, isEventSource } from "../eventSources.ts"
 
 export type Kind = "number" | "text" | "boolean" | "list" | "map" | "any"

@@ -1,5 +1,5 @@
-// Finds the parts of a rule that are valid SQL, but cannot do what their writer meant: names that do not exist, indexes
-// that find nothing, conditions that never change. Pure. Invariant: it changes nothing about how the rule runs.
+// Finds the parts of a message rule that are valid SQL, but cannot do what their writer meant: names that do not exist,
+// indexes that find nothing, conditions that never change. Pure. Invariant: it changes nothing about how the rule runs.
 import { nearest } from "../../config/suggest.ts"
 import { comparisonMistake, reasonMistake } from "./comparisonMistakes.ts"
 import { type Fields, fieldsOf, fieldsOfEmqxOnly, isFieldName, keysOfField, type Kind } from "./fields.ts"
@@ -125,11 +125,11 @@ class Checker {
 
   private condition(expression: Expression | undefined): void {
     if (expression === undefined) return
-    this.needsTruth(expression)
+    this.needsBoolean(expression)
     this.expression(expression)
   }
 
-  private needsTruth(expression: Expression): void {
+  private needsBoolean(expression: Expression): void {
     const kind = this.kindOf(expression)
     if (kind === "any" || kind === "boolean") return
     this.add(expression.at, `this is ${described[kind]} and not a condition, so it is never true`)
@@ -196,7 +196,7 @@ class Checker {
       case "and":
       case "or":
       case "not":
-        return operandsOf(expression).forEach((one) => this.needsTruth(one))
+        return operandsOf(expression).forEach((one) => this.needsBoolean(one))
       case "arithmetic":
         return this.arithmetic(expression)
       case "comparison":
@@ -205,7 +205,7 @@ class Checker {
         return this.compared({ at, sign: "=" }, expression.operand, expression.list)
       case "case": {
         const whens = expression.branches.map(([when]) => when)
-        if (expression.subject === undefined) return whens.forEach((one) => this.needsTruth(one))
+        if (expression.subject === undefined) return whens.forEach((one) => this.needsBoolean(one))
         return this.compared({ at, sign: "=" }, expression.subject, whens)
       }
       case "call": {
@@ -230,10 +230,10 @@ class Checker {
     if (this.names.has(name) || this.fields.has(name)) return
     const { each, selections } = this.statement
     const near = name.length < 3 ? undefined : nearest(name, [...this.names.keys(), ...this.fields.keys()])
-    const isGiven = [...selections, ...each?.selections ?? []].some((one) =>
+    const isSelected = [...selections, ...each?.selections ?? []].some((one) =>
       one !== "*" && one.naming !== "none" && one.path[0] === name
     )
-    const advice = isGiven
+    const advice = isSelected
       ? "AS gives this name only later"
       : name === "item" && each !== undefined
       ? `The element is called ${each.name}`

@@ -1,5 +1,5 @@
-// The statement of a rule for a SQL database. The values of a result are parameters, never a part of the text. An INSERT
-// with one row of VALUES takes many results at once. Pure.
+// The statement of a message rule for a SQL database. The values of a result are parameters, never a part of the text.
+// An INSERT with one row of VALUES takes many results at once. Pure.
 import { Result } from "effect"
 import type { Envelope } from "../../Envelope.ts"
 import type { Value } from "../../sql/Value.ts"

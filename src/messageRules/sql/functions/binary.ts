@@ -1,4 +1,4 @@
-// EMQX has one type for texts and bytes. These tools let a function of the rules work on both. Pure.
+// EMQX has one type for texts and bytes. These tools let a function of message rules work on both. Pure.
 import { type Budget, partSteps } from "../Budget.ts"
 import { Decimal } from "../numbers.ts"
 import { bytesOf, isList, isMap, jsonOf, textOrBytes, type Value } from "../Value.ts"

@@ -1,4 +1,4 @@
-// The functions of the rules that take binary frames apart.
+// The functions of message rules that take binary frames apart.
 import type { Budget } from "../Budget.ts"
 import { integerValue } from "../numbers.ts"
 import type { Literals } from "../RuleFunction.ts"

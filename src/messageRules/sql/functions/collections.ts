@@ -1,4 +1,4 @@
-// The functions of the rules for lists and maps.
+// The functions of message rules for lists and maps.
 import { type Budget, partSteps } from "../Budget.ts"
 import { isNumeric } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"

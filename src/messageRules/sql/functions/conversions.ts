@@ -1,4 +1,4 @@
-// The functions of the rules that test and change the type of a value, and that replace missing values.
+// The functions of message rules that test and change the type of a value, and that replace missing values.
 import { type Budget, partSteps } from "../Budget.ts"
 import { Decimal, doubleOf, isNumeric } from "../numbers.ts"
 import { isList, isMap, textOrBytes, type Value } from "../Value.ts"

@@ -1,5 +1,5 @@
-// Reads and writes dates for the functions of the rules. A time is a number of nanoseconds since 1970, and an offset a
-// number of seconds. Years go from 0 to 9999. Pure, except for the local time zone.
+// Reads and writes dates for the functions of message rules. A time is a number of nanoseconds since 1970, and an
+// offset a number of seconds. Years go from 0 to 9999. Pure, except for the local time zone.
 
 export const second = 1_000_000_000n
 

@@ -1,5 +1,5 @@
-// Makes a function of the rules from its parameters and its body. A parameter converts its argument when the rule runs,
-// and names a constant that can never work when the rule is read. Pure.
+// Makes a function of message rules from its parameters and its body. A parameter converts its argument when the rule
+// runs, and names a constant that can never work when the rule is read. Pure.
 import type { ExactFunction, Literals } from "../RuleFunction.ts"
 import type { Scope } from "../Scope.ts"
 import { textOf, type Value } from "../Value.ts"

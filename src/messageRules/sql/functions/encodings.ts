@@ -1,4 +1,4 @@
-// The functions of the rules that encode, hash and compress.
+// The functions of message rules that encode, hash and compress.
 import { createHash } from "node:crypto"
 import { deflateRawSync, deflateSync, gunzipSync, gzipSync, inflateRawSync, inflateSync } from "node:zlib"
 import { RuleLimit } from "../Budget.ts"

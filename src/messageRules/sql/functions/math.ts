@@ -1,4 +1,4 @@
-// The functions of the rules that calculate. Integers stay exact, and other numbers are doubles.
+// The functions of message rules that calculate. Integers stay exact, and other numbers are doubles.
 import { RuleLimit } from "../Budget.ts"
 import { bigintOf, Decimal, doubleOf, integerValue, type Numeric } from "../numbers.ts"
 import { type Answer, define, type Functions, optional, volatile } from "./define.ts"

@@ -1,4 +1,4 @@
-// The functions of the rules that read the message, its topic and its publisher, and that make ids.
+// The functions of message rules that read the message, its topic and its publisher, and that make ids.
 import { randomUUID } from "node:crypto"
 import { matches, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { partSteps } from "../Budget.ts"

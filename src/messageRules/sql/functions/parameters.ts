@@ -1,4 +1,4 @@
-// The kinds of arguments that functions of the rules take. A number counts as its text, and the text of a number as
+// The kinds of arguments that functions of message rules take. A number counts as its text, and the text of a number as
 // that number. Pure.
 import { bigintOf, doubleOf, type Numeric, numericOf } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"

@@ -1,4 +1,4 @@
-// The functions of the rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
+// The functions of message rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
 import { parsePattern } from "../../../access/rules/parsePattern.ts"
 import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"

@@ -1,5 +1,5 @@
-// `sprintf` of the rules. Its format is that of Erlang's io:format, in which a control is `~Width.Precision.PadLetter`.
-// The work is done on strings of bytes, as in EMQX.
+// `sprintf` of message rules. Its format is that of Erlang's io:format, in which a control is
+// `~Width.Precision.PadLetter`. The work is done on strings of bytes, as in EMQX.
 import { type Budget, partSteps } from "../Budget.ts"
 import { doubleOf, isNumeric } from "../numbers.ts"
 import type { Literals } from "../RuleFunction.ts"

@@ -1,4 +1,4 @@
-// The functions of the rules for texts. Those that only cut and join work on bytes too.
+// The functions of message rules for texts. Those that only cut and join work on bytes too.
 import { type Budget, partSteps } from "../Budget.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { asStrings, type Binary, ensureRoom } from "./binary.ts"

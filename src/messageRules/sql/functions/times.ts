@@ -1,4 +1,4 @@
-// The functions of the rules for times. A time in any unit keeps all its digits.
+// The functions of message rules for times. A time in any unit keeps all its digits.
 import { type Budget, partSteps } from "../Budget.ts"
 import { bigintOf, doubleOf, integerValue, type Numeric } from "../numbers.ts"
 import type { Literals } from "../RuleFunction.ts"
