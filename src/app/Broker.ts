@@ -271,19 +271,14 @@ export class Broker {
     return this.root.tree(limit)
   }
 
-  /**
-   * Reads the access rules again. They hold from the next packet on. If a file has a fault, the former rules
-   * stay.
-   */
+  /** Reads the access rules again. They hold from the next packet on. If a file has a fault, the former ones stay. */
   private replaceAccessRules(settings: Settings): Effect.Effect<void, RulesInvalid> {
     return Effect.map(this.access.rules.read(settings), (authorization) => {
       this.services.rules.authorization = authorization.replacing(this.builtIn.rules.set)
     })
   }
 
-  /**
-   * Reads the access rules again and applies them to connected clients too. If a file has a fault, the former rules stay.
-   */
+  /** Reads the access rules again, and applies them to connected clients too. */
   reloadRules(): Effect.Effect<void, RulesInvalid> {
     return Effect.gen({ self: this }, function* () {
       yield* this.replaceAccessRules(this.current)

@@ -9,7 +9,7 @@ import { TopicTable } from "../mqtt/TopicTable.ts"
 import type { CrashReport } from "../otp/ChildSpec.ts"
 import { Scheduler } from "../otp/Scheduler.ts"
 import { SteadyClock } from "../otp/SteadyClock.ts"
-import { logSink } from "./logSink.ts"
+import { collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryGuard, ownMemory } from "./memoryGuard.ts"
 import { SlowActors, slowMillis } from "./SlowActors.ts"
 
@@ -41,7 +41,8 @@ export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, ne
       slowMillis,
       onSlow: (task, millis) => slowActors.report(task, millis)
     })
-    const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, undefined, ownMemory(settings.node))
+    const memory = { limit: ownMemory(settings.node), rss: () => process.memoryUsage.rss(), collect: collectGarbage }
+    const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, memory)
     const overload = new Overload({ settings, counters, log, memoryIsHigh })
     yield* Effect.addFinalizer(() => Effect.sync(() => scheduler.close()))
     return {
@@ -58,3 +59,19 @@ export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, ne
         log.error("crashed", { supervisor, child, action, restarts, cause })
     }
   })
+
+const writers = {
+  debug: Effect.logDebug,
+  info: Effect.logInfo,
+  warning: Effect.logWarning,
+  error: Effect.logError
+} as const
+
+/** Connects the log of plain code to the loggers of Effect, in the context of the program that starts the broker. */
+const logSink: Effect.Effect<LogSink> = Effect.map(Effect.context<never>(), (context): LogSink => {
+  const fork = Effect.runForkWith(context)
+  return (level, message, fields) => {
+    const known = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
+    fork(Effect.annotateLogs(writers[level](message), known))
+  }
+})

@@ -1,7 +1,6 @@
 // Says whether the process uses more than its share of memory. If it does, the broker refuses new clients, so that
 // connected clients keep their service.
 import type { Settings } from "../config/Settings.ts"
-import { collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
 
 /** Returns bytes. Workers share the memory of the machine, the container or the service unit. */
@@ -10,13 +9,14 @@ export const ownMemory = ({ workers }: Settings["node"]): number => memoryLimit(
 /** Reading the resident size costs a system call. */
 const readEveryMillis = 1_000
 
+export interface ProcessMemory {
+  readonly limit: number
+  readonly rss: () => number
+  readonly collect: () => void
+}
+
 /** `share` is the part of the memory that the process may use. 0 turns the check off. */
-export const memoryGuard = (
-  share: number,
-  rss = () => process.memoryUsage.rss(),
-  limit = memoryLimit(),
-  collect = collectGarbage
-): (now: number) => boolean => {
+export const memoryGuard = (share: number, { collect, limit, rss }: ProcessMemory): (now: number) => boolean => {
   if (share === 0) return () => false
   let readAt = -Infinity
   let isHigh = false
@@ -38,19 +38,19 @@ export const memoryGuard = (
  * Returns the limit in bytes for messages that wait in sessions. The default leaves room for other data, so memory
  * stays below the limit at which the broker refuses new clients.
  */
-export const queueMemory = ({ node, queue }: Settings, limit = ownMemory(node)): number =>
-  queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : limit * (node.memoryHighWatermark || 1) / 3
+export const queueMemory = ({ node, queue }: Settings): number =>
+  queue.maxMemoryBytes > 0 ? queue.maxMemoryBytes : ownMemory(node) * (node.memoryHighWatermark || 1) / 3
 
 /** Lowers the limits of `[retain]` to what this machine can hold, because all retained messages are in memory. */
-export const retainWithin = ({ node, retain }: Settings, limit = ownMemory(node)): Settings["retain"] =>
+export const retainWithin = ({ node, retain }: Settings): Settings["retain"] =>
   node.memoryHighWatermark === 0
     ? retain
-    : { ...retain, maxTotalBytes: Math.min(retain.maxTotalBytes, limit * node.memoryHighWatermark / 2) }
+    : { ...retain, maxTotalBytes: Math.min(retain.maxTotalBytes, ownMemory(node) * node.memoryHighWatermark / 2) }
 
 const bytesOfSubscription = 1_024
 
 /** Returns the limit for the subscriptions of all sessions. */
-export const mostSubscriptions = ({ node, router }: Settings, limit = ownMemory(node)): number =>
+export const mostSubscriptions = ({ node, router }: Settings): number =>
   router.maxSubscriptions > 0
     ? router.maxSubscriptions
-    : Math.floor(limit * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)
+    : Math.floor(ownMemory(node) * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)

@@ -1,5 +1,7 @@
 // The last phase of a start: opens the listeners, so clients can connect from here on.
 import { Effect, type Scope } from "effect"
+import type { Ban } from "../access/bans/Ban.ts"
+import { BanList } from "../access/bans/BanList.ts"
 import { enabledHttpListeners, httpConnections } from "../config/httpListeners.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { Refusal } from "../connection/Refusal.ts"
@@ -7,7 +9,6 @@ import { Listeners } from "../listener/Listeners.ts"
 import type { ListenerFailed } from "../listener/transport.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
-import { disconnectBanned } from "./access/disconnectBanned.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { leavingRefusal, prepareLeaving } from "./cluster/prepareLeaving.ts"
 import type { Foundation } from "./makeFoundation.ts"
@@ -51,3 +52,15 @@ export const openListeners = Effect.fn("openListeners")(function* (
   yield* listeners.startAll
   return listeners
 })
+
+/** Disconnects the clients that a new ban covers. Clients that it does not cover notice nothing. */
+const disconnectBanned = (listeners: Pick<Listeners, "open">, ban: Ban): void => {
+  const alone = new BanList()
+  alone.put(ban)
+  for (const { connections } of listeners.open) {
+    for (const connection of connections) {
+      if (alone.find(connection.subject, -Infinity) === undefined) continue
+      connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason: "banned" })
+    }
+  }
+}

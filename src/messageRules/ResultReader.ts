@@ -1,7 +1,6 @@
 // Takes the results of a message rule out of its session and hands them on. A result stays in the session until its
 // `done` is called, even across a restart of the broker. Invariant: at most `window` results are in flight at a time.
-import { limitQueue } from "../consumer/limitQueue.ts"
-import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
+import { type ConsumerParts, limitQueue, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { Counters } from "../metrics/Counters.ts"
 import { Delivery } from "../mqtt/Delivery.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"

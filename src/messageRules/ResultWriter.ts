@@ -3,12 +3,11 @@
 // wait. If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. If a
 // refusal may also mean wrong settings, the result is held until the target has taken another one. Invariant: each
 // result is reported once, as written, refused or expired.
-import type { SinkSettings } from "../config/Settings.ts"
 import { Effect, type Fiber } from "effect"
+import type { SinkSettings } from "../config/Settings.ts"
 import { fnv1a } from "../router/textHash.ts"
 import type { Taken } from "./ResultReader.ts"
-import { fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
-import { failureOfDefect } from "./sinks/failureOfDefect.ts"
+import { failureOfDefect, fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
 
 export interface WriterOwner {
   written(taken: ReadonlyArray<Taken>): void

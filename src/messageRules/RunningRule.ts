@@ -151,11 +151,11 @@ export class RunningRule {
   /** Throws RuleLimit if the results are too large. */
   private *seal(results: ReadonlyArray<ValueMap>, scope: Scope, hops: number, now: number): Work<Array<Message>> {
     const { maxAgeMillis, maxResultBytes, sql } = this.settings
-    const origin = messageLabelOf(scope.columns)
+    const label = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
     const isSingle = results.length === 1
-    const topic = isSingle ? origin.topic : labelOf(origin.topic)
-    const clientId = labelOf(origin.clientId)
+    const topic = isSingle ? label.topic : labelOf(label.topic)
+    const clientId = labelOf(label.clientId)
     const proportional = isSingle
       ? Infinity
       : proportionalBytes(messageSize(scope.columns), results.length, sql.length + topic.length + clientId.length)
@@ -180,9 +180,9 @@ export class RunningRule {
   private isWanted(columns: Columns, results: ReadonlyArray<ValueMap>, now: number): boolean {
     const { everyMillis, onChange } = this.settings
     if (everyMillis === 0 && !onChange) return true
-    const origin = messageLabelOf(columns)
+    const label = messageLabelOf(columns)
     // Events about connections have no topic.
-    const topic = digestOf(origin.topic === "" ? origin.clientId : origin.topic)
+    const topic = digestOf(label.topic === "" ? label.clientId : label.topic)
     const last = this.last.get(topic)
     const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false

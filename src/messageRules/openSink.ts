@@ -1,8 +1,7 @@
 // Opens a sink of the settings. The code of each type is loaded when the first sink needs it.
 import { Effect, type Scope } from "effect"
 import type { SinkSettings, SinkType } from "../config/Settings.ts"
-import type { OpenSink, Sink, SinkFailed, SinkHost } from "./Sink.ts"
-import { failureOfDefect } from "./sinks/failureOfDefect.ts"
+import { failureOfDefect, type OpenSink, type Sink, type SinkFailed, type SinkHost } from "./Sink.ts"
 
 const types: { readonly [Type in SinkType]: () => Promise<{ readonly openSink: OpenSink }> } = {
   postgres: () => import("./sinks/postgres.ts"),

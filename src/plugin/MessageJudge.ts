@@ -1,5 +1,5 @@
-// Takes messages to the plugins that want their topics, one plugin after the other. `publish` calls it, and so
-// does a connection whose messages wait for a thread.
+// Takes messages to the plugins that want their topics, one plugin after the other. It runs in the turn of the
+// publisher, and goes on in the turn in which a plugin answers.
 // Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
 // when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
 import { shownId } from "../config/sessionIds.ts"

@@ -6,6 +6,7 @@ import { Deferred, Effect, Latch } from "effect"
 import { Worker } from "node:worker_threads"
 import type { Origin } from "../mqtt/Origin.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { canInterruptThreads } from "../platform/busyThreads.ts"
 import { threadUrl } from "../platform/threadUrl.ts"
 import { packCalls } from "./batch.ts"
 import {
@@ -18,7 +19,6 @@ import {
   type PluginStart,
   type Question
 } from "./calls.ts"
-import { DismissedThreads } from "./DismissedThreads.ts"
 import { pauseMillis } from "./HookFailures.ts"
 import { PluginFault } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
@@ -34,6 +34,26 @@ const tooMany: Outcome = {
   _tag: "Refuse",
   reason: "too many calls of this sender wait, and its input stops the plugin again and again",
   reasonCode: ReasonCode.QuotaExceeded
+}
+
+const mostRunning = 16
+
+/** Ends the former threads of one plugin. Invariant: the number of threads that do not end is limited. */
+class DismissedThreads {
+  /** Open while another thread may start. */
+  readonly hasRoom = Latch.makeUnsafe(true)
+  private running = 0
+
+  /** `progress` is the memory that the thread shares with the broker. */
+  end(thread: Worker, progress: Int32Array): void {
+    if (canInterruptThreads) return void thread.terminate()
+    if (++this.running >= mostRunning) this.hasRoom.closeUnsafe()
+    thread.once("exit", () => {
+      if (--this.running < mostRunning) this.hasRoom.openUnsafe()
+    })
+    Atomics.store(progress, 3, 1)
+    thread.postMessage(null, [])
+  }
 }
 
 /** How a thread has stopped working. */

@@ -3,11 +3,16 @@ import { memoryGuard, mostSubscriptions, ownMemory, queueMemory, retainWithin } 
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 
+const withMark = (memoryHighWatermark: number) => ({
+  ...defaultSettings,
+  node: { ...defaultSettings.node, memoryHighWatermark }
+})
+
 describe("the guard of memory", () => {
   it("collects garbage first, and refuses clients only if memory is still high", () => {
     let used = 90
     let collected = 0
-    const isHigh = memoryGuard(0.8, () => used, 100, () => void collected++)
+    const isHigh = memoryGuard(0.8, { limit: 100, rss: () => used, collect: () => void collected++ })
     assert.deepStrictEqual([isHigh(0), collected], [false, 1])
     used = 50
     assert.deepStrictEqual([isHigh(1_000), collected], [false, 1])
@@ -20,8 +25,8 @@ describe("the memory for queued messages", () => {
   const { node, queue } = defaultSettings
 
   it("follows the memory that there is, below the mark for new clients", () => {
-    assert.closeTo(queueMemory({ ...defaultSettings, node: { ...node, memoryHighWatermark: 0.6 } }, 1_000), 200, 1e-9)
-    assert.closeTo(queueMemory({ ...defaultSettings, node: { ...node, memoryHighWatermark: 0 } }, 1_200), 400, 1e-9)
+    assert.closeTo(queueMemory(withMark(0.6)) / memoryLimit(), 0.2, 1e-12)
+    assert.closeTo(queueMemory(withMark(0)) / memoryLimit(), 1 / 3, 1e-13)
   })
 
   it("is shared by the workers of a node, as the mark for new clients is", () => {
@@ -31,23 +36,24 @@ describe("the memory for queued messages", () => {
   })
 
   it("is what the setting says", () => {
-    assert.strictEqual(queueMemory({ ...defaultSettings, queue: { ...queue, maxMemoryBytes: 77 } }, 1_000), 77)
+    assert.strictEqual(queueMemory({ ...defaultSettings, queue: { ...queue, maxMemoryBytes: 77 } }), 77)
   })
 })
 
 describe("retained messages", () => {
   it("take at most half of the memory below the mark, whatever the setting says", () => {
-    const settings = { ...defaultSettings, retain: { ...defaultSettings.retain, maxTotalBytes: 500 } }
-    assert.strictEqual(retainWithin(settings, 10_000).maxTotalBytes, 500)
-    assert.strictEqual(retainWithin(settings, 1_000).maxTotalBytes, 400)
+    const limited = (maxTotalBytes: number) =>
+      retainWithin({ ...withMark(0.5), retain: { ...defaultSettings.retain, maxTotalBytes } }).maxTotalBytes
+    assert.strictEqual(limited(500), 500)
+    assert.strictEqual(limited(memoryLimit()), memoryLimit() / 4)
   })
 })
 
 describe("subscriptions", () => {
   it("are as many as memory has room for, or as the setting says", () => {
-    const { node, router } = defaultSettings
-    const settings = { ...defaultSettings, node: { ...node, memoryHighWatermark: 0.5 } }
-    assert.strictEqual(mostSubscriptions(settings, 4 * 1024 ** 3), 1_048_576)
-    assert.strictEqual(mostSubscriptions({ ...settings, router: { ...router, maxSubscriptions: 7 } }, 1024), 7)
+    const { router } = defaultSettings
+    const settings = withMark(0.5)
+    assert.strictEqual(mostSubscriptions(settings), Math.floor(memoryLimit() / 4_096))
+    assert.strictEqual(mostSubscriptions({ ...settings, router: { ...router, maxSubscriptions: 7 } }), 7)
   })
 })

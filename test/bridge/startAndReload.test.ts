@@ -32,23 +32,32 @@ it("a reload raises queue_messages of a bridge and of a rule", async () => {
   }
 })
 
-it("the first message of a bridge passes a plugin that loads slowly, and a rule", async () => {
-  const peer = await startInnerBroker()
-  try {
-    await (await peer.connect(5)).publish("old", "x", { qos: 1, retain: true })
-    const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
-    await withPlugins({
-      files: {
-        "p.js": `await new Promise((resolve) => setTimeout(resolve, 300))
-          export default { api: 1, topics: ["old"], hooks: { onMessage: () => ({ topic: "t" }) } }`
-      },
-      change: (settings) => ({
+for (const moment of ["start", "reload"]) {
+  it(`at a ${moment}, the first message of a bridge passes a plugin that loads slowly, and a rule`, async () => {
+    const peer = await startInnerBroker()
+    try {
+      await (await peer.connect(5)).publish("old", "x", { qos: 1, retain: true })
+      const address = `mqtt://127.0.0.1:${peer.broker.addresses[0]?.port}`
+      const withAll = (settings: Settings): Settings => ({
         ...settings,
         bridges: [bridgeSettings("b", address, [{ filter: "old", direction: "in" }])],
         message_rules: [{ ...rule, publishTopic: "again" }]
       })
-    }, ({ broker }) => eventually("the rule has it", () => broker.messageRules.current?.list()[0]?.matched === 1))
-  } finally {
-    await peer.stop()
-  }
-})
+      await withPlugins({
+        files: {
+          "p.js": `await new Promise((resolve) => setTimeout(resolve, 300))
+            export default { api: 1, topics: ["old"], hooks: { onMessage: () => ({ topic: "t" }) } }`
+        },
+        change: (settings) =>
+          moment === "start" ? withAll(settings) : { ...settings, plugins: { ...settings.plugins, directory: "" } }
+      }, async ({ broker, directory }) => {
+        const { currentSettings: settings } = broker
+        const next = withAll({ ...settings, plugins: { ...settings.plugins, directory } })
+        if (moment === "reload") await Effect.runPromise(broker.reload(next))
+        await eventually("the rule has it", () => broker.messageRules.current?.list()[0]?.matched === 1)
+      })
+    } finally {
+      await peer.stop()
+    }
+  })
+}

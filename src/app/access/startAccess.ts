@@ -2,14 +2,15 @@
 // `[authentication]`, and bans.
 import { Effect, type Scope } from "effect"
 import type { AuthenticationInvalid } from "../../access/authentication/makeAuthenticators.ts"
-import { Bans } from "../../access/bans/Bans.ts"
+import { decodeBan } from "../../access/bans/Ban.ts"
+import { banRecords, Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import { type BuiltInAccess, loadBuiltInAccess } from "./loadBuiltInAccess.ts"
-import { loadBans } from "./loadBans.ts"
 import { makeRulesReader, type ReadRules } from "./makeRulesReader.ts"
 import { type ReloadableAuthentication, startAuthentication } from "./startAuthentication.ts"
 
@@ -45,3 +46,21 @@ export const startAccess = Effect.fn("startAccess")(function* (
   if (store.engine !== undefined) yield* loadBans(store.engine, bans)
   return { rules, builtIn, authentication, bans }
 })
+
+/**
+ * Reads the bans from the store when the broker starts. A ban that cannot be read is not in force, and the log names
+ * its record.
+ */
+const loadBans = Effect.fn("loadBans")(
+  function* (engine: Engine, bans: Bans): Effect.fn.Return<void, StoreFailure> {
+    const unreadable: Array<string> = []
+    yield* eachRecord(engine, banRecords, ({ key, value }) => {
+      const ban = decodeBan(value)
+      if (ban === undefined) unreadable.push(key)
+      else bans.restore(ban)
+    })
+    for (const key of unreadable) {
+      yield* Effect.logWarning("a ban in the store cannot be read and is not in force", { key })
+    }
+  }
+)

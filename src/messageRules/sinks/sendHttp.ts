@@ -1,14 +1,14 @@
 // Sends one request of a sink over HTTP and lets the sink judge the answer. Redirects are not followed, and the text of
 // an answer is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a request.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, type Scope } from "effect"
-import type { SinkSettings } from "../../config/Settings.ts"
-import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { reasonOf } from "../../access/backends/transport.ts"
 import { readPem } from "../../access/readText.ts"
-import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import type { SinkSettings } from "../../config/Settings.ts"
+import { hidden, shownAddress } from "../../config/shownAddress.ts"
+import { canSkipVerification, fetchTrusting } from "../../platform/fetchAuthority.ts"
 import { SinkFailed, sinkFailed, type SinkTrouble } from "../Sink.ts"
 import type { JudgeAnswer } from "./judgeAnswer.ts"
-import { withoutSecrets } from "./withoutSecrets.ts"
 
 export interface HttpSend {
   readonly url: string
@@ -118,3 +118,35 @@ export const headersOf = ({ headers }: SinkSettings): ReadonlyArray<readonly [na
     const colon = text.indexOf(":")
     return [text.slice(0, colon).trim(), text.slice(colon + 1).trim()]
   })
+
+const placeholder = /\$\{[^{}]*\}/
+
+const partsOf = (address: string): ReadonlyArray<string> =>
+  address.split(placeholder).flatMap((text) => text.split(/[/?&=#@:]/))
+
+const decoded = (text: string): string => new URLSearchParams(`a=${text}`).get("a") ?? text
+
+/** A shorter secret is hidden only as a whole word, because it is a part of many words. */
+const shortestPart = 6
+
+/** Hides the secrets of a sink in the answer of a web service, which may repeat the request. */
+const withoutSecrets = (
+  answer: string,
+  url: string,
+  headers: ReadonlyArray<readonly [name: string, value: string]>
+): string => {
+  const open = new Set(partsOf(shownAddress(url)))
+  const ofUrl = partsOf(url).filter((part) => !open.has(part))
+  const ofHeaders = headers.filter(([name]) => !/^(?:accept|content-type)$/i.test(name))
+    .flatMap(([, value]) => value.split(placeholder))
+    .flatMap((text) => [text.trim(), ...text.split(/[\s,;]+|=(?=[^=])/)])
+  const secrets = [...ofUrl, ...ofUrl.map(decoded), ...ofHeaders]
+    .flatMap((one) => [one, encodeURIComponent(one.toWellFormed()), JSON.stringify(one).slice(1, -1)])
+    .filter((one) => /\w/.test(one))
+    .toSorted((a, b) => b.length - a.length)
+    .map((one) => {
+      const literal = one.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")
+      return one.length < shortestPart ? `(?<!\\w)${literal}(?!\\w)` : literal
+    })
+  return secrets.length === 0 ? answer : answer.replace(new RegExp(secrets.join("|"), "g"), hidden)
+}
