@@ -1,41 +1,132 @@
-// Writes docs/defaults.md, a table of all settings with their defaults, from etc/emqttd.toml. Run it after each change
-// of that file: node_modules/.bin/bun scripts/defaults.ts
-// Invariant: the two files agree. test/config/defaults.test.ts compares them.
+// Writes etc/emqttd.toml and docs/defaults.md from the declarations in src/config/sections/. Run it with
+// `make settings`. test/config/defaults.test.ts fails if one of the files is stale.
+import { Schema } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { paragraphsOf } from "../src/config/explanation.ts"
+import { tomlValue } from "../src/config/renderSettings.ts"
+import { listenerTypes, usualPorts } from "../src/config/sections/listener.ts"
+import { webSocketFields } from "../src/config/sections/webSocket.ts"
+import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts"
+import { sections } from "../src/config/Settings.ts"
+import { isLive, type Section, type Setting, setting } from "../src/config/table.ts"
 
-const root = path.resolve(import.meta.dirname, "..")
+const introduction = `
+  emqttd: all settings with their defaults. To change a setting, remove the "#" before its key. The other comments are
+  the manual. Without a file the broker uses exactly these values.
 
-/**
- * `manual` is the text of etc/emqttd.toml. There, each table has its settings as lines `#key = default`. The headers of
- * bridges are comments too, because there is no bridge by default.
- */
-export const defaultsPage = (manual: string): string => {
-  const rows: Array<string> = []
-  let table = ""
-  for (const line of manual.split("\n")) {
-    const [, name] = /^#?\[{1,2}([\w.]+)\]{1,2}$/.exec(line) ?? []
-    const [, key, value] = /^#([a-z][a-z0-9_]*) = (.*)$/.exec(line) ?? []
-    if (name !== undefined) table = name
-    else if (key !== undefined && value !== undefined) {
-      rows.push(`| \`${table}.${key}\` | \`${value.replaceAll("|", "\\|")}\` |`)
-    }
-  }
-  return [
-    "# Defaults",
-    "",
-    "All settings with their defaults. [etc/emqttd.toml](../etc/emqttd.toml) explains each one, with its range and what happens at a limit;",
-    "`emqttd config dump` shows the values in force. The keys under `listeners.tcp` and `listeners.ws` hold for every listener,",
-    "and those under `bridges.cloud` for every bridge.",
-    "",
-    "| setting | default |",
-    "|---|---|",
-    ...rows,
-    ""
-  ].join("\n")
+  The broker reads the first of these files that exists: --config FILE, $EMQTTD_CONFIG, ./emqttd.toml,
+  /etc/emqttd/emqttd.toml. It also accepts YAML with the same keys, if the file name ends in .yaml or .yml.
+
+  The environment takes precedence over the file: EMQTTD_LISTENERS__TCP__PORT=1884, with two underscores between levels.
+  Flags take precedence over both: --port 1884, --set session.max_inflight=64. \`emqttd check --config FILE\` tests a
+  file, and \`emqttd config dump\` shows the settings in force.
+
+  Durations: "500ms", "10s", "1m30s", "2h", "7d"; a plain number means milliseconds. Some settings also accept "never".
+  Sizes: "64KiB", "1MiB" (powers of 1,024), "1MB" (powers of 1,000); a plain number means bytes.
+
+  Limits: the broker reports each limit that is reached. The client gets the reason code named here. "3.x" is the return
+  code for MQTT 3.1 and 3.1.1, which have only a few. A counter counts each case, and the log has a line about it, at
+  most once in log.repeat_interval.`
+
+/** A table as the two files show it. */
+interface ShownTable {
+  readonly name: string
+  readonly header: string
+  readonly explanation: string | undefined
+  readonly settings: ReadonlyArray<Setting>
 }
 
+/** The second default listener shows the keys for WebSocket. */
+const webSocketListener: ShownTable = {
+  name: "listeners.ws",
+  header: "[listeners.ws]",
+  explanation: "MQTT over WebSocket, for web pages. All keys of [listeners.tcp] are allowed here too.",
+  settings: [
+    setting("type", choice(listenerTypes), "ws")`
+      "ws", or "wss" with TLS.`,
+    setting("port", integer(0, 65_535), usualPorts.ws)`
+      If this port is in use, the broker exits with code 69. But if the settings mention no listener, it logs a warning
+      and starts without WebSocket.`,
+    ...Object.values(webSocketFields)
+  ]
+}
+
+const shownTables = (table: string, { example, explanation, fields }: Section): ReadonlyArray<ShownTable> => {
+  const all = Object.values(fields)
+  const name = example === undefined ? table : `${table}.${example}`
+  // The header of a named table is a comment, because it would create that table.
+  const shown = { name, header: example === undefined ? `[${name}]` : `#[${name}]`, explanation, settings: all }
+  switch (table) {
+    case "listeners": {
+      const settings = all.filter((one) => !webSocketListener.settings.includes(one))
+      return [{ ...shown, header: `[${name}]`, settings }, webSocketListener]
+    }
+    case "http_listeners": // [http] explains its keys
+      return [{ ...shown, settings: [] }]
+    case "zones": // the explanation has the example
+      return [{ ...shown, header: "[zones]" }]
+  }
+  const lists = all.flatMap(({ explanation, fields, key }) =>
+    fields === undefined
+      ? []
+      : [{ name: `${name}.${key}`, header: `#[[${name}.${key}]]`, explanation, settings: Object.values(fields) }]
+  )
+  return [{ ...shown, settings: all.filter((one) => one.fields === undefined) }, ...lists]
+}
+
+/** Few brokers need these tables, so they come last. */
+const last = ["bridges", "message_rules", "sinks", "plugins", "plugin_settings", "sys"]
+
+const tables = Object.entries(sections)
+  .sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
+  .flatMap(([name, section]) => shownTables(name, section).map((table) => ({ ...table, section })))
+
+const defaultOf = (one: Setting): string => tomlValue(Schema.encodeSync(one.codec.schema)(one.default))
+
+/** Breaks a paragraph into lines of at most 98 characters. A line neither begins nor ends with "=". */
+const linesOf = (paragraph: string): ReadonlyArray<string> =>
+  paragraph.match(/(?:^ *|(?=\S)).{1,98}(?<! =)(?= (?!= )|$)|\S+/g) ?? [""]
+
+const comment = (explanation: string | undefined, shape?: ValueShape): ReadonlyArray<string> =>
+  explanation === undefined
+    ? []
+    : paragraphsOf(explanation, shape).flatMap(linesOf).map((line) => `# ${line}`.trimEnd())
+
+const settingsFile = (): ReadonlyArray<string> => [
+  ...comment(introduction),
+  ...tables.flatMap(({ explanation, header, settings }) => [
+    "",
+    ...comment(explanation),
+    header,
+    ...settings.flatMap((one) => ["", ...comment(one.explanation, one.codec.shape), `#${one.key} = ${defaultOf(one)}`])
+  ])
+]
+
+const defaultsPage = (): ReadonlyArray<string> => [
+  "# Defaults",
+  "",
+  "All settings with their defaults. [etc/emqttd.toml](../etc/emqttd.toml) explains each one, with its range and what happens at a limit;",
+  "`emqttd config dump` shows the values in force. The keys under `listeners.tcp` and `listeners.ws` hold for every listener,",
+  "and those under `bridges.cloud` for every bridge. `make settings` writes both files from `src/config/sections/`.",
+  "",
+  "| setting | default | a change needs | in a cluster |",
+  "|---|---|---|---|",
+  ...tables.flatMap(({ name, section, settings }) =>
+    settings.map((one) => {
+      const value = one.marks.includes("required") ? "required" : `\`${defaultOf(one).replaceAll("|", "\\|")}\``
+      const cluster = one.marks.includes("uniform") ? "the same on all nodes " : ""
+      return `| \`${name}.${one.key}\` | ${value} | ${isLive(section, one) ? "reload" : "restart"} | ${cluster}|`
+    })
+  )
+]
+
+/** The text of each file, by its path in the repository. */
+export const generatedFiles: ReadonlyMap<string, string> = new Map([
+  ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
+  ["docs/defaults.md", `${defaultsPage().join("\n")}\n`]
+])
+
 if (import.meta.main) {
-  const manual = fs.readFileSync(path.join(root, "etc/emqttd.toml"), "utf8")
-  fs.writeFileSync(path.join(root, "docs/defaults.md"), defaultsPage(manual))
+  for (const [file, text] of generatedFiles) fs.writeFileSync(path.resolve(import.meta.dirname, "..", file), text)
 }

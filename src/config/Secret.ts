@@ -8,10 +8,6 @@ import { hidden } from "./shownAddress.ts"
 /** The value in the settings: the secret itself, or `file://PATH`. "" = none. */
 export type Secret = Redacted.Redacted<string>
 
-export const isSecret = (value: unknown): value is Secret => Redacted.isRedacted(value)
-
-export const noSecret: Secret = Redacted.make("")
-
 const fileSign = "file://"
 
 /**

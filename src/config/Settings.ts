@@ -1,53 +1,42 @@
-// All settings of a node as plain data. Each table of the file has its own file in `sections/`, and SettingsSchema.ts
-// decodes and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
+// All settings of a node as plain data. The files of `sections/` declare them (table.ts), and decodeSettings.ts decodes
+// and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
 // milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
-// Invariant: each key has its default next to its type and nowhere else.
-import { accessDefaults, type AccessSettings } from "./sections/access.ts"
-import { adminDefaults, type AdminSettings } from "./sections/admin.ts"
-import { authCertificateDefaults, type AuthCertificateSettings } from "./sections/authCertificate.ts"
-import { authHttpDefaults, type AuthHttpSettings } from "./sections/authHttp.ts"
-import { authJwtDefaults, type AuthJwtSettings } from "./sections/authJwt.ts"
-import {
-  authScramDefaults,
-  type AuthScramSettings,
-  authUsersDefaults,
-  type AuthUsersSettings
-} from "./sections/authUsers.ts"
-import {
-  authClientIdFileDefaults,
-  type AuthClientIdFileSettings,
-  authDynamicSecurityDefaults,
-  type AuthDynamicSecuritySettings,
-  authPasswordFileDefaults,
-  type AuthPasswordFileSettings
-} from "./sections/authFiles.ts"
-import { authLdapDefaults, type AuthLdapSettings } from "./sections/authLdap.ts"
-import { databaseDefaults, type DatabaseSettings } from "./sections/databases.ts"
-import { authenticationDefaults, type AuthenticationSettings } from "./sections/authentication.ts"
-import { authorizationDefaults, type AuthorizationSettings } from "./sections/authorization.ts"
-import { clusterDefaults, type ClusterSettings } from "./sections/cluster.ts"
-import type { MessageRuleSettings } from "./sections/messageRules.ts"
-import { pluginsDefaults, type PluginSettings, type PluginsSettings } from "./sections/plugins.ts"
-import type { SinkSettings } from "./sections/sinks.ts"
-import type { BridgeSettings } from "./sections/bridges.ts"
-import { bansDefaults, type BansSettings } from "./sections/bans.ts"
-import { connectionDefaults, type ConnectionSettings } from "./sections/connection.ts"
-import { defaultListener, defaultWebSocketListener, type ListenerSettings } from "./sections/listener.ts"
-import { historyDefaults, type HistorySettings } from "./sections/history.ts"
-import { httpDefaults, type HttpSettings, type NamedHttpListener } from "./sections/http.ts"
-import { limitsDefaults, type LimitsSettings } from "./sections/limits.ts"
-import { logDefaults, type LogSettings } from "./sections/log.ts"
-import { nodeDefaults, type NodeSettings } from "./sections/node.ts"
-import { overloadDefaults, type OverloadSettings } from "./sections/overload.ts"
-import { queueDefaults, type QueueSettings } from "./sections/queue.ts"
-import { retainDefaults, type RetainSettings } from "./sections/retain.ts"
-import { routerDefaults, type RouterSettings } from "./sections/router.ts"
-import { sessionDefaults, type SessionSettings } from "./sections/session.ts"
-import { sharedDefaults, type SharedSettings } from "./sections/shared.ts"
-import { storeDefaults, type StoreSettings } from "./sections/store.ts"
-import { sysDefaults, type SysSettings } from "./sections/sys.ts"
-import { willDefaults, type WillSettings } from "./sections/will.ts"
-import type { ZoneSettings } from "./sections/zone.ts"
+import { Record } from "effect"
+import { access } from "./sections/access.ts"
+import { admin } from "./sections/admin.ts"
+import { authCertificate } from "./sections/authCertificate.ts"
+import { authClientIdFile, authDynamicSecurity, authPasswordFile } from "./sections/authFiles.ts"
+import { authHttp } from "./sections/authHttp.ts"
+import { authJwt } from "./sections/authJwt.ts"
+import { authLdap } from "./sections/authLdap.ts"
+import { authScram, authUsers } from "./sections/authUsers.ts"
+import { authentication } from "./sections/authentication.ts"
+import { authorization } from "./sections/authorization.ts"
+import { bans } from "./sections/bans.ts"
+import { bridges } from "./sections/bridges.ts"
+import { cluster } from "./sections/cluster.ts"
+import { connection } from "./sections/connection.ts"
+import { databaseSections } from "./sections/databases.ts"
+import { history } from "./sections/history.ts"
+import { http, httpListeners } from "./sections/http.ts"
+import { limits } from "./sections/limits.ts"
+import { listeners } from "./sections/listener.ts"
+import { log } from "./sections/log.ts"
+import { messageRules } from "./sections/messageRules.ts"
+import { node } from "./sections/node.ts"
+import { overload } from "./sections/overload.ts"
+import { plugins, pluginSettings } from "./sections/plugins.ts"
+import { queue } from "./sections/queue.ts"
+import { retain } from "./sections/retain.ts"
+import { router } from "./sections/router.ts"
+import { session } from "./sections/session.ts"
+import { shared } from "./sections/shared.ts"
+import { sinks } from "./sections/sinks.ts"
+import { store } from "./sections/store.ts"
+import { sys } from "./sections/sys.ts"
+import { will } from "./sections/will.ts"
+import { zones } from "./sections/zone.ts"
+import type { Section } from "./table.ts"
 
 export type { AccessSettings, AnonymousAccess } from "./sections/access.ts"
 export type { AdminSettings } from "./sections/admin.ts"
@@ -89,85 +78,55 @@ export type { ZoneSettings } from "./sections/zone.ts"
 export { defaultListener, defaultWebSocketListener } from "./sections/listener.ts"
 export { logFormats, logLevels } from "./sections/log.ts"
 
-export interface Settings extends DatabaseSettings {
-  readonly node: NodeSettings
-  readonly admin: AdminSettings
-  readonly http: HttpSettings
-  readonly http_listeners: ReadonlyArray<NamedHttpListener>
-  readonly log: LogSettings
-  readonly history: HistorySettings
-  readonly listeners: ReadonlyArray<ListenerSettings>
-  readonly zones: ReadonlyArray<ZoneSettings>
-  readonly bridges: ReadonlyArray<BridgeSettings>
-  readonly message_rules: ReadonlyArray<MessageRuleSettings>
-  readonly sinks: ReadonlyArray<SinkSettings>
-  readonly plugins: PluginsSettings
-  readonly plugin_settings: ReadonlyArray<PluginSettings>
-  readonly access: AccessSettings
-  readonly overload: OverloadSettings
-  readonly authentication: AuthenticationSettings
-  readonly auth_jwt: AuthJwtSettings
-  readonly auth_http: AuthHttpSettings
-  readonly auth_certificate: AuthCertificateSettings
-  readonly auth_users: AuthUsersSettings
-  readonly auth_scram: AuthScramSettings
-  readonly auth_client_id_file: AuthClientIdFileSettings
-  readonly auth_password_file: AuthPasswordFileSettings
-  readonly auth_dynamic_security: AuthDynamicSecuritySettings
-  readonly auth_ldap: AuthLdapSettings
-  readonly authorization: AuthorizationSettings
-  readonly limits: LimitsSettings
-  readonly bans: BansSettings
-  readonly connection: ConnectionSettings
-  readonly session: SessionSettings
-  readonly queue: QueueSettings
-  readonly shared: SharedSettings
-  readonly router: RouterSettings
-  readonly retain: RetainSettings
-  readonly will: WillSettings
-  readonly store: StoreSettings
-  readonly cluster: ClusterSettings
-  readonly sys: SysSettings
+/** The tables of the file, in the order of `emqttd config dump`. */
+const declared = {
+  node,
+  admin,
+  http,
+  http_listeners: httpListeners,
+  log,
+  history,
+  listeners,
+  zones,
+  message_rules: messageRules,
+  sinks,
+  plugins,
+  plugin_settings: pluginSettings,
+  bridges,
+  access,
+  overload,
+  authentication,
+  auth_jwt: authJwt,
+  auth_http: authHttp,
+  auth_certificate: authCertificate,
+  auth_users: authUsers,
+  auth_scram: authScram,
+  auth_client_id_file: authClientIdFile,
+  auth_password_file: authPasswordFile,
+  auth_dynamic_security: authDynamicSecurity,
+  ...databaseSections,
+  auth_ldap: authLdap,
+  authorization,
+  limits,
+  bans,
+  connection,
+  session,
+  queue,
+  shared,
+  router,
+  retain,
+  will,
+  store,
+  cluster,
+  sys
 }
 
-export const defaultSettings: Settings = {
-  node: nodeDefaults,
-  admin: adminDefaults,
-  http: httpDefaults,
-  http_listeners: [],
-  log: logDefaults,
-  history: historyDefaults,
-  listeners: [defaultListener, defaultWebSocketListener],
-  zones: [],
-  bridges: [],
-  message_rules: [],
-  sinks: [],
-  plugins: pluginsDefaults,
-  plugin_settings: [],
-  access: accessDefaults,
-  overload: overloadDefaults,
-  authentication: authenticationDefaults,
-  auth_jwt: authJwtDefaults,
-  auth_http: authHttpDefaults,
-  auth_certificate: authCertificateDefaults,
-  auth_users: authUsersDefaults,
-  auth_scram: authScramDefaults,
-  auth_client_id_file: authClientIdFileDefaults,
-  auth_password_file: authPasswordFileDefaults,
-  auth_dynamic_security: authDynamicSecurityDefaults,
-  ...databaseDefaults,
-  auth_ldap: authLdapDefaults,
-  authorization: authorizationDefaults,
-  limits: limitsDefaults,
-  bans: bansDefaults,
-  connection: connectionDefaults,
-  session: sessionDefaults,
-  queue: queueDefaults,
-  shared: sharedDefaults,
-  router: routerDefaults,
-  retain: retainDefaults,
-  will: willDefaults,
-  store: storeDefaults,
-  cluster: clusterDefaults,
-  sys: sysDefaults
-}
+export type Settings = { readonly [Name in keyof typeof declared]: typeof declared[Name]["defaults"] }
+
+export const sections: { readonly [Name in keyof Settings]: Section } = declared
+
+/** Makes settings from a value for each table. Each value must have the type of its table. */
+export const settingsBy = (valueOf: (section: Section, name: keyof Settings) => unknown) =>
+  Record.map(sections, valueOf) as Settings
+
+export const defaultSettings = settingsBy(({ defaults }) => defaults)

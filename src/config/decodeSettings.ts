@@ -1,7 +1,7 @@
 // Decodes the sources into `Settings`, or into a list of all faults with their locations. Pure.
 // Invariant: no fault hides another. Faulty values are removed and the rest is decoded again, including the checks
 // across tables.
-import { Result, Schema, SchemaIssue } from "effect"
+import { Record, Result, Schema, SchemaIssue } from "effect"
 import { bridgeFaults } from "./bridgeFaults.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterFaults, fitPacketSize } from "./clusterFaults.ts"
@@ -9,7 +9,7 @@ import { namesListeners, withListenerDefaults } from "./listenerDefaults.ts"
 import { httpFaults } from "./httpFaults.ts"
 import { type FaultAcross, listenerFaults } from "./listenerFaults.ts"
 import { describeValue } from "./settingCodecs.ts"
-import { defaultListener, defaultSettings, type Settings } from "./Settings.ts"
+import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
 import { nearest } from "./suggest.ts"
@@ -87,6 +87,16 @@ const faultsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundFau
     return { path, message: suggestion === undefined ? UNKNOWN : `${UNKNOWN}; did you mean ${suggestion}?` }
   })
 
+/** Finds the required settings that a named table lacks. */
+const missingKeys = (tree: Tree): ReadonlyArray<FaultAcross> =>
+  Record.toEntries(sections).flatMap(([table, { fields }]) =>
+    Object.values(fields).filter(({ marks }) => marks.includes("required")).flatMap(({ key }) =>
+      Object.keys(tree[table] ?? {})
+        .filter((name) => valueAt(tree, [table, name, key]) === undefined)
+        .map((name) => ({ paths: [[table, name, key], [table, name]], message: "missing: this setting is required" }))
+    )
+  )
+
 /** Faults that depend on several settings. */
 const faultsAcross = (settings: Settings): ReadonlyArray<FaultAcross> => {
   const found = [
@@ -152,7 +162,7 @@ export const decodeSettings = (
       tree = completed(withoutPaths(tree, found.map(({ path }) => path)))
       continue
     }
-    for (const { message, paths } of faultsAcross(decoded.success)) {
+    for (const { message, paths } of [...missingKeys(tree), ...faultsAcross(decoded.success)]) {
       if (paths.some((path) => faulty.has(path.join("."))) || isMisspelt(paths[0] ?? [], faulty)) continue
       const blamed = paths.find((path) => originOf(path) !== undefined) ?? paths[0] ?? []
       faults.push({ origin: originOf(blamed), path: (paths[0] ?? []).join("."), message })

@@ -2,7 +2,7 @@
 // Invariant: no value is a secret, as in `emqttd config dump`.
 import { Schema } from "effect"
 import type { LoadedSettings } from "./loadSettings.ts"
-import { renderJson } from "./renderSettings.ts"
+import { settingsTree } from "./renderSettings.ts"
 import type { Settings } from "./Settings.ts"
 import { isTree, type Path, type Tree, valueAt } from "./SettingsSource.ts"
 
@@ -22,13 +22,9 @@ const isJson = Schema.is(Schema.Json)
 function* leavesOf(tree: Tree, path: Path = []): Iterable<readonly [Path, Schema.Json]> {
   for (const [key, value] of Object.entries(tree)) {
     if (isTree(value)) yield* leavesOf(value, [...path, key])
-    else if (isJson(value)) yield [[...path, key], value]
+    // Only the values of a plugin can be something else, such as a date.
+    else yield [[...path, key], isJson(value) ? value : JSON.parse(JSON.stringify(value))]
   }
-}
-
-export const shownTree = (settings: Settings): Tree => {
-  const tree: unknown = JSON.parse(renderJson(settings))
-  return isTree(tree) ? tree : {}
 }
 
 /**
@@ -39,8 +35,8 @@ export const listSettings = (
   current: Settings,
   loaded: ReadonlyArray<SettingsWithOrigin>
 ): ReadonlyArray<ListedSetting> => {
-  const sources = loaded.map(({ originOf, settings }) => ({ originOf, tree: shownTree(settings) }))
-  return [...leavesOf(shownTree(current))].map(([path, value]) => {
+  const sources = loaded.map(({ originOf, settings }) => ({ originOf, tree: settingsTree(settings) }))
+  return [...leavesOf(settingsTree(current))].map(([path, value]) => {
     const text = JSON.stringify(value)
     const source = sources.find(({ tree }) => JSON.stringify(valueAt(tree, path)) === text)
     const origin = source === undefined ? "set by the broker" : source.originOf(path) ?? "default"

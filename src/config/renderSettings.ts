@@ -58,7 +58,7 @@ const isLongList = (value: unknown): boolean =>
 export const renderJson = (settings: Settings): string => JSON.stringify(settingsTree(settings), null, 2) + "\n"
 
 const tomlKey = (key: string): string => /^[A-Za-z0-9_-]+$/.test(key) ? key : JSON.stringify(key)
-const tomlValue = (value: unknown): string =>
+export const tomlValue = (value: unknown): string =>
   Array.isArray(value)
     ? `[${value.map(tomlValue).join(", ")}]`
     : isTree(value)

@@ -4,12 +4,43 @@
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { networkOf } from "./network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
-import { isSecret, type Secret, shownCommand, shownSecret } from "./Secret.ts"
+import { type Secret, shownCommand, shownSecret } from "./Secret.ts"
 import { hidden, shownAddress } from "./shownAddress.ts"
 import { isTree } from "./SettingsSource.ts"
 import { backslashAdvice } from "./syntaxAdvice.ts"
 
-export type SettingCodec<A> = Schema.Codec<A, unknown>
+/** Describes the values of a setting for a form. */
+export type ValueShape =
+  | { readonly kind: "boolean" | "text" | "path" | "other" }
+  | { readonly kind: "choice"; readonly choices: ReadonlyArray<string | number> }
+  /** A list of texts. Without `choices` they are free. */
+  | { readonly kind: "list"; readonly choices?: ReadonlyArray<string> }
+  /** A list of tables. The setting has their `fields`. */
+  | { readonly kind: "tables" }
+  | NumberShape
+
+interface NumberShape {
+  readonly kind: "number"
+  readonly unit: "count" | "factor" | "milliseconds" | "bytes"
+  readonly minimum: number
+  readonly maximum: number
+  /** A value that is allowed although it is outside the range. */
+  readonly also?: "0s" | "never" | undefined
+}
+
+export interface SettingCodec<A> {
+  readonly schema: Schema.Codec<A, unknown>
+  readonly shape: ValueShape
+  /** True if the value is a secret or can contain one. Errors do not quote it, and encoding hides the secret. */
+  readonly isSecret: boolean
+}
+
+/** `A` is the value in the code, and `Written` the value in a file. */
+export interface ValueCodec<A, Written = A> extends SettingCodec<A> {
+  /** Returns undefined for an invalid value. */
+  readonly read: (input: unknown) => A | undefined
+  readonly write: (value: A) => Written
+}
 
 const isAddress = (value: unknown): value is string => typeof value === "string" && value.includes("://")
 
@@ -28,85 +59,93 @@ export const describeValue = (value: unknown): string => {
 const adviceFor = (value: unknown): string =>
   typeof value === "string" && /[\b\f\n\r\t]/.test(value) ? ` (${backslashAdvice})` : ""
 
-/** `expected` is the text for errors. `decode` returns undefined for an invalid value. */
-export const codec = <A>(
+/** `expected` is the text for errors. */
+export const codec = <A, Written>(
   expected: string,
-  is: (value: unknown) => value is A,
-  decode: (input: unknown) => A | undefined,
-  encode: (value: A) => unknown,
-  isHidden = false
-): SettingCodec<A> =>
-  Schema.Unknown.pipe(Schema.decodeTo(
-    Schema.declare(is),
+  parts: Omit<ValueCodec<A, Written>, "schema" | "isSecret"> & { readonly isSecret?: boolean }
+): ValueCodec<A, Written> => {
+  const { isSecret = false, read, write } = parts
+  const schema = Schema.Unknown.pipe(Schema.decodeTo(
+    Schema.declare((value): value is A => value !== undefined),
     SchemaTransformation.transformEffect({
       decode: (input: unknown) => {
-        const value = decode(input)
-        return value === undefined
-          ? Effect.fail(
-            new SchemaIssue.InvalidValue({
-              message: `expected ${expected}, got ${
-                isHidden ? "something else" : describeValue(input) + adviceFor(input)
-              }`
-            })
-          )
-          : Effect.succeed(value)
+        const value = read(input)
+        if (value !== undefined) return Effect.succeed(value)
+        const got = isSecret ? "something else" : describeValue(input) + adviceFor(input)
+        return Effect.fail(new SchemaIssue.InvalidValue({ message: `expected ${expected}, got ${got}` }))
       },
-      encode: (value: A) => Effect.succeed(encode(value))
+      encode: (value: A) => Effect.succeed<unknown>(write(value))
     })
   ))
+  return { ...parts, isSecret, schema }
+}
 
-const grouped = (value: number): string => String(value).replace(/\B(?=(\d{3})+$)/g, ",")
-const within = (value: number | undefined, minimum: number, maximum: number): number | undefined =>
-  value !== undefined && value >= minimum && value <= maximum ? value : undefined
+/** The codec of a value that is written as it is. */
+export const plain = <A>(expected: string, shape: ValueShape, read: (input: unknown) => A | undefined): ValueCodec<A> =>
+  codec(expected, { shape, read, write: (value) => value })
 
-export const integer = (minimum: number, maximum: number): SettingCodec<number> =>
-  codec(
+export const grouped = (value: number): string => String(value).replace(/\B(?=(\d{3})+$)/g, ",")
+
+/** Writes `"a", "b" or "c"`. */
+export const quotedList = (values: ReadonlyArray<string | number>, last: "or" | "and"): string =>
+  values.map((value) => JSON.stringify(value)).join(", ").replace(/, ([^,]*)$/, ` ${last} $1`)
+
+const within = (value: unknown, minimum: number, maximum: number): number | undefined =>
+  typeof value === "number" && value >= minimum && value <= maximum ? value : undefined
+
+/** Returns a whole number as it is, and parses a text. */
+const amountOf = (input: unknown, parse: (text: string) => number | undefined): unknown =>
+  typeof input === "string" ? parse(input) : Number.isInteger(input) ? input : undefined
+
+const parseInteger = (text: string) => /^\s*[+-]?\d[\d_]*\s*$/.test(text) ? Number(text.replaceAll("_", "")) : undefined
+
+export const integer = (minimum: number, maximum: number): ValueCodec<number> =>
+  plain(
     `a whole number from ${grouped(minimum)} to ${grouped(maximum)}`,
-    Predicate.isNumber,
-    (input) => {
-      const value = typeof input === "string" && /^\s*[+-]?\d[\d_]*\s*$/.test(input)
-        ? Number(input.replaceAll("_", ""))
-        : input
-      return typeof value === "number" && Number.isInteger(value) ? within(value, minimum, maximum) : undefined
-    },
-    (value) => value
+    { kind: "number", unit: "count", minimum, maximum },
+    (input) => within(amountOf(input, parseInteger), minimum, maximum)
   )
 
-export const decimal = (minimum: number, maximum: number): SettingCodec<number> =>
-  codec(
+export const decimal = (minimum: number, maximum: number): ValueCodec<number> =>
+  plain(
     `a number from ${minimum} to ${maximum}`,
-    Predicate.isNumber,
-    (input) => {
-      const value = typeof input === "string" && /^\s*\d+(?:\.\d+)?\s*$/.test(input) ? Number(input) : input
-      return typeof value === "number" ? within(value, minimum, maximum) : undefined
+    { kind: "number", unit: "factor", minimum, maximum },
+    (input) =>
+      within(typeof input === "string" && /^\s*\d+(?:\.\d+)?\s*$/.test(input) ? Number(input) : input, minimum, maximum)
+  )
+
+/** In the code a duration is milliseconds, and "never" is Infinity. `also` is allowed besides the range. */
+export const duration = (least: string, most: string, also?: "0s" | "never"): ValueCodec<number, string> => {
+  const [minimum, maximum] = [parseDuration(least) ?? NaN, parseDuration(most) ?? NaN]
+  const special = also === "never" ? Infinity : also === "0s" ? 0 : NaN
+  const [before, after] = [also === "0s" ? `"0s", or ` : "", also === "never" ? `, or "never"` : ""]
+  return codec(`${before}a duration from "${least}" to "${most}"${after} (a bare number is milliseconds)`, {
+    shape: { kind: "number", unit: "milliseconds", minimum, maximum, also },
+    read: (input) => {
+      const millis = amountOf(input, parseDuration)
+      return millis === special ? special : within(millis, minimum, maximum)
     },
-    (value) => value
-  )
+    write: formatDuration
+  })
+}
 
-const TRUTH: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
-  [true, true],
-  [false, false],
-  ["true", true],
-  ["false", false]
-])
+const sizeText = (bytes: number): string =>
+  bytes > 0 && bytes % 1024 === 0 ? `"${formatSize(bytes)}"` : `${grouped(bytes)} bytes`
 
-export const truth: SettingCodec<boolean> = codec(
-  "true or false",
-  Predicate.isBoolean,
-  (input) => TRUTH.get(typeof input === "string" ? input.trim().toLowerCase() : input),
-  (value) => value
-)
+/** In the code a size is bytes. */
+export const size = (least: string, most: string): ValueCodec<number, string> => {
+  const [minimum, maximum] = [parseSize(least) ?? NaN, parseSize(most) ?? NaN]
+  return codec(`a size from ${sizeText(minimum)} to ${sizeText(maximum)} (a bare number is bytes)`, {
+    shape: { kind: "number", unit: "bytes", minimum, maximum },
+    read: (input) => within(amountOf(input, parseSize), minimum, maximum),
+    write: formatSize
+  })
+}
 
-export const text = (
-  expected: string,
-  accepts: (value: string) => boolean
-): SettingCodec<string> =>
-  codec(
-    expected,
-    Predicate.isString,
-    (input) => typeof input === "string" && accepts(input) ? input : undefined,
-    (value) => value
-  )
+export const trueOrFalse: ValueCodec<boolean> = plain("true or false", { kind: "boolean" }, (input) => {
+  const word = typeof input === "string" ? input.trim().toLowerCase() : input
+  return [true, false].find((one) => one === word || String(one) === word)
+})
 
 const choices = new Set<string>()
 
@@ -114,92 +153,66 @@ const choices = new Set<string>()
 export const isChoice = (text: string): boolean => choices.has(text)
 
 /** One of a few values. A number may be given as text. */
-export const choice = <const A extends string | number>(
-  values: ReadonlyArray<A>,
-  note = ""
-): SettingCodec<A> => {
+export const choice = <const A extends string | number>(values: ReadonlyArray<A>): ValueCodec<A> => {
   for (const value of values) choices.add(String(value))
-  return codec(
-    `${values.map((value) => JSON.stringify(value)).join(", ").replace(/, ([^,]*)$/, " or $1")}${note}`,
-    (value): value is A => values.some((one) => one === value),
-    (input) => values.find((one) => one === input || String(one) === input),
-    (value) => value
+  return plain(
+    quotedList(values, "or"),
+    { kind: "choice", choices: values },
+    (input) => values.find((one) => one === input || String(one) === input)
   )
 }
+
+type Accepts = (value: string) => boolean
+
+const hasNoNul: Accepts = (value) => !value.includes("\0")
+const textIf = (accepts: Accepts) => (input: unknown) => typeof input === "string" && accepts(input) ? input : undefined
+
+export const text = (expected: string, accepts = hasNoNul): ValueCodec<string> =>
+  plain(expected, { kind: "text" }, textIf(accepts))
 
 /** The path of a file or directory. "" is allowed unless `isNeeded` is true. */
-export const filePath = (expected: string, isNeeded = false): SettingCodec<string> =>
-  text(expected, (value) => !/\p{Cc}/u.test(value) && (value !== "" || !isNeeded))
+export const filePath = (expected: string, isNeeded = false): ValueCodec<string> =>
+  plain(expected, { kind: "path" }, textIf((value) => !/\p{Cc}/u.test(value) && (value !== "" || !isNeeded)))
 
-export interface DurationRange {
-  readonly minimum: string
-  readonly maximum: string
-  /** True if "never" (Infinity) is allowed besides the range. */
-  readonly never?: true
-  /** True if 0 is allowed although it is below the minimum. */
-  readonly zero?: true
-}
+/** In the environment and in flags, commas separate the items of a list. */
+export const listOf = (input: unknown): ReadonlyArray<unknown> | undefined =>
+  typeof input === "string"
+    ? input.split(",").map((one) => one.trim()).filter((one) => one !== "")
+    : Array.isArray(input)
+    ? input
+    : undefined
 
-export const duration = ({ maximum, minimum, never, zero }: DurationRange): SettingCodec<number> => {
-  const lowest = parseDuration(minimum) ?? 0
-  const highest = parseDuration(maximum) ?? Infinity
-  const range = `${zero ? `"0s", or ` : ""}a duration from "${minimum}" to "${maximum}"${never ? `, or "never"` : ""}`
-  return codec(
-    `${range} (a bare number is milliseconds)`,
-    Predicate.isNumber,
-    (input) => {
-      const millis = typeof input === "number" && Number.isInteger(input)
-        ? input
-        : typeof input === "string"
-        ? parseDuration(input)
-        : undefined
-      if (millis === Infinity) return never ? millis : undefined
-      return zero && millis === 0 ? 0 : within(millis, lowest, highest)
-    },
-    formatDuration
-  )
-}
-
-const sizeText = (bytes: number): string =>
-  bytes > 0 && bytes % 1024 === 0 ? `"${formatSize(bytes)}"` : `${grouped(bytes)} bytes`
-
-export const size = (minimum: number, maximum: number): SettingCodec<number> =>
-  codec(
-    `a size from ${sizeText(minimum)} to ${sizeText(maximum)} (a bare number is bytes)`,
-    Predicate.isNumber,
-    (input) =>
-      within(
-        typeof input === "number" && Number.isInteger(input)
-          ? input
-          : typeof input === "string"
-          ? parseSize(input)
-          : undefined,
-        minimum,
-        maximum
-      ),
-    formatSize
-  )
-
-const isTextList = (value: unknown): value is ReadonlyArray<string> =>
-  Array.isArray(value) && value.every(Predicate.isString)
-
-/** A list of texts. In the environment and in flags they are separated by commas. `shown` hides secrets in it. */
+/** A list of texts. `shown` hides secrets in it. */
 export const textList = (
   expected: string,
-  accepts: (value: string) => boolean,
+  accepts: Accepts = (value) => value !== "",
   shown?: (value: ReadonlyArray<string>) => ReadonlyArray<string>
-): SettingCodec<ReadonlyArray<string>> =>
-  codec(
-    `a list of ${expected}`,
-    isTextList,
-    (input) => {
-      const list = typeof input === "string"
-        ? input.split(",").map((one) => one.trim()).filter((one) => one !== "")
-        : input
-      return isTextList(list) && list.every(accepts) ? list : undefined
+): ValueCodec<ReadonlyArray<string>> =>
+  codec(`a list of ${expected}`, {
+    shape: { kind: "list" },
+    read: (input) => {
+      const list = listOf(input)
+      return list?.every(Predicate.isString) && list.every(accepts) ? list : undefined
     },
-    shown ?? ((value) => value),
-    shown !== undefined
+    write: shown ?? ((value) => value),
+    isSecret: shown !== undefined
+  })
+
+/** A list in which each of the values may stand once. `acceptsEmpty` gets an input without items. */
+export const choiceList = <const A extends string>(
+  values: ReadonlyArray<A>,
+  acceptsEmpty: (input: unknown) => boolean,
+  note = ""
+) =>
+  plain<ReadonlyArray<A>>(
+    `a list of ${quotedList(values, "and")}, each once${note}`,
+    { kind: "list", choices: values },
+    (input) => {
+      const list = listOf(input)
+      if (list === undefined || new Set(list).size < list.length) return undefined
+      const known = list.flatMap((one) => values.find((value) => value === one) ?? [])
+      return known.length === list.length && (list.length > 0 || acceptsEmpty(input)) ? known : undefined
+    }
   )
 
 /** True if the text fits into an MQTT string. */
@@ -212,38 +225,48 @@ export const cidrList = textList(
   (value) => networkOf(value) !== undefined
 )
 
-/** A text that is a secret or can contain one. Errors do not quote it, and output has only what `shown` returns. */
+/** A text that is a secret or can contain one. Output has only what `shown` returns. */
 export const hiddenText = (
   expected: string,
-  accepts: (value: string) => boolean,
+  accepts = hasNoNul,
   shown: (value: string) => string = () => hidden
-): SettingCodec<string> =>
-  codec(
-    expected,
-    Predicate.isString,
-    (input) => typeof input === "string" && accepts(input) ? input : undefined,
-    (value) => value === "" ? "" : shown(value),
-    true
-  )
+): ValueCodec<string> =>
+  codec(expected, {
+    shape: { kind: "text" },
+    read: textIf(accepts),
+    write: (value) => value === "" ? "" : shown(value),
+    isSecret: true
+  })
 
 /** An address can contain a password or a token. Use `shownAddress` wherever its value is shown. */
-export const addressText = (expected: string, accepts: (value: string) => boolean): SettingCodec<string> =>
+export const addressText = (expected: string, accepts = hasNoNul): ValueCodec<string> =>
   hiddenText(expected, accepts, shownAddress)
 
-export const addressList = (expected: string): SettingCodec<ReadonlyArray<string>> =>
-  textList(expected, (value) => value !== "", (list) => list.map(shownAddress))
+export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> =>
+  textList(expected, undefined, (list) => list.map(shownAddress))
 
 /** A program and its arguments. The arguments count as secrets. */
-export const command: SettingCodec<ReadonlyArray<string>> = textList("texts", (value) => value !== "", shownCommand)
+export const command = textList("texts", undefined, shownCommand)
 
-/**
- * A secret, or `file://PATH` for a file with it. Errors do not quote it; `config dump` and the log show ********. Call
- * `readSecret` (Secret.ts) to get its value.
- */
-export const secret: SettingCodec<Secret> = codec(
-  "a text or file://PATH",
-  isSecret,
-  (input) => typeof input === "string" && !input.includes("\0") ? Redacted.make(input) : undefined,
-  shownSecret,
-  true
+/** A secret, or `file://PATH` for a file with it. Call `readSecret` (Secret.ts) to get its value. */
+export const secret: ValueCodec<Secret, string> = codec("a text or file://PATH", {
+  shape: { kind: "text" },
+  read: (input) => typeof input === "string" && hasNoNul(input) ? Redacted.make(input) : undefined,
+  write: shownSecret,
+  isSecret: true
+})
+
+/** HTTP headers. The name of a header is shown, its value is hidden. */
+export const secretHeaders = codec<ReadonlyArray<Secret>, ReadonlyArray<string>>(
+  `a list of "name: value"`,
+  {
+    shape: { kind: "list" },
+    read: (input) => {
+      const list: ReadonlyArray<unknown> = Array.isArray(input) ? input : [input]
+      return list.every(Predicate.isString) ? list.map((one) => Redacted.make(one)) : undefined
+    },
+    write: (value) =>
+      value.map((one) => Redacted.value(one).replace(/^([^:]*:)?.*$/s, (_, name = "") => `${name} ${hidden}`.trim())),
+    isSecret: true
+  }
 )

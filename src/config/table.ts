@@ -1,69 +1,62 @@
-// Describes a table of the configuration file: the key of each field and the codec of its value. Each file of
-// `sections/` has such a table.
-// Invariant: `Fields<S>` has every field of `S`. The compiler reports a missing one.
-import { Effect, Predicate, Schema, SchemaIssue, SchemaTransformation } from "effect"
-import { describeValue, type SettingCodec } from "./settingCodecs.ts"
+// Declares settings. Each file of `sections/` declares a table of the settings file with these functions, and
+// Settings.ts lists the tables. Types, defaults, decoding, a reload, the comparison of nodes, etc/emqttd.toml and
+// docs/defaults.md all follow from the declarations. A declaration is data, so a form can read it too.
+import { Effect, Record, Schema, SchemaIssue, SchemaTransformation } from "effect"
+import { describeValue, type SettingCodec, type ValueCodec } from "./settingCodecs.ts"
 
-export type Fields<S> = { readonly [Name in keyof S]-?: readonly [key: string, codec: SettingCodec<S[Name]>] }
+/**
+ * - "live": a reload applies the setting, although it does not apply the rest of the table.
+ * - "restart": a reload does not apply the setting, although it applies the rest of the table.
+ * - "uniform": all nodes of a cluster must agree. They send each other the value, so it must not be a secret.
+ * - "required": the operator has to write the setting. Its default is only an example.
+ */
+export type Mark = "live" | "restart" | "uniform" | "required"
 
-export const keysOf = <S>(fields: Fields<S>): ReadonlyArray<string> => namesOf(fields).map((name) => fields[name][0])
-const namesOf = <S>(fields: Fields<S>): ReadonlyArray<keyof S> => Object.keys(fields) as Array<keyof S & string>
-
-/** Converts between the keys of the file and the fields of `S`. A field without a default is required. */
-export const table = <S extends object>(fields: Fields<S>, defaults: Partial<S>): Schema.Codec<S, unknown> => {
-  const schemas: Record<string, Schema.Codec<unknown, unknown>> = {}
-  for (const name of namesOf(fields)) {
-    const [key, codec] = fields[name]
-    const value = defaults[name]
-    schemas[key] = value === undefined ? codec : codec.pipe(Schema.withDecodingDefaultType(Effect.succeed(value)))
-  }
-  return Schema.Struct(schemas).pipe(Schema.decodeTo(
-    Schema.declare((value): value is S => Predicate.isObject(value)),
-    SchemaTransformation.transform({
-      decode: (tree: { readonly [key: string]: unknown }): S => {
-        const value: unknown = Object.fromEntries(namesOf(fields).map((name) => [name, tree[fields[name][0]]]))
-        return value as S // each field was decoded by the codec in `Fields<S>`
-      },
-      encode: (value: S): { readonly [key: string]: unknown } =>
-        Object.fromEntries(namesOf(fields).map((name) => [fields[name][0], value[name]]))
-    })
-  ))
+export interface Setting<A = unknown> {
+  /** The key in the file. */
+  readonly key: string
+  readonly codec: SettingCodec<A>
+  readonly default: A
+  readonly marks: ReadonlyArray<Mark>
+  /** The text as it stands in the source. Read it with `paragraphsOf` (explanation.ts). */
+  readonly explanation: string
+  /** For a list of tables: the settings of each table. */
+  readonly fields?: Fields
 }
 
-export const optionalTable = <S extends object>(fields: Fields<S>, defaults: S) =>
-  table(fields, defaults).pipe(Schema.withDecodingDefaultType(Effect.succeed(defaults)))
+/** Settings by the names of their properties in the code. */
+export type Fields = { readonly [name: string]: Setting }
+export type ValuesOf<F extends Fields> = { readonly [Name in keyof F]: F[Name]["default"] }
 
-/** The same keys, but all are optional, and missing ones get no default. */
-export const partialTable = <S extends object>(fields: Fields<S>): Schema.Codec<Partial<S>, unknown> => {
-  const schemas = Object.fromEntries(
-    namesOf(fields).map((
-      name
-    ) => [fields[name][0], Schema.optionalKey<Schema.Codec<unknown, unknown>>(fields[name][1])])
-  )
-  return Schema.Struct(schemas).pipe(Schema.decodeTo(
-    Schema.declare((value): value is Partial<S> => Predicate.isObject(value)),
-    SchemaTransformation.transform({
-      decode: (tree: { readonly [key: string]: unknown }): Partial<S> => {
-        const given = namesOf(fields).filter((name) => fields[name][0] in tree)
-        const value: unknown = Object.fromEntries(given.map((name) => [name, tree[fields[name][0]]]))
-        return value as Partial<S> // as above
-      },
-      encode: (value: Partial<S>): { readonly [key: string]: unknown } =>
-        Object.fromEntries(
-          namesOf(fields).filter((name) => name in value).map((name) => [fields[name][0], value[name]])
-        )
-    })
-  ))
+const explained =
+  <A>(declared: Omit<Setting<A>, "explanation">) =>
+  (parts: TemplateStringsArray, ...values: ReadonlyArray<string>): Setting<A> => ({
+    ...declared,
+    explanation: parts.reduce((text, part, index) => text + values[index - 1] + part)
+  })
+
+/**
+ * Declares a setting. The default is written as in the file. The explanation follows as a template, in which `{range}`
+ * stands for the limits of the codec:
+ *
+ *     heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s")`
+ *       Time between two messages with "uptime", {range}.`
+ */
+export const setting = <A, Written>(
+  key: string,
+  codec: ValueCodec<A, Written>,
+  written: NoInfer<Written>,
+  ...marks: ReadonlyArray<Mark>
+) => {
+  const value = codec.read(written)
+  if (value === undefined) throw new Error(`The codec of the setting ${key} refuses its default.`)
+  return explained<A>({ key, codec, default: value, marks })
 }
 
-/** A list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
-export const tableList = <S extends object>(
-  expected: string,
-  fields: Fields<S>,
-  defaults: S
-): Schema.Codec<ReadonlyArray<S>, unknown> =>
-  Schema.Unknown.pipe(Schema.decodeTo(
-    Schema.Array(table(fields, defaults)),
+/** Declares a list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
+export const tableList = <F extends Fields>(key: string, expected: string, fields: F) => {
+  const schema = Schema.Unknown.pipe(Schema.decodeTo(
+    Schema.Array(tableSchema(fields)),
     SchemaTransformation.transformEffect({
       decode: (input: unknown) =>
         Array.isArray(input) ? Effect.succeed<ReadonlyArray<unknown>>(input) : Effect.fail(
@@ -72,3 +65,90 @@ export const tableList = <S extends object>(
       encode: (list: ReadonlyArray<unknown>) => Effect.succeed<unknown>(list)
     })
   ))
+  const codec = { schema, shape: { kind: "tables" }, isSecret: false } as const
+  return explained<ReadonlyArray<ValuesOf<F>>>({ key, codec, default: [], marks: [], fields })
+}
+
+interface Table<F extends Fields> {
+  /** True if a reload applies the table. Otherwise a change needs a restart. */
+  readonly isLive?: true
+  readonly explanation?: string
+  readonly fields: F
+}
+
+interface NamedTables extends Table<Fields> {
+  /** The name of the table that etc/emqttd.toml shows. */
+  readonly example: string
+  /** True if all nodes of a cluster must have tables of the same names. */
+  readonly hasUniformNames?: true
+}
+
+/** A table of the file, or several with names that the operator chooses. `Value` is its part of `Settings`. */
+export interface Section<Value = unknown> extends Table<Fields>, Partial<Omit<NamedTables, "fields">> {
+  readonly defaults: Value
+  readonly schema: Schema.Codec<Value, unknown>
+}
+
+/** Declares a table such as `[store]`. */
+export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesOf<F>>, "fields"> & Table<F> => ({
+  ...table,
+  defaults: defaultsOf(table.fields),
+  schema: tableSchema(table.fields)
+})
+
+export type Named<A> = { readonly name: string } & A
+
+/** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` is the schema of one table. */
+export const namedSection = <A>(
+  tables: NamedTables & { readonly defaults?: ReadonlyArray<Named<NoInfer<A>>> },
+  one: Schema.Codec<A, unknown>
+): Section<ReadonlyArray<Named<A>>> => ({
+  defaults: [],
+  ...tables,
+  schema: Schema.Record(Schema.String, one).pipe(Schema.decodeTo(
+    Schema.declare((value): value is ReadonlyArray<Named<A>> => Array.isArray(value)),
+    SchemaTransformation.transform({
+      decode: (tree): ReadonlyArray<Named<A>> => Object.entries(tree).map(([name, table]) => ({ name, ...table })),
+      encode: (list: ReadonlyArray<Named<A>>) =>
+        Object.fromEntries(list.map(({ name, ...table }) => [name, table as A])) // The type A has no field `name`.
+    })
+  ))
+})
+
+export const isLive = (table: Table<Fields>, { marks }: Setting): boolean =>
+  table.isLive ? !marks.includes("restart") : marks.includes("live")
+
+export const defaultsOf = <F extends Fields>(fields: F) =>
+  Record.map<string, Setting, unknown>(fields, (one) => one.default) as ValuesOf<F>
+
+export const withDefault = <A>(schema: Schema.Codec<A, unknown>, value: A) =>
+  schema.pipe(Schema.withDecodingDefaultType(Effect.succeed(value)))
+
+/** Converts between the keys of the file and the properties of the code. A missing key gets its default. */
+export const tableSchema = <F extends Fields>(fields: F) =>
+  renamed<ValuesOf<F>>(fields, (one) => withDefault(one.codec.schema, one.default))
+
+/** The same, but a missing key stays missing. */
+export const partialTableSchema = <F extends Fields>(fields: F) =>
+  withDefault(renamed<Partial<ValuesOf<F>>>(fields, (one) => Schema.optionalKey(one.codec.schema)), {})
+
+type Values = { readonly [name: string]: unknown }
+
+const renamed = <S extends Values>(
+  fields: Fields,
+  schemaOf: (one: Setting) => Schema.Codec<unknown, unknown>
+): Schema.Codec<S, unknown> => {
+  const entries = Object.entries(fields)
+  return Schema.Struct(Object.fromEntries(entries.map(([, one]) => [one.key, schemaOf(one)]))).pipe(Schema.decodeTo(
+    Schema.declare((value): value is S => typeof value === "object"),
+    SchemaTransformation.transform({
+      // The codec of each field has decoded its value, so the result has the type S.
+      decode: (tree: Values) =>
+        Object.fromEntries(
+          entries.filter(([, { key }]) => key in tree).map(([name, { key }]) => [name, tree[key]])
+        ) as S,
+      encode: (value: S): Values =>
+        Object.fromEntries(entries.filter(([name]) => name in value).map(([name, { key }]) => [key, value[name]]))
+    })
+  ))
+}

@@ -2,45 +2,22 @@
 // messages when it connects to another node. Pure.
 // Invariant: secrets, paths and addresses are not among them.
 import { Record, Schema } from "effect"
-import type { Settings } from "./Settings.ts"
-import { tableSchemas } from "./SettingsSchema.ts"
-import { isTree } from "./SettingsSource.ts"
+import { sections, type Settings } from "./Settings.ts"
+import { valueAt } from "./SettingsSource.ts"
 
-const uniformKeys = {
-  access: ["anonymous", "refused_subscriptions"],
-  authentication: ["links", "on_failure", "takeover"],
-  authorization: ["no_match", "deny_action", "deny_covers"],
-  cluster: ["adopt_after", "forget_after", "max_frame", "minority", "suspicion_timeout", "takeover_timeout"],
-  connection: [
-    "max_client_id_length",
-    "max_packet_size",
-    "max_topic_length",
-    "max_topic_levels",
-    "maximum_qos",
-    "retain_available",
-    "shared_available",
-    "wildcard_available"
-  ],
-  queue: ["capacity", "max_bytes", "store_qos0", "when_full"],
-  retain: ["expiry", "max_messages", "max_payload", "max_total"],
-  session: ["max_expiry", "max_subscriptions", "persistent_expiry"],
-  shared: ["strategy"],
-  store: ["durability", "engine"],
-  will: ["max_delay"]
-}
-
-/** Only the names of these tables are compared, because their values have secrets and paths. */
-const namedTables = ["message_rules", "zones"] as const
-
-/** Values as texts, by keys such as "queue.capacity". */
+/** Values as texts, by keys such as "queue.capacity". Nodes of earlier releases get them too, so keep their form. */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
-  const uniform = new Map<string, string>()
-  for (const [name, keys] of Record.toEntries(uniformKeys)) {
-    const table = Schema.encodeSync(tableSchemas[name])(settings[name])
-    if (isTree(table)) { for (const key of keys) uniform.set(`${name}.${key}`, String(table[key])) }
+  const values: Array<readonly [key: string, value: string]> = []
+  const names: typeof values = []
+  for (const [table, { fields, hasUniformNames }] of Record.toEntries(sections)) {
+    for (const [name, { codec, key, marks }] of Object.entries(fields)) {
+      if (!marks.includes("uniform")) continue
+      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema)(valueAt(settings, [table, name])))])
+    }
+    const tables = settings[table]
+    if (hasUniformNames && Array.isArray(tables)) names.push([table, tables.map(({ name }) => name).sort().join()])
   }
-  for (const table of namedTables) uniform.set(table, settings[table].map(({ name }) => name).sort().join())
-  return uniform
+  return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => a < b ? -1 : 1)))
 }
 
 export interface DifferentSetting {

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { defaultsPage } from "../../scripts/defaults.ts"
+import { generatedFiles } from "../../scripts/defaults.ts"
 import { decodeSettings } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
@@ -16,13 +16,9 @@ const settingsOf = (text: string) => {
   return Result.getOrThrow(Result.mapError(decodeSettings([source]), (faults) => new Error(JSON.stringify(faults))))
 }
 
-describe("docs/defaults.md", () => {
-  it("has the defaults of etc/emqttd.toml and of the broker", () => {
-    assert.strictEqual(
-      read("docs/defaults.md"),
-      defaultsPage(read("etc/emqttd.toml")),
-      "run node_modules/.bin/bun scripts/defaults.ts"
-    )
+describe("the generated files", () => {
+  it.each(["etc/emqttd.toml", "docs/defaults.md"])("%s says what the settings declare", (file) => {
+    assert.strictEqual(read(file), generatedFiles.get(file), "run make settings")
   })
 })
 

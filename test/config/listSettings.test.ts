@@ -36,6 +36,13 @@ describe("listSettings", () => {
     assert.strictEqual(find(listSettings(withCapacity(7), loaded), "queue.capacity")?.origin, "set by the broker")
   })
 
+  it("has the values of a plugin that JSON does not know", () => {
+    const values = { since: new Date(0), most: Infinity }
+    const list = listSettings({ ...defaultSettings, plugin_settings: [{ name: "a", inProcess: false, values }] }, [])
+    assert.strictEqual(find(list, "plugin_settings.a.since")?.value, "1970-01-01T00:00:00.000Z")
+    assert.isNull(find(list, "plugin_settings.a.most")?.value)
+  })
+
   it("shows no secret", () => {
     const settings = {
       ...defaultSettings,

@@ -1,25 +1,20 @@
 // `[access]`: which clients may connect without a user name.
-import type { Fields } from "../table.ts"
 import { choice, isTopicFilter, textList } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export type AnonymousAccess = "loopback" | "anywhere" | "nowhere"
+export const access = section({
+  isLive: true,
+  fields: {
+    anonymous: setting("anonymous", choice(["loopback", "anywhere", "nowhere"]), "loopback", "uniform")`
+      Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on
+      this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If
+      this node does not check user names at all, it accepts any name that a client sends (docs/security.md). On a
+      network that you do not control, "anywhere" lets everybody use the broker.`,
+    refusedSubscriptions: setting("refused_subscriptions", textList("topic filters", isTopicFilter), [], "uniform")`
+      Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The
+      answer is SUBACK 0x80 in all versions.`
+  }
+})
 
-export interface AccessSettings {
-  /**
-   * Which clients may connect without a user name. Others get CONNACK 0x87 Not authorized (3.x: 5), and the log names
-   * this setting.
-   */
-  readonly anonymous: AnonymousAccess
-  /**
-   * Topic filters to which no client may subscribe. They are compared as text. The answer is SUBACK 0x80 in all
-   * versions.
-   */
-  readonly refusedSubscriptions: ReadonlyArray<string>
-}
-
-export const accessDefaults: AccessSettings = { anonymous: "loopback", refusedSubscriptions: [] }
-
-export const access: Fields<AccessSettings> = {
-  anonymous: ["anonymous", choice(["loopback", "anywhere", "nowhere"])],
-  refusedSubscriptions: ["refused_subscriptions", textList("topic filters", isTopicFilter)]
-}
+export type AccessSettings = typeof access.defaults
+export type AnonymousAccess = AccessSettings["anonymous"]

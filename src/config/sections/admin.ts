@@ -1,14 +1,14 @@
 // `[admin]`: the management API of this node.
-import type { Fields } from "../table.ts"
 import { filePath } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface AdminSettings {
-  /** Path of the API's socket file, relative to the data directory; "" = none. */
-  readonly socket: string
-}
+export const admin = section({
+  fields: {
+    socket: setting("socket", filePath(`the path of a socket file, or "" for none`), "emqttd.sock")`
+      The socket file through which \`emqttd ctl\` reaches this node. A relative path starts in data_dir. Only root and
+      the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this
+      file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. Not available on Windows.`
+  }
+})
 
-export const adminDefaults: AdminSettings = { socket: "emqttd.sock" }
-
-export const admin: Fields<AdminSettings> = {
-  socket: ["socket", filePath(`the path of a socket file, or "" for none`)]
-}
+export type AdminSettings = typeof admin.defaults

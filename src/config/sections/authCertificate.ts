@@ -1,17 +1,19 @@
 // `[auth_certificate]`: which client certificates are sufficient to connect.
 import { text, textList } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
+import { section, setting } from "../table.ts"
 
-export interface AuthCertificateSettings {
-  /** Names of listeners. Empty = all that verify client certificates. */
-  readonly listeners: ReadonlyArray<string>
-  /** Must match the whole common name; "" = any. */
-  readonly commonNameRegex: string
-}
+export const authCertificate = section({
+  isLive: true,
+  explanation: `
+    The authenticator "certificate": a client may connect from any address with a certificate that the listener has
+    verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has
+    certificate_as = "user_name_dn".`,
+  fields: {
+    listeners: setting("listeners", textList("names of listeners"), [])`
+      Names of listeners. Empty = all that verify client certificates.`,
+    commonNameRegex: setting("common_name_regex", text("a regular expression"), "")`
+      The whole common name must match this expression. "" = any.`
+  }
+})
 
-export const authCertificateDefaults: AuthCertificateSettings = { listeners: [], commonNameRegex: "" }
-
-export const authCertificate: Fields<AuthCertificateSettings> = {
-  listeners: ["listeners", textList("names of listeners", (value) => value !== "")],
-  commonNameRegex: ["common_name_regex", text("a regular expression", (value) => !value.includes("\0"))]
-}
+export type AuthCertificateSettings = typeof authCertificate.defaults

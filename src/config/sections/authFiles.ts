@@ -1,36 +1,53 @@
 // `[auth_client_id_file]`, `[auth_password_file]` and `[auth_dynamic_security]`: files with the clients that may
 // connect.
-import type { Fields } from "../table.ts"
 import { choice, filePath } from "../settingCodecs.ts"
-
-export interface AuthClientIdFileSettings {
-  /** A file in the format of the original's clients.config; "" = none. */
-  readonly path: string
-  /** The result for a client id that is not in the file. */
-  readonly unknown: "ignore" | "deny"
-}
-
-export interface AuthPasswordFileSettings {
-  /** A file written by mosquitto_passwd or `emqttd passwd`; "" = none. */
-  readonly path: string
-}
-
-export interface AuthDynamicSecuritySettings {
-  /** The file of Mosquitto's plugin "dynamic security"; "" = none. */
-  readonly path: string
-}
-
-export const authClientIdFileDefaults: AuthClientIdFileSettings = { path: "", unknown: "ignore" }
-export const authPasswordFileDefaults: AuthPasswordFileSettings = { path: "" }
-export const authDynamicSecurityDefaults: AuthDynamicSecuritySettings = { path: "" }
+import { section, setting } from "../table.ts"
 
 const path = filePath("a path")
 
-export const authClientIdFile: Fields<AuthClientIdFileSettings> = {
-  path: ["path", path],
-  unknown: ["unknown", choice(["ignore", "deny"])]
-}
+export const authClientIdFile = section({
+  isLive: true,
+  explanation: `
+    The original's etc/clients.config: one client id a line, optionally with the address or network from which the
+    client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x:
+    5). SIGHUP reads the file again.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`,
+    unknown: setting("unknown", choice(["ignore", "deny"]), "ignore")`
+      For a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the
+      original.`
+  }
+})
 
-export const authPasswordFile: Fields<AuthPasswordFileSettings> = { path: ["path", path] }
+export type AuthClientIdFileSettings = typeof authClientIdFile.defaults
 
-export const authDynamicSecurity: Fields<AuthDynamicSecuritySettings> = { path: ["path", path] }
+export const authPasswordFile = section({
+  isLive: true,
+  explanation: `
+    Users and password hashes, one a line, as \`emqttd passwd\` and mosquitto_passwd write them: "user:hash".
+    ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512),
+    scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86
+    (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an
+    error, the old users stay.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`
+  }
+})
+
+export type AuthPasswordFileSettings = typeof authPasswordFile.defaults
+
+export const authDynamicSecurity = section({
+  isLive: true,
+  explanation: `
+    The clients in dynamic-security.json of Mosquitto, with their password hashes. A disabled client gets CONNACK 0x87
+    (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources
+    names it too. SIGHUP reads the file again; if it has an error, the old users stay.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`
+  }
+})
+
+export type AuthDynamicSecuritySettings = typeof authDynamicSecurity.defaults

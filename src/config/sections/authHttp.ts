@@ -1,122 +1,80 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req. Used by the authenticator "http" and the rule source
 // "http".
-import { Predicate, Redacted } from "effect"
-import { isSecret, type Secret } from "../Secret.ts"
 import {
   addressText,
   choice,
-  codec,
   duration,
   filePath,
   hiddenText,
   integer,
-  type SettingCodec,
+  secretHeaders,
   size,
-  truth
+  trueOrFalse
 } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 import { shownParameter } from "../shownAddress.ts"
-import type { Fields } from "../table.ts"
-
-export type RequestMethod = "post" | "get" | "json"
-
-export interface AuthHttpSettings {
-  /** "" = no request. */
-  readonly authReq: string
-  readonly authReqMethod: RequestMethod
-  /** Such as "clientid=%c,username=%u". */
-  readonly authReqParams: string
-  readonly superReq: string
-  readonly superReqMethod: RequestMethod
-  readonly superReqParams: string
-  readonly aclReq: string
-  readonly aclReqMethod: RequestMethod
-  readonly aclReqParams: string
-  /** Each has the form "name: value". Secret. */
-  readonly headers: ReadonlyArray<Secret>
-  /** A PEM file; "" = the system's authorities. */
-  readonly ca: string
-  /** True if HTTP_PROXY of the environment also applies to a service on this machine or in the local network. */
-  readonly proxyNearby: boolean
-  /** Time limit for one answer, 100 ms to 1 min. */
-  readonly timeoutMillis: number
-  /** Requests at the same time, 1 to 1,000. */
-  readonly poolSize: number
-  /** Requests that may wait, 0 to 1,000,000. A further request fails. */
-  readonly maxWaiting: number
-  /** 1 KiB to 1 MiB. */
-  readonly maxAnswerBytes: number
-  /** After this number of failures in a row, requests pause for a while. 0 to 1,000; 0 = never. */
-  readonly breakerFailures: number
-  /** Length of that pause, 100 ms to 10 min. */
-  readonly breakerRestMillis: number
-  /** The decision of the rule source if there is no answer. */
-  readonly aclOnFailure: "deny" | "ignore"
-}
-
-export const authHttpDefaults: AuthHttpSettings = {
-  authReq: "",
-  authReqMethod: "post",
-  authReqParams: "clientid=%c,username=%u,password=%P",
-  superReq: "",
-  superReqMethod: "post",
-  superReqParams: "clientid=%c,username=%u",
-  aclReq: "",
-  aclReqMethod: "get",
-  aclReqParams: "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t",
-  headers: [],
-  ca: "",
-  proxyNearby: false,
-  timeoutMillis: 3_000,
-  poolSize: 32,
-  maxWaiting: 10_000,
-  maxAnswerBytes: 65_536,
-  breakerFailures: 5,
-  breakerRestMillis: 10_000,
-  aclOnFailure: "deny"
-}
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
 const method = choice(["post", "get", "json"])
 const params = hiddenText(
   "parameters as in name=%u,other=%c",
-  (value) => !value.includes("\0"),
+  undefined,
   (value) => value.split(",").map(shownParameter).join(",")
 )
 
-const isHeaders = (value: unknown): value is ReadonlyArray<Secret> => Array.isArray(value) && value.every(isSecret)
+export const authHttp = section({
+  isLive: true,
+  explanation: `
+    The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these
+    placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the
+    certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent
+    sign. Values are escaped as their place requires.`,
+  fields: {
+    authReq: setting("auth_req", url, "")`
+      The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next
+      authenticator. The answer may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
+      "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}.`,
+    authReqMethod: setting("auth_req_method", method, "post")`
+      "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
+    authReqParams: setting("auth_req_params", params, "clientid=%c,username=%u,password=%P")`
+      The names and values of the parameters.`,
+    superReq: setting("super_req", url, "")`
+      Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request.`,
+    superReqMethod: setting("super_req_method", method, "post")`
+      As above.`,
+    superReqParams: setting("super_req_params", params, "clientid=%c,username=%u")`
+      As above.`,
+    aclReq: setting("acl_req", url, "")`
+      For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source.`,
+    aclReqMethod: setting("acl_req_method", method, "get")`
+      As above.`,
+    aclReqParams: setting("acl_req_params", params, "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t")`
+      As above.`,
+    headers: setting("headers", secretHeaders, [])`
+      Headers for every request, each as "name: value". The values are secret.`,
+    ca: setting("ca", filePath("a file"), "")`
+      A PEM file with the authorities that signed the service's certificate. "" = those of the system.`,
+    proxyNearby: setting("proxy_nearby", trueOrFalse, false)`
+      false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because
+      they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that
+      ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service.`,
+    timeoutMillis: setting("timeout", duration("100ms", "1m"), "3s")`
+      Time limit for one answer, {range}.`,
+    poolSize: setting("pool_size", integer(1, 1_000), 32)`
+      Requests at the same time, {range}. The authenticator and the rule source have this number each.`,
+    maxWaiting: setting("max_waiting", integer(0, 1_000_000), 10_000)`
+      Requests that may wait, {range}. A further request fails.`,
+    maxAnswerBytes: setting("max_answer", size("1KiB", "1MiB"), "64KiB")`
+      Largest answer, {range}.`,
+    breakerFailures: setting("breaker_failures", integer(0, 1_000), 5)`
+      After this number of failures in a row, the broker sends no requests for breaker_rest. {range}; 0 = never.`,
+    breakerRestMillis: setting("breaker_rest", duration("100ms", "10m"), "10s")`
+      Length of that pause, {range}.`,
+    aclOnFailure: setting("acl_on_failure", choice(["deny", "ignore"]), "deny")`
+      If the rule source gets no answer: "deny" or "ignore" (the next source is asked).`
+  }
+})
 
-/** The name of a header is shown, its value is hidden. */
-export const secretHeaders: SettingCodec<ReadonlyArray<Secret>> = codec(
-  `a list of "name: value"`,
-  isHeaders,
-  (input) => {
-    const list: ReadonlyArray<unknown> = Array.isArray(input) ? input : [input]
-    return list.every(Predicate.isString) ? list.map((one) => Redacted.make(one)) : undefined
-  },
-  (value) =>
-    value.map((one) => Redacted.value(one).replace(/^([^:]*:)?.*$/s, (_, name = "") => `${name} ********`.trim())),
-  true
-)
-
-export const authHttp: Fields<AuthHttpSettings> = {
-  authReq: ["auth_req", url],
-  authReqMethod: ["auth_req_method", method],
-  authReqParams: ["auth_req_params", params],
-  superReq: ["super_req", url],
-  superReqMethod: ["super_req_method", method],
-  superReqParams: ["super_req_params", params],
-  aclReq: ["acl_req", url],
-  aclReqMethod: ["acl_req_method", method],
-  aclReqParams: ["acl_req_params", params],
-  headers: ["headers", secretHeaders],
-  ca: ["ca", filePath("a file")],
-  proxyNearby: ["proxy_nearby", truth],
-  timeoutMillis: ["timeout", duration({ minimum: "100ms", maximum: "1m" })],
-  poolSize: ["pool_size", integer(1, 1_000)],
-  maxWaiting: ["max_waiting", integer(0, 1_000_000)],
-  maxAnswerBytes: ["max_answer", size(1_024, 1_048_576)],
-  breakerFailures: ["breaker_failures", integer(0, 1_000)],
-  breakerRestMillis: ["breaker_rest", duration({ minimum: "100ms", maximum: "10m" })],
-  aclOnFailure: ["acl_on_failure", choice(["deny", "ignore"])]
-}
+export type AuthHttpSettings = typeof authHttp.defaults
+export type RequestMethod = AuthHttpSettings["authReqMethod"]

@@ -1,42 +1,28 @@
 // `[auth_redis]`: users and rules in Redis, with the original's three commands. Used by the authenticator "redis" and
 // the rule source "redis".
-import type { Fields } from "../table.ts"
-import {
-  backendDefaults,
-  backendFields,
-  type BackendSettings,
-  clientRulesDefaults,
-  clientRulesFields,
-  type ClientRulesSettings,
-  passwordForm,
-  template
-} from "./backend.ts"
+import { section, setting } from "../table.ts"
+import { address, backendFields, clientRulesFields, passwordForm, template } from "./backend.ts"
 
-export interface AuthRedisSettings extends BackendSettings, ClientRulesSettings {
-  /** Returns the password, or a list with password and salt. */
-  readonly authCmd: string
-  /** How the database stores passwords. access/backends/PasswordForm.ts lists the forms. */
-  readonly passwordHash: string
-  /** Returns 1 for a superuser. "" = no request. */
-  readonly superCmd: string
-  /** Returns a hash of topics. */
-  readonly aclCmd: string
-}
+export const authRedis = section({
+  isLive: true,
+  explanation: `
+    The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the original's keys. The
+    commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument.`,
+  fields: {
+    url: setting("url", address(["redis", "rediss"], "redis://host:6379/0"), "")`
+      "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file.`,
+    ...backendFields,
+    authCmd: setting("auth_cmd", template, "HMGET mqtt_user:%u password")`
+      Returns the password, or a list with password and salt. If the answer is empty, the next authenticator is asked.`,
+    passwordHash: setting("password_hash", passwordForm, "plain")`
+      As in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt".`,
+    superCmd: setting("super_cmd", template, "HGET mqtt_user:%u is_superuser")`
+      Sent after the correct password. 1 = the client is a superuser. "" = no request.`,
+    aclCmd: setting("acl_cmd", template, "HGETALL mqtt_acl:%u")`
+      For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a
+      hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both).`,
+    ...clientRulesFields
+  }
+})
 
-export const authRedisDefaults: AuthRedisSettings = {
-  ...backendDefaults,
-  authCmd: "HMGET mqtt_user:%u password",
-  passwordHash: "plain",
-  superCmd: "HGET mqtt_user:%u is_superuser",
-  aclCmd: "HGETALL mqtt_acl:%u",
-  ...clientRulesDefaults
-}
-
-export const authRedis: Fields<AuthRedisSettings> = {
-  ...backendFields(["redis", "rediss"], "redis://host:6379/0"),
-  authCmd: ["auth_cmd", template],
-  passwordHash: ["password_hash", passwordForm],
-  superCmd: ["super_cmd", template],
-  aclCmd: ["acl_cmd", template],
-  ...clientRulesFields
-}
+export type AuthRedisSettings = typeof authRedis.defaults

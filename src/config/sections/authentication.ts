@@ -1,7 +1,7 @@
 // `[authentication]`: which authenticators check a client, in which order, and what happens if one fails.
-import type { Fields } from "../table.ts"
 import { databaseTypes } from "./databases.ts"
-import { choice, codec, duration, integer, type SettingCodec } from "../settingCodecs.ts"
+import { choice, choiceList, duration, integer } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
 export const authenticatorTypes = [
   "client_id_file",
@@ -18,112 +18,71 @@ export const authenticatorTypes = [
 
 export type AuthenticatorType = typeof authenticatorTypes[number]
 
-export interface AuthenticationSettings {
-  /** The authenticators are asked in this order until one allows or denies. */
-  readonly links: ReadonlyArray<AuthenticatorType>
-  /** The result of an authenticator that fails or takes too long. */
-  readonly onFailure: "deny" | "ignore"
-  /** Says whether a reload disconnects the clients that may no longer connect. */
-  readonly whenRevoked: "disconnect" | "keep"
-  /** Time limit for the answer of one authenticator, 100 ms to 5 min. */
-  readonly timeoutMillis: number
-  /**
-   * Clients that may wait for an answer at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server
-   * busy.
-   */
-  readonly maxWaiting: number
-  /** Passwords checked at the same time, each on its own thread. 1 to 64. */
-  readonly hashesAtATime: number
-  /** Passwords that may wait for a check, 0 to 100,000. A further client gets CONNACK 0x89 Server busy. */
-  readonly hashesWaiting: number
-  /** The same limit for one address, 0 to 100,000. A further client gets CONNACK 0x89 Server busy. */
-  readonly hashesWaitingPerAddress: number
-  /** Clients whose correct password is remembered, 0 to 1,000,000. */
-  readonly cacheSize: number
-  /** How long it is remembered, 1 s to 1 d, or 0. */
-  readonly cacheTtlMillis: number
-  /** How long the same wrong password is rejected without a check, 1 s to 1 min, or 0. */
-  readonly refusalTtlMillis: number
-  /**
-   * Different wrong passwords allowed within the window, from one address or for one client id. 0 to 10,000; 0 = any
-   * number.
-   */
-  readonly failuresPerAddress: number
-  readonly failuresPerClientId: number
-  /** Length of the window, 1 s to 1 d. */
-  readonly failureWindowMillis: number
-  /** After too many wrong passwords, further attempts are rejected for this time. 1 s to 1 d. */
-  readonly failurePauseMillis: number
-  /** Addresses to remember, and the same number of client ids. 100 to 1,000,000. */
-  readonly failuresRemembered: number
-  /** "same_user" allows only the same user to take over the session of a client id. */
-  readonly takeover: "anyone" | "same_user"
-}
+export const authentication = section({
+  isLive: true,
+  explanation: `
+    How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no
+    authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See
+    docs/security.md.`,
+  fields: {
+    links: setting("links", choiceList(authenticatorTypes, () => false), ["anonymous"], "uniform")`
+      "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis",
+      "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings.
+      "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user
+      name.`,
+    onFailure: setting("on_failure", choice(["deny", "ignore"]), "deny", "uniform")`
+      If an authenticator fails or does not answer in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore"
+      (the next authenticator is asked; if none allows the client, it is rejected).`,
+    whenRevoked: setting("when_revoked", choice(["disconnect", "keep"]), "disconnect")`
+      For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not
+      authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or
+      no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address
+      their listener no longer allows.`,
+    timeoutMillis: setting("timeout", duration("100ms", "5m"), "5s")`
+      Time limit for the answer of one authenticator, {range}. listeners.*.connect_timeout limits all authenticators
+      together.`,
+    maxWaiting: setting("max_waiting", integer(1, 1_000_000), 10_000)`
+      Clients that may wait for an answer at the same time, {range}. A further client gets CONNACK 0x89 Server busy
+      (3.x: 3).`,
+    hashesAtATime: setting("hashes_at_a_time", integer(1, 64), 2)`
+      Passwords checked at the same time, {range}, each on its own thread. Password hashes are slow by design, so this
+      limits how much of the machine they use.`,
+    hashesWaiting: setting("hashes_waiting", integer(0, 100_000), 256)`
+      Passwords that may wait for a check, {range}. A further client gets CONNACK 0x89 Server busy (3.x: 3).`,
+    hashesWaitingPerAddress: setting("hashes_waiting_per_address", integer(0, 100_000), 128)`
+      The same limit for one address (IPv6: for one /64 network), {range}. A further client gets CONNACK 0x89 Server
+      busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords
+      loses one to another address.`,
+    cacheSize: setting("cache_size", integer(0, 1_000_000), 10_000)`
+      Clients whose correct password is remembered, {range} (0 = none), about 300 bytes each. If such a client
+      reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores
+      only a keyed hash of the password, and forgets it at a reload.`,
+    cacheTtlMillis: setting("cache_ttl", duration("1s", "1d", "0s"), "1m")`
+      How long a correct password is remembered, {range}, or "0s" (not at all). For this time a user that was removed in
+      a database can still connect.`,
+    refusalTtlMillis: setting("refusal_ttl", duration("1s", "1m", "0s"), "5s")`
+      How long the broker rejects the same wrong password without checking it again, {range}, or "0s" (not at all). A
+      password that was corrected in a database works after this time.`,
+    failuresPerAddress: setting("failures_per_address", integer(0, 10_000), 20)`
+      Protection against guessing. This number of different wrong passwords is allowed within failure_window from one
+      address (IPv6: one /64 network), {range}; 0 = any number. After that, its clients get CONNACK 0x89 Server busy
+      (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still
+      connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol.`,
+    failuresPerClientId: setting("failures_per_client_id", integer(0, 10_000), 20)`
+      The same for one client id, from any address, {range}.`,
+    failureWindowMillis: setting("failure_window", duration("1s", "1d"), "1m")`
+      The time in which wrong passwords are counted, {range}.`,
+    failurePauseMillis: setting("failure_pause", duration("1s", "1d"), "1m")`
+      How long further attempts are rejected, {range}.`,
+    failuresRemembered: setting("failures_remembered", integer(100, 1_000_000), 10_000)`
+      Addresses with wrong passwords to remember, and the same number of client ids, {range}. Above it the oldest are
+      forgotten.`,
+    takeover: setting("takeover", choice(["anyone", "same_user"]), "anyone", "uniform")`
+      The clients that may take over an existing session, with or without a connected client. "anyone": every client
+      that may connect with this client id, as the standard says. "same_user": only clients with the same user name as
+      the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x:
+      2), and the session does not change.`
+  }
+})
 
-export const authenticationDefaults: AuthenticationSettings = {
-  links: ["anonymous"],
-  onFailure: "deny",
-  whenRevoked: "disconnect",
-  timeoutMillis: 5_000,
-  maxWaiting: 10_000,
-  hashesAtATime: 2,
-  hashesWaiting: 256,
-  hashesWaitingPerAddress: 128,
-  cacheSize: 10_000,
-  cacheTtlMillis: 60_000,
-  refusalTtlMillis: 5_000,
-  failuresPerAddress: 20,
-  failuresPerClientId: 20,
-  failureWindowMillis: 60_000,
-  failurePauseMillis: 60_000,
-  failuresRemembered: 10_000,
-  takeover: "anyone"
-}
-
-const isLinks = (value: unknown): value is ReadonlyArray<AuthenticatorType> => Array.isArray(value)
-
-const readLinks = (input: unknown): ReadonlyArray<AuthenticatorType> | undefined => {
-  const list = typeof input === "string" ? input.split(",").map((one) => one.trim()).filter((one) => one !== "") : input
-  if (!Array.isArray(list) || list.length === 0 || new Set(list).size < list.length) return undefined
-  const links = list.flatMap((one) => authenticatorTypes.find((type) => type === one) ?? [])
-  return links.length === list.length ? links : undefined
-}
-
-const linkNames = `a list of ${
-  authenticatorTypes.map((type) => `"${type}"`).join(", ").replace(/, ([^,]*)$/, " and $1")
-}`
-
-const links: SettingCodec<ReadonlyArray<AuthenticatorType>> = codec(
-  `${linkNames}, each once`,
-  isLinks,
-  readLinks,
-  (value) => value
-)
-
-/** For one listener. An empty list means `authentication.links`. */
-export const listenerLinks: SettingCodec<ReadonlyArray<AuthenticatorType>> = codec(
-  `${linkNames}, each once, or an empty list`,
-  isLinks,
-  (input) => input === "" || (Array.isArray(input) && input.length === 0) ? [] : readLinks(input),
-  (value) => value
-)
-
-export const authentication: Fields<AuthenticationSettings> = {
-  links: ["links", links],
-  onFailure: ["on_failure", choice(["deny", "ignore"])],
-  whenRevoked: ["when_revoked", choice(["disconnect", "keep"])],
-  timeoutMillis: ["timeout", duration({ minimum: "100ms", maximum: "5m" })],
-  maxWaiting: ["max_waiting", integer(1, 1_000_000)],
-  hashesAtATime: ["hashes_at_a_time", integer(1, 64)],
-  hashesWaiting: ["hashes_waiting", integer(0, 100_000)],
-  hashesWaitingPerAddress: ["hashes_waiting_per_address", integer(0, 100_000)],
-  cacheSize: ["cache_size", integer(0, 1_000_000)],
-  cacheTtlMillis: ["cache_ttl", duration({ minimum: "1s", maximum: "1d", zero: true })],
-  refusalTtlMillis: ["refusal_ttl", duration({ minimum: "1s", maximum: "1m", zero: true })],
-  failuresPerAddress: ["failures_per_address", integer(0, 10_000)],
-  failuresPerClientId: ["failures_per_client_id", integer(0, 10_000)],
-  failureWindowMillis: ["failure_window", duration({ minimum: "1s", maximum: "1d" })],
-  failurePauseMillis: ["failure_pause", duration({ minimum: "1s", maximum: "1d" })],
-  failuresRemembered: ["failures_remembered", integer(100, 1_000_000)],
-  takeover: ["takeover", choice(["anyone", "same_user"])]
-}
+export type AuthenticationSettings = typeof authentication.defaults

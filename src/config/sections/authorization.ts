@@ -1,6 +1,6 @@
 // `[authorization]`: what clients may do.
-import type { Fields } from "../table.ts"
-import { choice, codec, duration, integer, type SettingCodec, truth } from "../settingCodecs.ts"
+import { choice, codec, duration, integer, listOf, quotedList, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 import { isTree } from "../SettingsSource.ts"
 import { databaseTypes } from "./databases.ts"
 
@@ -20,45 +20,6 @@ export interface RuleSource {
   readonly path: string
 }
 
-export interface AuthorizationSettings {
-  /** Asked in this order. The first source with a matching rule decides. */
-  readonly sources: ReadonlyArray<RuleSource>
-  /** The decision if no rule matches. */
-  readonly noMatch: "allow" | "deny"
-  /** The reaction to a denied PUBLISH of an MQTT 3.x client. */
-  readonly denyAction: "ignore" | "disconnect"
-  /** If a reload denies a subscription, its client loses the subscription or the connection. */
-  readonly whenRevoked: "unsubscribe" | "disconnect"
-  /**
-   * If true, a subscription is denied if it matches any denied topic. If false, the broker decides like the original
-   * emqttd.
-   */
-  readonly denyCovers: boolean
-  /** Limit of rules for `emqttd ctl acl add`, 0 to 1,000,000. */
-  readonly maxBuiltInRules: number
-  /** Topics for which a connection remembers the decision, 0 to 65,536. */
-  readonly cacheSize: number
-  /** How long a connection keeps an answer of a queried source such as "http", 0 to 1 d. */
-  readonly cacheTtlMillis: number
-}
-
-export const authorizationDefaults: AuthorizationSettings = {
-  sources: [{ type: "default", path: "" }],
-  noMatch: "allow",
-  denyAction: "ignore",
-  whenRevoked: "unsubscribe",
-  denyCovers: true,
-  maxBuiltInRules: 10_000,
-  cacheSize: 32,
-  cacheTtlMillis: 60_000
-}
-
-/** "a", "b" or "c" */
-const oneOf = (types: ReadonlyArray<string>): string =>
-  types.map((type) => `"${type}"`).join(", ").replace(/, ([^,]*)$/, " or $1")
-
-const isSources = (value: unknown): value is ReadonlyArray<RuleSource> => Array.isArray(value)
-
 const sourceOf = (type: unknown, path: unknown): RuleSource | undefined => {
   const known = sourceTypes.find((one) => one === type)
   if (known === undefined || typeof path !== "string") return undefined
@@ -69,8 +30,8 @@ const sourceOf = (type: unknown, path: unknown): RuleSource | undefined => {
 
 /** A list of tables. In the environment and in flags it is a text such as "acl_config:etc/acl.config, default". */
 const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
-  const list = typeof input === "string" ? input.split(",").map((one) => one.trim()).filter((one) => one !== "") : input
-  if (!Array.isArray(list)) return undefined
+  const list = listOf(input)
+  if (list === undefined) return undefined
   const sources: Array<RuleSource> = []
   for (const one of list) {
     const [, type, path] = typeof one === "string" ? /^([^:]*):?(.*)$/s.exec(one) ?? [] : []
@@ -85,20 +46,54 @@ const readSources = (input: unknown): ReadonlyArray<RuleSource> | undefined => {
   return sources
 }
 
-const ruleSources: SettingCodec<ReadonlyArray<RuleSource>> = codec(
-  `a list of { type = "default" }, { type = ${oneOf(serviceTypes)} } and { type = ${oneOf(fileTypes)}, path = "FILE" }`,
-  isSources,
-  readSources,
-  (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path })
+const [services, files] = [quotedList(serviceTypes, "or"), quotedList(fileTypes, "or")]
+const ruleSources = codec(
+  `a list of { type = "default" }, { type = ${services} } and { type = ${files}, path = "FILE" }`,
+  {
+    shape: { kind: "other" },
+    read: readSources,
+    write: (sources) => sources.map(({ path, type }) => path === "" ? { type } : { type, path })
+  }
 )
 
-export const authorization: Fields<AuthorizationSettings> = {
-  sources: ["sources", ruleSources],
-  noMatch: ["no_match", choice(["allow", "deny"])],
-  denyAction: ["deny_action", choice(["ignore", "disconnect"])],
-  whenRevoked: ["when_revoked", choice(["unsubscribe", "disconnect"])],
-  denyCovers: ["deny_covers", truth],
-  maxBuiltInRules: ["max_built_in_rules", integer(0, 1_000_000)],
-  cacheSize: ["cache_size", integer(0, 65_536)],
-  cacheTtlMillis: ["cache_ttl", duration({ minimum: "0s", maximum: "1d" })]
-}
+export const authorization = section({
+  isLive: true,
+  fields: {
+    sources: setting("sources", ruleSources, [{ type: "default" }])`
+      Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the
+      rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed),
+      "acl_config" (the original's acl.config), "mosquitto" (its acl_file), "dynamic_security" (the roles in its
+      dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of \`emqttd ctl acl\` in the store),
+      "jwt" (rules from a token or from the answer of an HTTP service; asked first if it is not in the list), "http",
+      "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default
+      rules as a start:
+        sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }]
+      In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with
+      their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also
+      for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the
+      mount point of a listener.`,
+    noMatch: setting("no_match", choice(["allow", "deny"]), "allow", "uniform")`
+      The decision if no rule matches: "allow" or "deny".`,
+    denyAction: setting("deny_action", choice(["ignore", "disconnect"]), "ignore", "uniform")`
+      The reaction to a denied PUBLISH. "ignore": the message is neither delivered nor retained. MQTT 5 clients get
+      PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement.
+      "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for
+      that filter. A denied will is not published.`,
+    whenRevoked: setting("when_revoked", choice(["unsubscribe", "disconnect"]), "unsubscribe")`
+      When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses
+      the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected
+      (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each.`,
+    denyCovers: setting("deny_covers", trueOrFalse, true, "uniform")`
+      true: if a client may not read a topic, it may not subscribe to any filter that matches it. If "a/b" is denied,
+      "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the
+      topic through a wider filter.`,
+    maxBuiltInRules: setting("max_built_in_rules", integer(0, 1_000_000), 10_000)`
+      Limit of rules for \`emqttd ctl acl add\`, {range}.`,
+    cacheSize: setting("cache_size", integer(0, 65_536), 32)`
+      Topics for which a connection remembers the decision, {range}. About 100 bytes each.`,
+    cacheTtlMillis: setting("cache_ttl", duration("0s", "1d"), "1m")`
+      How long a connection keeps an answer of the source "http", {range}. A reload deletes these answers.`
+  }
+})
+
+export type AuthorizationSettings = typeof authorization.defaults

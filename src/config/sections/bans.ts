@@ -1,41 +1,29 @@
 // `[bans]`: how bans work, and when a client that reconnects too often is banned.
-import { duration, integer, truth } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
+import { duration, integer, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface BansSettings {
-  /**
-   * Limit of bans, 0 to 10,000,000. Above it a new ban is rejected. A flapping client is then logged but not banned.
-   */
-  readonly maxBans: number
-  /** True if a new ban also disconnects connected clients. */
-  readonly dropConnected: boolean
-  /** A client id is banned after this number of disconnects within the window. 0 to 100,000; 0 = off. */
-  readonly flappingDisconnects: number
-  /** Length of the window, 1 s to 24 h. */
-  readonly flappingWindowMillis: number
-  /** Length of the ban, 1 s to 3650 d. */
-  readonly flappingBanMillis: number
-  /**
-   * Client ids whose disconnects are counted, 16 to 10,000,000. Above it the one with the oldest disconnect is
-   * forgotten.
-   */
-  readonly flappingTracked: number
-}
+export const bans = section({
+  isLive: true,
+  explanation: `
+    Banned clients: \`emqttd ctl bans add|remove|list\`. Bans are kept in the store.`,
+  fields: {
+    maxBans: setting("max_bans", integer(0, 10_000_000), 100_000)`
+      Limit of bans, {range}, about 500 bytes each. Above it a new ban is rejected.`,
+    dropConnected: setting("drop_connected", trueOrFalse, true)`
+      true: a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it
+      applies from their next CONNECT, which gets 0x8A Banned (3.x: 5).`,
+    flappingDisconnects: setting("flapping_disconnects", integer(0, 100_000), 0)`
+      A client id is banned for flapping_ban after this number of disconnects within flapping_window, {range}; 0 = off.
+      15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same
+      client id.`,
+    flappingWindowMillis: setting("flapping_window", duration("1s", "24h"), "1m")`
+      The time in which disconnects are counted, {range}.`,
+    flappingBanMillis: setting("flapping_ban", duration("1s", "3650d"), "5m")`
+      Length of the ban, {range}.`,
+    flappingTracked: setting("flapping_tracked", integer(16, 10_000_000), 65_536)`
+      Client ids whose disconnects are counted, {range}, about 200 bytes each. Above it the one with the oldest
+      disconnect is forgotten.`
+  }
+})
 
-export const bansDefaults: BansSettings = {
-  maxBans: 100_000,
-  dropConnected: true,
-  flappingDisconnects: 0,
-  flappingWindowMillis: 60_000,
-  flappingBanMillis: 300_000,
-  flappingTracked: 65_536
-}
-
-export const bans: Fields<BansSettings> = {
-  maxBans: ["max_bans", integer(0, 10_000_000)],
-  dropConnected: ["drop_connected", truth],
-  flappingDisconnects: ["flapping_disconnects", integer(0, 100_000)],
-  flappingWindowMillis: ["flapping_window", duration({ minimum: "1s", maximum: "24h" })],
-  flappingBanMillis: ["flapping_ban", duration({ minimum: "1s", maximum: "3650d" })],
-  flappingTracked: ["flapping_tracked", integer(16, 10_000_000)]
-}
+export type BansSettings = typeof bans.defaults

@@ -1,6 +1,5 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import { mostBridgeConnections } from "../bridgeNames.ts"
-import { noSecret, type Secret } from "../Secret.ts"
 import {
   addressList,
   choice,
@@ -15,11 +14,11 @@ import {
   size,
   text,
   textList,
-  truth
+  trueOrFalse
 } from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableList, tableSchema, type ValuesOf } from "../table.ts"
 import { withShownQuery } from "../shownAddress.ts"
-import { type Fields, tableList } from "../table.ts"
-import type { WhenQueueFull } from "./queue.ts"
+import { whenFull } from "./queue.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const
 export type BridgeDirection = (typeof bridgeDirections)[number]
@@ -28,196 +27,144 @@ export type BridgeDirection = (typeof bridgeDirections)[number]
 export const bridgePeers = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
 export type BridgePeer = (typeof bridgePeers)[number]
 
-/**
- * One entry of `[[bridges.<name>.topics]]`. The local topic is `localPrefix` followed by the topic that `filter`
- * matches.
- */
-export interface BridgeTopic {
-  /**
-   * A topic filter without the prefixes. With "" each prefix is a whole topic, so the entry maps one topic to another.
-   */
-  readonly filter: string
-  readonly direction: BridgeDirection
-  readonly qos: 0 | 1 | 2
-  readonly localPrefix: string
-  readonly remotePrefix: string
-  /** A suffix of the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
-  readonly remoteSuffix?: string
-  /** A message that has waited longer than this is dropped. `Infinity` = it never gets too old. */
-  readonly maxAgeMillis: number
-}
-
-export interface BridgeSettings {
-  /** The name in `[bridges.<name>]`: 1 to 64 letters, digits, `_` and `-`. */
-  readonly name: string
-  /** "automatic" = connected all the time, "lazy" = only while messages wait, "manual" = after `ctl bridges start`. */
-  readonly start: "automatic" | "lazy" | "manual"
-  /**
-   * `mqtt://`, `mqtts://`, `ws://` or `wss://`, a host, and a port if it is not the usual one. The first address is
-   * preferred.
-   */
-  readonly addresses: ReadonlyArray<string>
-  /** True = stay with an address that works, instead of going back to the first one. */
-  readonly roundRobin: boolean
-  readonly peer: BridgePeer
-  /** "auto" = MQTT 5, and 3.1.1 if the peer refuses it. */
-  readonly protocol: "auto" | "5" | "3.1.1"
-  /** False = with MQTT 3.1.1 the bridge connects as an ordinary client, so the peer sends it its own messages too. */
-  readonly bridgeBit: boolean
-  /** "" = a name that stays the same for this cluster and bridge. */
-  readonly clientId: string
-  readonly username: string
-  readonly password: Secret
-  /** A program and its arguments. It prints the password before each connection. Empty = `password`. */
-  readonly passwordCommand: ReadonlyArray<string>
-  /** A PEM file with authorities; "" = those of the system. */
-  readonly ca: string
-  /** PEM files; "" = no client certificate. */
-  readonly certificate: string
-  readonly key: string
-  /** The name in the TLS handshake, which the certificate must have; "" = the host of the address. */
-  readonly serverName: string
-  readonly alpn: ReadonlyArray<string>
-  /** False = accept a certificate for another name. Its authority is still checked. */
-  readonly verifyName: boolean
-  readonly keepAliveMillis: number
-  /** Time limit for each step of connecting. */
-  readonly connectTimeoutMillis: number
-  /** The peer has this time to acknowledge a message. After that, the bridge reconnects and resends the message. */
-  readonly answerTimeoutMillis: number
-  /** The first and the longest pause between two attempts. */
-  readonly retryMinMillis: number
-  readonly retryMaxMillis: number
-  /** True = the peer keeps nothing for the bridge while it is away. */
-  readonly cleanStart: boolean
-  /** How long an MQTT 5 peer keeps the session. */
-  readonly sessionExpiryMillis: number
-  /** "lazy" connects when this many messages wait, and disconnects after this time without a message. */
-  readonly lazyMessages: number
-  readonly lazyIdleMillis: number
-  /** The local user whose access rules apply to the bridge; "" = only the topics of the bridge limit its access. */
-  readonly user: string
-  /** The number of connections. Messages are spread over them by publisher. */
-  readonly connections: number
-  /** How many bridges a message may cross. */
-  readonly maxHops: number
-  /** False = messages go to the peer without RETAIN. */
-  readonly outgoingRetain: boolean
-  /**
-   * The status topics, here and at the peer. They retain "1" while the bridge is connected and "0" otherwise. "" =
-   * none.
-   */
-  readonly localStatusTopic: string
-  readonly remoteStatusTopic: string
-  /** The limits of the queue for the peer, for each connection. */
-  readonly queueMessages: number
-  readonly queueBytes: number
-  readonly whenFull: WhenQueueFull
-  readonly topics: ReadonlyArray<BridgeTopic>
-}
-
-export const bridgeTopicDefaults: Omit<BridgeTopic, "filter"> = {
-  direction: "out",
-  qos: 1,
-  localPrefix: "",
-  remotePrefix: "",
-  maxAgeMillis: Infinity
-}
-
-export const bridgeDefaults: Omit<BridgeSettings, "name" | "addresses"> = {
-  start: "automatic",
-  roundRobin: false,
-  peer: "",
-  protocol: "auto",
-  bridgeBit: true,
-  clientId: "",
-  username: "",
-  password: noSecret,
-  passwordCommand: [],
-  ca: "",
-  certificate: "",
-  key: "",
-  serverName: "",
-  alpn: [],
-  verifyName: true,
-  keepAliveMillis: 60_000,
-  connectTimeoutMillis: 10_000,
-  answerTimeoutMillis: 30_000,
-  retryMinMillis: 1_000,
-  retryMaxMillis: 60_000,
-  cleanStart: false,
-  sessionExpiryMillis: 7 * 24 * 3_600_000,
-  lazyMessages: 1,
-  lazyIdleMillis: 60_000,
-  user: "",
-  connections: 1,
-  maxHops: 3,
-  outgoingRetain: true,
-  localStatusTopic: "",
-  remoteStatusTopic: "",
-  queueMessages: 10_000_000,
-  queueBytes: 10 * 1024 ** 3,
-  whenFull: "drop_oldest",
-  topics: []
-}
-
-const anyText = text("a text", (value) => !value.includes("\0"))
-const list = textList("texts", (value) => value !== "")
+const anyText = text("a text")
 /** AWS takes a token as a query in the user name. */
 const userName = hiddenText("a text of at most 65,535 bytes", isMqttText, withShownQuery)
 const pemFile = filePath(`a PEM file, or "" for none`)
 
-export const bridgeTopic: Fields<Omit<BridgeTopic, "remoteSuffix">> = {
-  filter: ["filter", mqttText],
-  direction: ["direction", choice(bridgeDirections)],
-  qos: ["qos", choice([0, 1, 2])],
-  localPrefix: ["local_prefix", mqttText],
-  remotePrefix: ["remote_prefix", mqttText],
-  maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })]
+const topicFields = {
+  filter: setting("filter", mqttText, "")`
+    The topics, as in "sensors/#". Required. With "" both prefixes are whole topics, and the bridge maps one to the
+    other.`,
+  direction: setting("direction", choice(bridgeDirections), "out")`
+    "out": from here to the peer. "in": from the peer to here. "both": each way.`,
+  qos: setting("qos", choice([0, 1, 2]), 1)`
+    The highest QoS of these messages: 0, 1 or 2. With 0, messages are lost when the connection ends.`,
+  localPrefix: setting("local_prefix", mqttText, "")`
+    The beginning of the topic here, as in "cloud/". It usually ends with "/".`,
+  remotePrefix: setting("remote_prefix", mqttText, "")`
+    The beginning of the topic at the peer, as in "plant-1/".`,
+  maxAgeMillis: setting("max_age", duration("1s", "3650d", "never"), "never")`
+    A message that has waited longer for the peer is dropped, {range}. "never" = it is kept. Set it for commands that
+    are dangerous when they are late. Not for "in": see session_expiry.`
 }
 
-/** bridgeFaults.ts reports entries without a filter. */
-const topics = tableList(
-  `a list of tables, as in [[bridges.NAME.topics]] or [{"filter": "sensors/#"}]`,
-  bridgeTopic,
-  { filter: "", ...bridgeTopicDefaults }
-)
+const listOfTopics = `a list of tables, as in [[bridges.NAME.topics]] or [{"filter": "sensors/#"}]`
 
-export const bridge: Fields<Omit<BridgeSettings, "name">> = {
-  start: ["start", choice(["automatic", "lazy", "manual"])],
+const fields = {
+  start: setting("start", choice(["automatic", "lazy", "manual"]), "automatic")`
+    "automatic": always connected. "lazy": connected only while messages wait for the peer, so it receives nothing in
+    between. "manual": connected after \`emqttd ctl bridges start\`.`,
   // bridgeFaults.ts checks each address and says what is wrong with it.
-  addresses: ["addresses", addressList("addresses, as in mqtts://broker.example:8883")],
-  roundRobin: ["round_robin", truth],
-  peer: ["peer", choice(bridgePeers)],
-  protocol: ["protocol", choice(["auto", "5", "3.1.1"])],
-  bridgeBit: ["bridge_bit", truth],
-  clientId: ["client_id", mqttText],
-  username: ["username", userName],
-  password: ["password", secret],
-  passwordCommand: ["password_command", command],
-  ca: ["ca", pemFile],
-  certificate: ["certificate", pemFile],
-  key: ["key", pemFile],
-  serverName: ["server_name", anyText],
-  alpn: ["alpn", list],
-  verifyName: ["verify_name", truth],
-  keepAliveMillis: ["keep_alive", duration({ minimum: "5s", maximum: "18h" })],
-  connectTimeoutMillis: ["connect_timeout", duration({ minimum: "100ms", maximum: "10m" })],
-  answerTimeoutMillis: ["answer_timeout", duration({ minimum: "1s", maximum: "1h" })],
-  retryMinMillis: ["retry_min", duration({ minimum: "100ms", maximum: "1h" })],
-  retryMaxMillis: ["retry_max", duration({ minimum: "100ms", maximum: "1d" })],
-  cleanStart: ["clean_start", truth],
-  sessionExpiryMillis: ["session_expiry", duration({ minimum: "0s", maximum: "3650d", never: true })],
-  lazyMessages: ["lazy_messages", integer(1, 10_000_000)],
-  lazyIdleMillis: ["lazy_idle", duration({ minimum: "1s", maximum: "1d" })],
-  user: ["user", mqttText],
-  connections: ["connections", integer(1, mostBridgeConnections)],
-  maxHops: ["max_hops", integer(1, 100)],
-  outgoingRetain: ["outgoing_retain", truth],
-  localStatusTopic: ["local_status_topic", mqttText],
-  remoteStatusTopic: ["remote_status_topic", mqttText],
-  queueMessages: ["queue_messages", integer(1, 100_000_000)],
-  queueBytes: ["queue_bytes", size(64 * 1024, 16 * 1024 ** 4)],
-  whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
-  topics: ["topics", topics]
+  addresses: setting("addresses", addressList("addresses, as in mqtts://broker.example:8883"), [])`
+    Where the peer is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or
+    wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are
+    several, the bridge prefers the first one and uses the next when it does not answer.`,
+  roundRobin: setting("round_robin", trueOrFalse, false)`
+    false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays
+    where it is until the connection ends.`,
+  peer: setting("peer", choice(bridgePeers), "")`
+    A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The
+    bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default:
+    the service whose host name is in addresses.`,
+  protocol: setting("protocol", choice(["auto", "5", "3.1.1"]), "auto")`
+    "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the peer refuses 5.`,
+  bridgeBit: setting("bridge_bit", trueOrFalse, true)`
+    With MQTT 3.1.1, the bridge tells the peer that it is a bridge. false: it connects as an ordinary client. The peer
+    then also sends the bridge its own messages, and RETAIN only with stored ones.`,
+  clientId: setting("client_id", mqttText, "")`
+    The client id at the peer. No other client there may have it. "" = a name that stays the same for this bridge of
+    this cluster.`,
+  username: setting("username", userName, "")`
+    The user name at the peer.`,
+  password: setting("password", secret, "")`
+    The password at the peer, or "file://PATH" for a file with it. Logs and dumps do not show it.`,
+  passwordCommand: setting("password_command", command, [])`
+    A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each
+    connection and uses its output as the password, for tokens that expire.`,
+  ca: setting("ca", pemFile, "")`
+    For mqtts and wss: a PEM file with the authorities that may sign the peer's certificate. "" = those of the system.`,
+  certificate: setting("certificate", pemFile, "")`
+    A PEM file with the certificate of this bridge, followed by its chain. "" = none.`,
+  key: setting("key", pemFile, "")`
+    A PEM file with the private key of the certificate.`,
+  serverName: setting("server_name", anyText, "")`
+    The name that the peer's certificate must have, and that the bridge asks for in the TLS handshake. "" = the host in
+    the address.`,
+  alpn: setting("alpn", textList("texts"), [])`
+    Protocol names for ALPN. Some services need one on port 443.`,
+  verifyName: setting("verify_name", trueOrFalse, true)`
+    false: accepts a certificate for another name. Its authority is still checked.`,
+  keepAliveMillis: setting("keep_alive", duration("5s", "18h"), "1m")`
+    The bridge sends something at least this often, {range}. If the peer does not answer, the bridge connects again.`,
+  connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m"), "10s")`
+    Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. {range}.`,
+  answerTimeoutMillis: setting("answer_timeout", duration("1s", "1h"), "30s")`
+    The peer has this time to acknowledge a message, {range}. After it, the bridge connects again and repeats the
+    message.`,
+  retryMinMillis: setting("retry_min", duration("100ms", "1h"), "1s")`
+    The pause before the second attempt to connect, {range}. Later pauses are longer, up to retry_max, and vary at
+    random, so that not all bridges come back at once.`,
+  retryMaxMillis: setting("retry_max", duration("100ms", "1d"), "1m")`
+    The longest pause between two attempts, {range}.`,
+  cleanStart: setting("clean_start", trueOrFalse, false)`
+    true: the peer keeps no messages for the bridge while it is not connected. Messages for the peer wait here in any
+    case.`,
+  sessionExpiryMillis: setting("session_expiry", duration("0s", "3650d", "never"), "7d")`
+    How long an MQTT 5 peer keeps messages for the disconnected bridge, {range} or "never" (for ever). Some services
+    keep them for a shorter time.`,
+  lazyMessages: setting("lazy_messages", integer(1, 10_000_000), 1)`
+    With start = "lazy": connects when this many messages wait, {range}.`,
+  lazyIdleMillis: setting("lazy_idle", duration("1s", "1d"), "1m")`
+    With start = "lazy": disconnects after this time without a message, {range}.`,
+  user: setting("user", mqttText, "")`
+    The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use
+    all topics of its table.`,
+  connections: setting("connections", integer(1, mostBridgeConnections), 1)`
+    Connections to the peer, {range}, each with its own client id. The messages of one publisher stay on one connection
+    and in order. Raise it if one connection is too slow.`,
+  maxHops: setting("max_hops", integer(1, 100), 3)`
+    Bridges that a message may cross, {range}. It ends loops of three and more brokers. MQTT 5 only.`,
+  outgoingRetain: setting("outgoing_retain", trueOrFalse, true)`
+    false: messages and the status go to the peer without RETAIN, for brokers that refuse it.`,
+  localStatusTopic: setting("local_status_topic", mqttText, "")`
+    A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none.`,
+  remoteStatusTopic: setting("remote_status_topic", mqttText, "")`
+    A status topic at the peer, where "0" is the will of the bridge. "" = none.`,
+  queueMessages: setting("queue_messages", integer(1, 100_000_000), 10_000_000)`
+    Messages that may wait for each connection, {range}. At this limit, when_full decides which message is dropped.
+    Every drop is counted, and the log warns before.`,
+  queueBytes: setting("queue_bytes", size("64KiB", "16TiB"), "10GiB")`
+    Bytes of these messages on disk, {range}.`,
+  whenFull: setting("when_full", whenFull, "drop_oldest")`
+    "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue].`,
+  // bridgeFaults.ts reports entries without a filter.
+  topics: tableList("topics", listOfTopics, topicFields)`
+    The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows
+    local_prefix here, and remote_prefix at the peer.`
 }
+
+export const bridges = namedSection({
+  example: "cloud",
+  isLive: true,
+  explanation: `
+    Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME]
+    is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the other broker, the peer, are on disk
+    before their publisher gets its acknowledgement. They wait there while the peer cannot be reached. A reload starts,
+    stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two
+    headers too.`,
+  fields
+}, tableSchema(fields))
+
+export type BridgeTopic = ValuesOf<typeof topicFields> & {
+  /** A suffix of the topic at the peer. Only bridges of `ctl bridges start NODE TOPIC` have it. */
+  readonly remoteSuffix?: string
+}
+
+export type BridgeSettings = Named<Omit<ValuesOf<typeof fields>, "topics">> & {
+  readonly topics: ReadonlyArray<BridgeTopic>
+}
+
+export const bridgeDefaults = defaultsOf(fields)
+const { filter: _, ...bridgeTopicDefaults } = defaultsOf(topicFields)
+export { bridgeTopicDefaults }

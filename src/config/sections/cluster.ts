@@ -1,134 +1,6 @@
 // `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
-import { choice, duration, hiddenText, integer, size, text, textList, truth } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
-
-export interface ClusterSettings {
-  /** 1 to 255 characters. Nodes with another cluster name are rejected. */
-  readonly name: string
-  /**
-   * host:port at which other nodes reach this one, or unix:/path. For "" see `clusterListensOn` in nodeAddresses.ts.
-   */
-  readonly listen: string
-  /** host:port that other nodes are given. "" = the listening address, or this machine's first address. */
-  readonly advertise: string
-  /** host:port of some members, a host alone for port 4370, or unix:/path. */
-  readonly peers: ReadonlyArray<string>
-  /** A DNS name whose addresses are members: `host:port` (A, AAAA) or `_service._tcp.name` (SRV); "" = none. */
-  readonly discovery: string
-  /**
-   * Time between two DNS queries, and between two attempts to reach configured peers that are not members. 1 s to 1 h.
-   */
-  readonly discoveryIntervalMillis: number
-  /** The same on all members. "" = only nodes of the same user on this machine. Secret. */
-  readonly secret: string
-  /** A file with the secret, instead of `secret`. */
-  readonly secretFile: string
-  /** For an upgrade: accepts nodes of release 0.1.0, whose links are neither encrypted nor authenticated. */
-  readonly allowProtocol1: boolean
-  /** TLS between the nodes. Both sides need a certificate signed by `ca`. */
-  readonly tls: boolean
-  readonly certificate: string
-  readonly key: string
-  readonly ca: string
-  /** Whether the node serves clients while it can reach no more than half of the members. */
-  readonly minority: "serve" | "refuse"
-  /** How long a dead member is remembered, with the messages that wait for it. 1 min to 3650 d. */
-  readonly forgetAfterMillis: number
-  /**
-   * This node adopts the PostgreSQL store of a member that has been dead for this time. 0 s to 3650 d; Infinity =
-   * never.
-   */
-  readonly adoptAfterMillis: number
-  /** Limit of members, dead ones included. 2 to 10,000. Further nodes are rejected. */
-  readonly maxMembers: number
-  /** Time between two probes of members, 100 ms to 1 min. */
-  readonly probeIntervalMillis: number
-  /** After this time without an answer, other members are asked to probe too. 50 ms to 1 min. */
-  readonly probeTimeoutMillis: number
-  /** A suspected member that does not answer within this time counts as dead. 500 ms to 10 min. */
-  readonly suspicionTimeoutMillis: number
-  /** Time between two heartbeats of a link, 500 ms to 1 min. A link that is silent for five of them is closed. */
-  readonly heartbeatIntervalMillis: number
-  /** Time limit for TCP, TLS and the handshake of a link, 500 ms to 1 min. */
-  readonly connectTimeoutMillis: number
-  /** Unauthenticated connections allowed from one address (IPv6: from one /64 network), 8 to 512. */
-  readonly maxHandshakesPerAddress: number
-  /** The longest pause between two attempts to reach a member, 100 ms to 1 h. */
-  readonly maxBackoffMillis: number
-  /** 256 KiB to 512 MiB. A longer frame closes its link. */
-  readonly maxFrameBytes: number
-  /**
-   * If no member confirms a client id within this time, the node serves the CONNECT without the others. 100 ms to 1
-   * min.
-   */
-  readonly claimTimeoutMillis: number
-  /**
-   * Time limit for each step when a session moves to another node. After a time-out the session stays where it was. 1 s
-   * to 10 min.
-   */
-  readonly takeoverTimeoutMillis: number
-  /**
-   * How long a stopping node stays in the cluster at most, so that other nodes can take over its sessions. 0 s to 5
-   * min.
-   */
-  readonly drainTimeoutMillis: number
-  /** Limit of bytes that wait for one peer, 1 MiB to 4 GiB. Above it each sender applies its own policy. */
-  readonly maxSendQueueBytes: number
-  /**
-   * If a node does not acknowledge a QoS 1 or 2 message within this time, the message is stored for it and the
-   * publisher gets its acknowledgement. 100 ms to 10 min.
-   */
-  readonly forwardTimeoutMillis: number
-  /** Limits of what is stored for one node: 1 to 10,000,000 messages, and 1 MiB to 64 GiB. */
-  readonly outboxMessages: number
-  readonly outboxBytes: number
-  readonly outboxWhenFull: "drop_oldest" | "drop_newest"
-  /** Limits of the records that a node keeps while a member is absent, each 1 to 10,000,000. */
-  readonly maxFacts: number
-  readonly maxReceiptBlocks: number
-}
-
-const SECOND = 1_000
-const DAY = 24 * 60 * 60 * SECOND
-const MEBIBYTE = 1024 * 1024
-
-export const clusterDefaults: ClusterSettings = {
-  name: "emqttd",
-  listen: "",
-  advertise: "",
-  peers: [],
-  discovery: "",
-  discoveryIntervalMillis: 30 * SECOND,
-  secret: "",
-  secretFile: "",
-  allowProtocol1: false,
-  tls: false,
-  certificate: "",
-  key: "",
-  ca: "",
-  minority: "serve",
-  forgetAfterMillis: DAY,
-  adoptAfterMillis: 60 * SECOND,
-  maxMembers: 1_000,
-  probeIntervalMillis: SECOND,
-  probeTimeoutMillis: SECOND / 2,
-  suspicionTimeoutMillis: 5 * SECOND,
-  heartbeatIntervalMillis: 2 * SECOND,
-  connectTimeoutMillis: 5 * SECOND,
-  maxHandshakesPerAddress: 64,
-  maxBackoffMillis: 10 * SECOND,
-  claimTimeoutMillis: 5 * SECOND,
-  takeoverTimeoutMillis: 10 * SECOND,
-  drainTimeoutMillis: 3 * SECOND,
-  maxFrameBytes: 8 * MEBIBYTE,
-  maxSendQueueBytes: 64 * MEBIBYTE,
-  forwardTimeoutMillis: 5 * SECOND,
-  maxFacts: 100_000,
-  maxReceiptBlocks: 100_000,
-  outboxMessages: 100_000,
-  outboxBytes: 128 * MEBIBYTE,
-  outboxWhenFull: "drop_oldest"
-}
+import { choice, duration, hiddenText, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
 export const clusterPort = 4370
 
@@ -151,45 +23,117 @@ export const nodeAddressOf = (text: string): NodeAddress | undefined => {
 
 const isNodeAddress = (value: string): boolean => nodeAddressOf(value) !== undefined
 const address = text(`host:port, or "" for the default`, (value) => value === "" || isNodeAddress(value))
-const file = text("the path of a file", (value) => !value.includes("\0"))
+const file = text("the path of a file")
 
-export const cluster: Fields<ClusterSettings> = {
-  name: ["name", text("a name of 1 to 255 characters", (value) => value !== "" && value.length <= 255)],
-  listen: ["listen", address],
-  advertise: ["advertise", address],
-  peers: ["peers", textList("addresses, as in 10.0.0.1:4370", isNodeAddress)],
-  discovery: ["discovery", text("a DNS name", (value) => /^(?:[\w.-]+(?::\d{1,5})?)?$/.test(value))],
-  discoveryIntervalMillis: ["discovery_interval", duration({ minimum: "1s", maximum: "1h" })],
-  secret: ["secret", hiddenText("a text of at most 1,024 characters", (value) => value.length <= 1_024)],
-  secretFile: ["secret_file", file],
-  allowProtocol1: ["allow_protocol_1", truth],
-  tls: ["tls", truth],
-  certificate: ["certificate", file],
-  key: ["key", file],
-  ca: ["ca", file],
-  minority: ["minority", choice(["serve", "refuse"])],
-  forgetAfterMillis: ["forget_after", duration({ minimum: "1m", maximum: "3650d" })],
-  adoptAfterMillis: ["adopt_after", duration({ minimum: "0s", maximum: "3650d", never: true })],
-  maxMembers: ["max_members", integer(2, 10_000)],
-  probeIntervalMillis: ["probe_interval", duration({ minimum: "100ms", maximum: "1m" })],
-  probeTimeoutMillis: ["probe_timeout", duration({ minimum: "50ms", maximum: "1m" })],
-  suspicionTimeoutMillis: ["suspicion_timeout", duration({ minimum: "500ms", maximum: "10m" })],
-  heartbeatIntervalMillis: ["heartbeat_interval", duration({ minimum: "500ms", maximum: "1m" })],
-  connectTimeoutMillis: ["connect_timeout", duration({ minimum: "500ms", maximum: "1m" })],
-  maxHandshakesPerAddress: ["max_handshakes_per_address", integer(8, 512)],
-  maxBackoffMillis: ["max_backoff", duration({ minimum: "100ms", maximum: "1h" })],
-  claimTimeoutMillis: ["claim_timeout", duration({ minimum: "100ms", maximum: "1m" })],
-  takeoverTimeoutMillis: ["takeover_timeout", duration({ minimum: "1s", maximum: "10m" })],
-  drainTimeoutMillis: ["drain_timeout", duration({ minimum: "0s", maximum: "5m" })],
-  maxFrameBytes: ["max_frame", size(256 * 1024, 512 * MEBIBYTE)],
-  maxSendQueueBytes: ["max_send_queue", size(MEBIBYTE, 4096 * MEBIBYTE)],
-  forwardTimeoutMillis: ["forward_timeout", duration({ minimum: "100ms", maximum: "10m" })],
-  maxFacts: ["max_facts", integer(1, 10_000_000)],
-  maxReceiptBlocks: ["max_receipt_blocks", integer(1, 10_000_000)],
-  outboxMessages: ["outbox_messages", integer(1, 10_000_000)],
-  outboxBytes: ["outbox_size", size(MEBIBYTE, 65_536 * MEBIBYTE)],
-  outboxWhenFull: ["outbox_when_full", choice(["drop_oldest", "drop_newest"])]
-}
+const clusterName = text("a name of 1 to 255 characters", (value) => value !== "" && value.length <= 255)
+const sharedSecret = hiddenText("a text of at most 1,024 characters", (value) => value.length <= 1_024)
+
+export const cluster = section({
+  explanation: `
+    Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster. Each node
+    needs a different node.name.`,
+  fields: {
+    name: setting("name", clusterName, "emqttd")`
+      The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected.`,
+    listen: setting("listen", address, "")`
+      The address at which other nodes reach this one: "host:port", "host" for port 4370, or "unix:/path". "" = port
+      4370, on all addresses if there is a secret, otherwise on 127.0.0.1.`,
+    advertise: setting("advertise", address, "")`
+      The address that other nodes are given, if it differs from listen: "host:port". "" = listen, or, if that is all
+      addresses, the first address of this machine that is not loopback.`,
+    peers: setting("peers", textList("addresses, as in 10.0.0.1:4370", isNodeAddress), [])`
+      Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370.
+      This node may be in the list. Addresses other than loopback need a secret.`,
+    discovery: setting("discovery", text("a DNS name", (value) => /^(?:[\w.-]+(?::\d{1,5})?)?$/.test(value)), "")`
+      A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless
+      service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none.`,
+    discoveryIntervalMillis: setting("discovery_interval", duration("1s", "1h"), "30s")`
+      Time between two queries of discovery, and between two attempts to reach peers that are not members. {range}.`,
+    secret: setting("secret", sharedSecret, "", "live")`
+      A secret that all members know, at most 1,024 characters. Nodes prove that they know it without sending it.
+      Without a secret, only nodes of the same user on this machine can be members. Use secret_file if others can read
+      this file.`,
+    secretFile: setting("secret_file", file, "", "live")`
+      A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another
+      accepted secret, to change the secret node by node (docs/cluster.md). SIGHUP reads the file again.`,
+    allowProtocol1: setting("allow_protocol_1", trueOrFalse, false, "live")`
+      For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a
+      node can change its messages, so remove this setting when all nodes are upgraded.`,
+    tls: setting("tls", trueOrFalse, false)`
+      TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one
+      checks it with ca. SIGHUP reads the files again, for new links.`,
+    certificate: setting("certificate", file, "", "live")`
+      A PEM file with this node's certificate and its chain.`,
+    key: setting("key", file, "", "live")`
+      A PEM file with the private key of the certificate.`,
+    ca: setting("ca", file, "", "live")`
+      A PEM file with the authorities that sign the certificates of nodes.`,
+    minority: setting("minority", choice(["serve", "refuse"]), "serve", "uniform")`
+      While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or
+      "refuse" (it accepts no new clients).`,
+    forgetAfterMillis: setting("forget_after", duration("1m", "3650d"), "1d", "uniform")`
+      How long a dead member is remembered, with the messages that wait for it. {range}.`,
+    adoptAfterMillis: setting("adopt_after", duration("0s", "3650d", "never"), "1m", "uniform")`
+      With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions
+      and messages. The stores must be schemas of one database (docs/failures.md). {range}, or "never". Keep it below
+      forget_after.`,
+    maxMembers: setting("max_members", integer(2, 10_000), 1_000)`
+      Limit of members, dead ones included, {range}. A further node is rejected.`,
+    probeIntervalMillis: setting("probe_interval", duration("100ms", "1m"), "1s")`
+      Time between two probes: each time the node checks whether one other member is alive. {range}.`,
+    probeTimeoutMillis: setting("probe_timeout", duration("50ms", "1m"), "500ms")`
+      If a probe has no answer after this time, other members probe the same member. {range}.`,
+    suspicionTimeoutMillis: setting("suspicion_timeout", duration("500ms", "10m"), "5s", "uniform")`
+      If no member gets an answer, the probed member is suspected. It counts as dead if it does not answer within this
+      time, {range}. In large clusters the time is longer automatically.`,
+    heartbeatIntervalMillis: setting("heartbeat_interval", duration("500ms", "1m"), "2s")`
+      Time between two heartbeats on a link without other traffic, {range}. A link that is silent for five times as long
+      is closed.`,
+    connectTimeoutMillis: setting("connect_timeout", duration("500ms", "1m"), "5s")`
+      Time limit for connecting to a node, including the handshake. {range}.`,
+    maxHandshakesPerAddress: setting("max_handshakes_per_address", integer(8, 512), 64)`
+      Unauthenticated connections allowed from one address (IPv6: from one /64 network), {range}. For a further one the
+      broker closes the oldest, but not before half a second.`,
+    maxBackoffMillis: setting("max_backoff", duration("100ms", "1h"), "10s")`
+      The longest pause between two attempts to reach a member. {range}.`,
+    claimTimeoutMillis: setting("claim_timeout", duration("100ms", "1m"), "5s")`
+      When a client connects, the node first asks the other nodes, because one of them may have its session. If there is
+      no answer within this time, the node serves the client without it. {range}.`,
+    takeoverTimeoutMillis: setting("takeover_timeout", duration("1s", "10m"), "10s", "uniform")`
+      A session moves to the node to which its client connects. If a step of this move takes longer than this time, the
+      client continues without the old session and gets the messages from it later. {range}.`,
+    drainTimeoutMillis: setting("drain_timeout", duration("0s", "5m"), "3s")`
+      After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions
+      can move to the nodes to which their clients reconnect. It ends earlier if all have moved. {range}.`,
+    maxFrameBytes: setting("max_frame", size("256KiB", "512MiB"), "8MiB", "uniform")`
+      The largest frame accepted from another node, {range}. A larger one closes the link. It must be larger than
+      connection.max_packet_size.`,
+    maxSendQueueBytes: setting("max_send_queue", size("1MiB", "4GiB"), "64MiB")`
+      Bytes that may wait for one node, {range}. At this limit, QoS 0 messages for this node are dropped and counted.
+      QoS 1 and 2 messages wait, and so do their publishers.`,
+    forwardTimeoutMillis: setting("forward_timeout", duration("100ms", "10m"), "5s")`
+      A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If
+      a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the
+      publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the
+      node acknowledges nothing, after 0.3 s. {range}.`,
+    maxFacts: setting("max_facts", integer(1, 10_000_000), 100_000)`
+      While a member is absent, each node keeps one fact about each client that connects anywhere (docs/cluster.md).
+      Above this number it drops the oldest facts, and old wills and ended sessions can come back. {range}.`,
+    maxReceiptBlocks: setting("max_receipt_blocks", integer(1, 10_000_000), 100_000)`
+      Blocks of receipts, which record the messages that sessions of this node have received. Above this number the node
+      drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
+    outboxMessages: setting("outbox_messages", integer(1, 10_000_000), 100_000)`
+      Messages stored for one node that does not answer, {range}. They also need memory.`,
+    outboxBytes: setting("outbox_size", size("1MiB", "64GiB"), "128MiB")`
+      Bytes of these messages, {range}.`,
+    outboxWhenFull: setting("outbox_when_full", choice(["drop_oldest", "drop_newest"]), "drop_oldest")`
+      The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". Drops are counted and
+      logged.`
+  }
+})
+
+export type ClusterSettings = typeof cluster.defaults
+export const clusterDefaults = cluster.defaults
 
 /** If this is false, no part of the cluster is started. */
 export const isClustered = ({ discovery, listen, peers }: ClusterSettings): boolean =>

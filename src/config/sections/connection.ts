@@ -1,119 +1,72 @@
 // `[connection]`: what a client may send, and what CONNACK announces.
-import type { Fields } from "../table.ts"
-import { choice, decimal, duration, integer, mqttText, size, truth } from "../settingCodecs.ts"
+import { choice, decimal, duration, integer, mqttText, size, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface ConnectionSettings {
-  /** Time limit from accepting a socket to its complete CONNECT, 100 ms to 10 min. After it the socket is closed. */
-  readonly connectTimeoutMillis: number
-  /**
-   * In bytes, 128 to 268,435,460. Announced to MQTT 5 clients. A larger packet gets DISCONNECT 0x95 Packet too large
-   * before its body is stored. The default is smaller in a cluster, see `fitPacketSize`.
-   */
-  readonly maxPacketSize: number
-  /**
-   * Limit in bytes for a CONNECT and for the packets that follow before CONNACK. It bounds the memory that an unknown
-   * client can use. 128 to 268,435,460, or `maxPacketSize` if that is smaller.
-   */
-  readonly maxConnectSize: number
-  /** In bytes, 23 to 65535. A longer client id gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
-  readonly maxClientIdLength: number
-  /**
-   * A client that is silent for this number of keep alives gets DISCONNECT 0x8D Keep Alive timeout. 1 to 10; the
-   * specification has 1.5.
-   */
-  readonly keepAliveMultiplier: number
-  /**
-   * In seconds, 0 to 65535; 0 = any. This value replaces a longer or absent Keep Alive. MQTT 5 clients get it as Server
-   * Keep Alive.
-   */
-  readonly maxKeepAliveSeconds: number
-  /** 1 to 1024. Deeper topics get DISCONNECT 0x90 Topic Name invalid (PUBLISH) or SUBACK 0x8F Topic Filter invalid. */
-  readonly maxTopicLevels: number
-  /** In bytes, 1 to 65535. Longer topics get the same answers as with `maxTopicLevels`. */
-  readonly maxTopicLength: number
-  /**
-   * Topic aliases that a client may set, 0 to 65535. Announced to MQTT 5 clients. A higher alias gets DISCONNECT 0x94
-   * Topic Alias invalid.
-   */
-  readonly topicAliasMaximum: number
-  /** Topic aliases that the broker sets, 0 to 65535, but never more than the client's Topic Alias Maximum. 0 = none. */
-  readonly outgoingTopicAliasMaximum: number
-  /**
-   * Unfinished QoS 1 and 2 PUBLISH packets allowed for a client, 1 to 65535, at most session.maxAwaitingPubrel. Above
-   * it: DISCONNECT 0x93.
-   */
-  readonly receiveMaximum: number
-  /**
-   * In bytes, 4 KiB to 1 GiB. If more waits in a socket, QoS 0 messages are dropped and counted, and QoS 1 and 2
-   * messages wait in the queue.
-   */
-  readonly writeHighWatermarkBytes: number
-  /**
-   * Limit of received bytes that are not handled yet, 1 KiB to 16 MiB. When it is reached, the socket is not read until
-   * all of them are handled. One read brings at most 512 KiB.
-   */
-  readonly mailboxBytes: number
-  /**
-   * The server to which MQTT 5 clients are redirected when the node shuts down or is overloaded (Server Reference); ""
-   * = none.
-   */
-  readonly serverReference: string
-  /** The answer to Request Response Information; "" = none. */
-  readonly responseInformation: string
-  /** If false, CONNACK says so, and a retained PUBLISH or Will gets 0x9A Retain not supported. */
-  readonly retainAvailable: boolean
-  /** If false, wildcard filters get SUBACK 0xA2 Wildcard Subscriptions not supported. */
-  readonly wildcardAvailable: boolean
-  /** If false, shared filters get SUBACK 0x9E Shared Subscriptions not supported. */
-  readonly sharedAvailable: boolean
-  /** A PUBLISH or Will with a higher QoS gets 0x9B QoS not supported. Subscriptions are granted at most this QoS. */
-  readonly maximumQoS: 0 | 1 | 2
-}
+export const connection = section({
+  isLive: true,
+  fields: {
+    connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m"), "10s")`
+      Time limit from the accepted socket to a complete CONNECT, {range}. After it the socket is closed. Raise it for
+      satellite links.`,
+    maxPacketSize: setting("max_packet_size", size("128B", "268435460B"), "16MiB", "uniform")`
+      The largest packet that a client may send, {range} (MQTT's own limit). MQTT 5 clients are told this value. A
+      larger packet gets DISCONNECT 0x95 Packet too large (3.x: closed) as soon as its header is read. One client can
+      make the broker hold this amount of memory. In a cluster and with workers the default is 256 KiB less than
+      cluster.max_frame, which must be larger.`,
+    maxConnectSize: setting("max_connect_size", size("128B", "268435460B"), "128KiB")`
+      The largest CONNECT, {range}, and at most max_packet_size. While authentication is slow, unknown clients can use
+      this amount of memory times overload.max_handshakes. A client with a larger CONNECT is disconnected as soon as its
+      header is read, and the log has a line. Raise it if wills and passwords of 64 KiB each are needed.`,
+    maxClientIdLength: setting("max_client_id_length", integer(23, 65_535), 1_024, "uniform")`
+      Length of a client id in bytes, {range}. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2).`,
+    keepAliveMultiplier: setting("keep_alive_multiplier", decimal(1, 10), 1.5)`
+      After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed),
+      and its will is published. {range}; MQTT specifies 1.5.`,
+    maxKeepAliveSeconds: setting("max_keep_alive", integer(0, 65_535), 0)`
+      The longest Keep Alive in seconds, {range}; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients
+      are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected
+      if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner.`,
+    maxTopicLevels: setting("max_topic_levels", integer(1, 1024), 128, "uniform")`
+      Levels of a topic name or filter, {range}; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid
+      for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription.`,
+    maxTopicLength: setting("max_topic_length", integer(1, 65_535), 65_535, "uniform")`
+      Length of a topic name or filter in bytes, {range} (MQTT's own limit). A longer one gets the same answers as with
+      max_topic_levels.`,
+    topicAliasMaximum: setting("topic_alias_maximum", integer(0, 65_535), 64)`
+      Topic aliases that an MQTT 5 client may set, {range}. The client is told this value. A higher alias gets
+      DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use
+      needs about 100 bytes.`,
+    outgoingTopicAliasMaximum: setting("outgoing_topic_alias_maximum", integer(0, 65_535), 64)`
+      Topic aliases that the broker uses for messages to a client, {range}, but never more than the client allows. 0 =
+      none.`,
+    receiveMaximum: setting("receive_maximum", integer(1, 65_535), 100)`
+      Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, {range}, and at most
+      session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive
+      Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links.`,
+    writeHighWatermarkBytes: setting("write_high_watermark", size("4KiB", "1GiB"), "1MiB")`
+      Bytes that may wait in the socket of a slow client, {range}. Above it QoS 0 messages for this client are dropped
+      and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each.`,
+    mailboxBytes: setting("mailbox_size", size("1KiB", "16MiB"), "64KiB")`
+      Bytes received from a client and not yet handled, {range}. At this limit, the broker stops reading from the
+      client, which then has to wait. One read may bring 512 KiB at once.`,
+    serverReference: setting("server_reference", mqttText, "")`
+      Another server, "host:port", for MQTT 5 clients. They get it when this node shuts down (Server Reference of
+      DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none.`,
+    responseInformation: setting("response_information", mqttText, "")`
+      The start of the reply topics for MQTT 5 clients that request Response Information. "" = none.`,
+    retainAvailable: setting("retain_available", trueOrFalse, true, "uniform")`
+      false: no retained messages. MQTT 5 clients are told. A retained PUBLISH or will gets 0x9A Retain not supported
+      (3.x: closed).`,
+    wildcardAvailable: setting("wildcard_available", trueOrFalse, true, "uniform")`
+      false: no "+" and "#" in subscriptions. MQTT 5 clients are told. Such a filter gets SUBACK 0xA2 Wildcard
+      Subscriptions not supported (3.1.1: 0x80).`,
+    sharedAvailable: setting("shared_available", trueOrFalse, true, "uniform")`
+      false: no "$share/group/filter". MQTT 5 clients are told. Such a filter gets SUBACK 0x9E Shared Subscriptions not
+      supported (3.1.1: 0x80).`,
+    maximumQoS: setting("maximum_qos", choice([0, 1, 2]), 2, "uniform")`
+      The highest QoS: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x:
+      closed). Subscriptions are granted at most this QoS.`
+  }
+})
 
-const SECOND = 1_000
-const KIB = 1024
-const MIB = 1024 * 1024
-
-export const connectionDefaults: ConnectionSettings = {
-  connectTimeoutMillis: 10 * SECOND,
-  maxPacketSize: 16 * MIB,
-  maxConnectSize: 128 * KIB,
-  maxClientIdLength: 1024,
-  keepAliveMultiplier: 1.5,
-  maxKeepAliveSeconds: 0,
-  maxTopicLevels: 128,
-  maxTopicLength: 65_535,
-  topicAliasMaximum: 64,
-  outgoingTopicAliasMaximum: 64,
-  receiveMaximum: 100,
-  writeHighWatermarkBytes: MIB,
-  mailboxBytes: 64 * 1024,
-  serverReference: "",
-  responseInformation: "",
-  retainAvailable: true,
-  wildcardAvailable: true,
-  sharedAvailable: true,
-  maximumQoS: 2
-}
-
-export const connection: Fields<ConnectionSettings> = {
-  connectTimeoutMillis: ["connect_timeout", duration({ minimum: "100ms", maximum: "10m" })],
-  maxPacketSize: ["max_packet_size", size(128, 268_435_460)],
-  maxConnectSize: ["max_connect_size", size(128, 268_435_460)],
-  maxClientIdLength: ["max_client_id_length", integer(23, 65_535)],
-  keepAliveMultiplier: ["keep_alive_multiplier", decimal(1, 10)],
-  maxKeepAliveSeconds: ["max_keep_alive", integer(0, 65_535)],
-  maxTopicLevels: ["max_topic_levels", integer(1, 1024)],
-  maxTopicLength: ["max_topic_length", integer(1, 65_535)],
-  topicAliasMaximum: ["topic_alias_maximum", integer(0, 65_535)],
-  outgoingTopicAliasMaximum: ["outgoing_topic_alias_maximum", integer(0, 65_535)],
-  receiveMaximum: ["receive_maximum", integer(1, 65_535)],
-  writeHighWatermarkBytes: ["write_high_watermark", size(4 * KIB, 1024 * MIB)],
-  mailboxBytes: ["mailbox_size", size(KIB, 16 * MIB)],
-  serverReference: ["server_reference", mqttText],
-  responseInformation: ["response_information", mqttText],
-  retainAvailable: ["retain_available", truth],
-  wildcardAvailable: ["wildcard_available", truth],
-  sharedAvailable: ["shared_available", truth],
-  maximumQoS: ["maximum_qos", choice([0, 1, 2])]
-}
+export type ConnectionSettings = typeof connection.defaults

@@ -1,26 +1,21 @@
 // `[history]`: the latest events of each client, for `emqttd ctl events`.
-import type { Fields } from "../table.ts"
 import { integer, size } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface HistorySettings {
-  /**
-   * The number of clients whose events are kept. The same limit applies to addresses. 0 to 10,000,000. 0 = no events
-   * are kept.
-   */
-  readonly clients: number
-  /** Events of one client, 1 to 1,000. */
-  readonly events: number
-  /** Memory for all events, 64 KiB to 64 GiB. */
-  readonly maxMemoryBytes: number
-}
+export const history = section({
+  explanation: `
+    The broker keeps the latest events of each client in memory: why it was refused or disconnected, what it subscribed
+    to, what was denied or dropped. \`emqttd ctl events ID\` shows them. A restart forgets them. Beyond each of these
+    limits the oldest events go first.`,
+  fields: {
+    clients: setting("clients", integer(0, 10_000_000), 10_000)`
+      Clients whose events are kept, and as many addresses that have sent no client id. {range}. 0 keeps no events.`,
+    events: setting("events", integer(1, 1_000), 50)`
+      Events of one client, {range}.`,
+    maxMemoryBytes: setting("max_memory", size("64KiB", "64GiB"), "16MiB")`
+      Memory for all events, {range}.`
+  }
+})
 
-const KIB = 1024
-const MIB = 1024 * KIB
-
-export const historyDefaults: HistorySettings = { clients: 10_000, events: 50, maxMemoryBytes: 16 * MIB }
-
-export const history: Fields<HistorySettings> = {
-  clients: ["clients", integer(0, 10_000_000)],
-  events: ["events", integer(1, 1_000)],
-  maxMemoryBytes: ["max_memory", size(64 * KIB, 64 * 1024 * MIB)]
-}
+export type HistorySettings = typeof history.defaults
+export const historyDefaults = history.defaults

@@ -1,117 +1,126 @@
 // `[http]`: the HTTP API, its limits and its first listener. `[http_listeners.<name>]` adds more listeners.
-import { choice, cidrList, duration, filePath, integer, size, text, textList, truth } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
-import { defaultListener, type ListenerSettings } from "./listener.ts"
+import { choice, cidrList, duration, filePath, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, section, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { anyText, listenAddress, tlsVersions } from "./listener.ts"
 
-/** These keys mean the same as in `[listeners.<name>]`. */
-type SharedKey =
-  | "address"
-  | "port"
-  | "enabled"
-  | "allow"
-  | "deny"
-  | "proxyProtocol"
-  | "trustForwardedFor"
-  | "certificate"
-  | "key"
-  | "tlsVersions"
-  | "ciphers"
+const path = text(`a path such as "/emqttd", or ""`, (value) => value === "" || /^(?:\/[\w.~-]+)+$/.test(value))
 
-export interface HttpListenerSettings extends Pick<ListenerSettings, SharedKey> {
-  /** A prefix of all paths, such as "/emqttd", for proxies that do not remove it. "" = none. */
-  readonly path: string
+/** Except for `path`, these keys mean the same as in `[listeners.<name>]`. */
+const listenerFields = {
+  enabled: setting("enabled", trueOrFalse, true)`
+    The HTTP API, with metrics for Prometheus and health checks. docs/http.md describes it. If port 18083 is in use and
+    this file has no table [http], the broker logs a warning and starts without the API.`,
+  address: setting("address", listenAddress, "127.0.0.1")`
+    By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a
+    password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket.`,
+  port: setting("port", integer(0, 65_535), 18083)`
+    {range}; 0 = the system chooses.`,
+  path: setting("path", path, "")`
+    A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none.`,
+  allow: setting("allow", cidrList, [])`
+    Networks whose clients may connect; empty = all.`,
+  deny: setting("deny", cidrList, [])`
+    Networks whose clients are disconnected at once. Takes precedence over \`allow\`.`,
+  proxyProtocol: setting("proxy_protocol", trueOrFalse, false)`
+    True if each connection begins with a PROXY header, version 1 or 2.`,
+  trustForwardedFor: setting("trust_forwarded_for", trueOrFalse, false)`
+    True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The
+    broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has
+    the address 0.0.0.0, so it does not count as local.`,
+  certificate: setting("certificate", anyText, "")`
+    With a certificate the API uses HTTPS. A PEM file, which is read again when it changes.`,
+  key: setting("key", anyText, "")`
+    The key of the certificate, a PEM file.`,
+  tlsVersions: setting("tls_versions", tlsVersions, ["1.2", "1.3"])`
+    "1.2" and "1.3".`,
+  ciphers: setting("ciphers", anyText, "")`
+    As a list for OpenSSL; "" = the runtime's default.`
 }
 
-export interface NamedHttpListener extends HttpListenerSettings {
-  readonly name: string
-}
+const origins = textList(
+  `origins such as "https://example.com", or "*"`,
+  (value) => value === "*" || /^https?:\/\/[^/\s?#]+$/.test(value)
+)
+const frameAncestors = textList(
+  `origins such as "https://example.com", or "self"`,
+  (value) => value === "self" || /^https?:\/\/[\w.-]+(?::\d+)?$/.test(value)
+)
 
-export interface HttpSettings extends HttpListenerSettings {
-  /** Origins of web pages that may use the API (CORS), such as "https://example.com"; "*" = all. */
-  readonly origins: ReadonlyArray<string>
-  /** The API's own pages may use plain HTTP under these host names. IP addresses and localhost are always allowed. */
-  readonly hosts: ReadonlyArray<string>
-  /** A file with API keys, one on each line: key:secret[:role]. Read at the start and at each reload; "" = none. */
-  readonly keysFile: string
-  /**
-   * MQTT users may publish and receive over HTTP as if they were clients of this MQTT listener: with its
-   * authenticators, access rules and mount point. "" = they may not.
-   */
-  readonly usersOf: string
-  /** True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
-  readonly legacyPublish: boolean
-  /** The callers that may read /metrics without a key: "loopback", "all" or "none". */
-  readonly openMetrics: "loopback" | "all" | "none"
-  /** True if the role viewer may read the payloads of messages. */
-  readonly viewerPayloads: boolean
-  /** Origins of pages that may show the dashboard in a frame; "self" = the origin of the dashboard. */
-  readonly frameAncestors: ReadonlyArray<string>
-  /** Memory for the topic tree and the rates of clients, 64 KiB to 4 GiB. Above it new topics are left out. */
-  readonly topicTreeMemory: number
-  /**
-   * Open connections, 1 to 100,000. Above the limit, the connection that has waited longest for its client is closed.
-   */
-  readonly maxConnections: number
-  /** Requests that are answered at the same time, 1 to 100,000. Others get 503. */
-  readonly maxRequests: number
-  /** Size of the head of a request, 1 KiB to 1 MiB. A larger one gets 431. */
-  readonly maxHeader: number
-  /** Size of a body, 1 KiB to 256 MiB. A larger one gets 413. */
-  readonly maxBody: number
-  /** Size of the bodies of all requests together, 1 MiB to 16 GiB. Above it a request gets 503. */
-  readonly maxBodyMemory: number
-  /** Messages in one request to publish a list, 1 to 100,000. A longer list gets 400. */
-  readonly maxPublishList: number
-  /** Messages that one API key may publish in a second, 0 to 10,000,000; 0 = no limit. Above it: 429. */
-  readonly maxPublishRate: number
-  /** Event streams at the same time, 0 to 100,000. Further ones get 503. */
-  readonly maxStreams: number
-  /** Messages that wait for the reader of one event stream, 16 KiB to 1 GiB. Above it new messages are dropped. */
-  readonly streamBuffer: number
-  /** Time limit for a client to send a request, 100 ms to 10 min. Above it: 408. */
-  readonly requestTimeoutMillis: number
-  /** A connection without requests is closed after this time, 1 s to 1 h. */
-  readonly idleTimeoutMillis: number
-}
+export const http = section({
+  isLive: true,
+  fields: {
+    ...listenerFields,
+    origins: setting("origins", origins, [])`
+      Origins of web pages that may use the API, such as "https://example.com". "*" = all.`,
+    hosts: setting("hosts", textList("host names without port", (value) => /^[\w.-]+$/.test(value)), [])`
+      Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS
+      and other programs need no entry.`,
+    keysFile: setting("keys_file", filePath(`the path of a file, or "" for none`), "")`
+      A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and
+      publisher. A reload reads it again. \`emqttd ctl keys\` makes further keys.`,
+    usersOf: setting("users_of", anyText, "tcp")`
+      MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators,
+      access rules and mount point. "" = they may not.`,
+    legacyPublish: setting("legacy_publish", trueOrFalse, true)`
+      True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and
+      /api/v4/mqtt/publish.`,
+    openMetrics: setting("open_metrics", choice(["loopback", "all", "none"]), "loopback")`
+      The callers that may read /metrics without a key: "loopback" (this machine), "all" or "none".`,
+    viewerPayloads: setting("viewer_payloads", trueOrFalse, false)`
+      True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused
+      results of message rules.`,
+    frameAncestors: setting("frame_ancestors", frameAncestors, [])`
+      Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of
+      the dashboard, which Home Assistant needs. Empty = no page may.`,
+    topicTreeMemory: setting("topic_tree_memory", size("64KiB", "4GiB"), "64MiB")`
+      Memory for the dashboard's topic tree and rates of clients, {range}. The broker uses it only after the tree was
+      opened. Above it new topics are left out, and the page says so.`,
+    maxConnections: setting("max_connections", integer(1, 100_000), 1_000)`
+      This limit and the following ones apply to each HTTP listener. One caller may take half of the connections,
+      requests, memory for bodies and streams that the others have left (docs/http.md). Connections at the same time,
+      {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most
+      an eighth of the files that the process may open (ulimit -n).`,
+    maxRequests: setting("max_requests", integer(1, 100_000), 400)`
+      Requests that are answered at the same time, {range}. Others get status 503.`,
+    maxHeader: setting("max_header", size("1KiB", "1MiB"), "16KiB")`
+      Size of the head of a request, {range}. A larger one gets 431.`,
+    maxBody: setting("max_body", size("1KiB", "256MiB"), "1MiB")`
+      Size of the body of a request, {range}. A larger one gets 413.`,
+    maxBodyMemory: setting("max_body_memory", size("1MiB", "16GiB"), "64MiB")`
+      Size of the bodies of all requests together, {range}. Above it a request gets 503.`,
+    maxPublishList: setting("max_publish_list", integer(1, 100_000), 1_000)`
+      Messages in one request to publish a list, {range}. A longer list gets 400.`,
+    maxPublishRate: setting("max_publish_rate", integer(0, 10_000_000), 0)`
+      Messages that one API key may publish in a second, {range}; 0 = no limit. Above it a request gets 429. MQTT users
+      have the rates of [limits].`,
+    maxStreams: setting("max_streams", integer(0, 100_000), 200)`
+      Event streams (GET /api/v1/messages) at the same time, {range}. Others get status 503. The same limit applies to
+      open dashboards.`,
+    streamBuffer: setting("stream_buffer", size("16KiB", "1GiB"), "1MiB")`
+      Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
+      the stream says how many.`,
+    requestTimeoutMillis: setting("request_timeout", duration("100ms", "10m"), "30s")`
+      A client has this time to send a request, {range}. Then it gets 408.`,
+    idleTimeoutMillis: setting("idle_timeout", duration("1s", "1h"), "1m15s")`
+      A connection without requests is closed after this time, {range}.`
+  }
+})
 
-export const httpListenerDefaults: HttpListenerSettings = {
-  enabled: true,
-  address: "127.0.0.1",
-  port: 18_083,
-  path: "",
-  allow: [],
-  deny: [],
-  proxyProtocol: false,
-  trustForwardedFor: false,
-  certificate: "",
-  key: "",
-  tlsVersions: defaultListener.tlsVersions,
-  ciphers: ""
-}
+export const httpListeners = namedSection({
+  example: "public",
+  isLive: true,
+  explanation: `
+    A table [http_listeners.NAME] opens the API on another address. It has the keys of [http] from \`enabled\` to
+    \`ciphers\`, with the same defaults.`,
+  fields: listenerFields
+}, tableSchema(listenerFields))
 
-export const httpDefaults: HttpSettings = {
-  ...httpListenerDefaults,
-  origins: [],
-  hosts: [],
-  keysFile: "",
-  usersOf: "tcp",
-  legacyPublish: true,
-  openMetrics: "loopback",
-  viewerPayloads: false,
-  frameAncestors: [],
-  topicTreeMemory: 64 * 1024 * 1024,
-  maxConnections: 1_000,
-  maxRequests: 400,
-  maxHeader: 16 * 1024,
-  maxBody: 1024 * 1024,
-  maxBodyMemory: 64 * 1024 * 1024,
-  maxPublishList: 1_000,
-  maxPublishRate: 0,
-  maxStreams: 200,
-  streamBuffer: 1024 * 1024,
-  requestTimeoutMillis: 30_000,
-  idleTimeoutMillis: 75_000
-}
+export type HttpSettings = typeof http.defaults
+export type HttpListenerSettings = ValuesOf<typeof listenerFields>
+export type NamedHttpListener = Named<HttpListenerSettings>
+
+export const httpDefaults = http.defaults
+export const httpListenerDefaults = defaultsOf(listenerFields)
 
 /**
  * True if the settings configure at most the address of the API, as the container image does. Then an MQTT listener on
@@ -119,62 +128,3 @@ export const httpDefaults: HttpSettings = {
  */
 export const givesWay = (http: HttpSettings): boolean =>
   JSON.stringify({ ...http, address: "" }) === JSON.stringify({ ...httpDefaults, address: "" })
-
-const anyText = text("a text", () => true)
-
-export const httpListener: Fields<HttpListenerSettings> = {
-  enabled: ["enabled", truth],
-  address: [
-    "address",
-    text(
-      "an IP address or a host name, without port, or unix: and a path",
-      (value) => value.startsWith("unix:") ? /^unix:\/.{1,100}$/.test(value) : /^[\w.:%-]+$/.test(value)
-    )
-  ],
-  port: ["port", integer(0, 65_535)],
-  path: ["path", text(`a path such as "/emqttd", or ""`, (value) => value === "" || /^(?:\/[\w.~-]+)+$/.test(value))],
-  allow: ["allow", cidrList],
-  deny: ["deny", cidrList],
-  proxyProtocol: ["proxy_protocol", truth],
-  trustForwardedFor: ["trust_forwarded_for", truth],
-  certificate: ["certificate", anyText],
-  key: ["key", anyText],
-  tlsVersions: ["tls_versions", textList(`"1.2" and "1.3"`, (value) => value === "1.2" || value === "1.3")],
-  ciphers: ["ciphers", anyText]
-}
-
-export const http: Fields<HttpSettings> = {
-  ...httpListener,
-  origins: [
-    "origins",
-    textList(
-      `origins such as "https://example.com", or "*"`,
-      (value) => value === "*" || /^https?:\/\/[^/\s?#]+$/.test(value)
-    )
-  ],
-  hosts: ["hosts", textList("host names without port", (value) => /^[\w.-]+$/.test(value))],
-  keysFile: ["keys_file", filePath(`the path of a file, or "" for none`)],
-  usersOf: ["users_of", anyText],
-  legacyPublish: ["legacy_publish", truth],
-  openMetrics: ["open_metrics", choice(["loopback", "all", "none"])],
-  viewerPayloads: ["viewer_payloads", truth],
-  frameAncestors: [
-    "frame_ancestors",
-    textList(
-      `origins such as "https://example.com", or "self"`,
-      (value) => value === "self" || /^https?:\/\/[\w.-]+(?::\d+)?$/.test(value)
-    )
-  ],
-  topicTreeMemory: ["topic_tree_memory", size(64 * 1024, 4 * 1024 ** 3)],
-  maxConnections: ["max_connections", integer(1, 100_000)],
-  maxRequests: ["max_requests", integer(1, 100_000)],
-  maxHeader: ["max_header", size(1024, 1024 ** 2)],
-  maxBody: ["max_body", size(1024, 256 * 1024 ** 2)],
-  maxBodyMemory: ["max_body_memory", size(1024 ** 2, 16 * 1024 ** 3)],
-  maxPublishList: ["max_publish_list", integer(1, 100_000)],
-  maxPublishRate: ["max_publish_rate", integer(0, 10_000_000)],
-  maxStreams: ["max_streams", integer(0, 100_000)],
-  streamBuffer: ["stream_buffer", size(16 * 1024, 1024 ** 3)],
-  requestTimeoutMillis: ["request_timeout", duration({ minimum: "100ms", maximum: "10m" })],
-  idleTimeoutMillis: ["idle_timeout", duration({ minimum: "1s", maximum: "1h" })]
-}

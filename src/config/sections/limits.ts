@@ -1,67 +1,42 @@
 // `[limits]`: how fast clients may connect and publish.
 import { choice, integer, size } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
-
-const GIB = 1024 * 1024 * 1024
-
-export interface LimitsSettings {
-  /** PUBLISH packets per second of one connection, 0 to 10,000,000; 0 = no limit. */
-  readonly messageRate: number
-  /**
-   * Packets that a client may send at once after a pause, 0 to 10,000,000. 0 = as many as the rate allows in one
-   * second.
-   */
-  readonly messageBurst: number
-  /** Bytes of PUBLISH packets per second of one connection, 0 to 1 GiB; 0 = no limit. */
-  readonly byteRate: number
-  /** Bytes that a client may send at once after a pause, 0 to 1 GiB. 0 = as many as the rate allows in one second. */
-  readonly byteBurst: number
-  /**
-   * The reaction to a client above a limit: the broker reads it more slowly, rejects its messages (0x97), or
-   * disconnects it (0x97).
-   */
-  readonly whenExceeded: "slow" | "refuse" | "disconnect"
-  /**
-   * New connections per second from one address (IPv6: from one /64 network), 0 to 1,000,000; 0 = no limit. Above it:
-   * CONNACK 0x9F (3.x: 3).
-   */
-  readonly connectionRatePerAddress: number
-  /**
-   * Connections that an address may open at once after a pause, 0 to 1,000,000. 0 = as many as the rate allows in one
-   * second.
-   */
-  readonly connectionBurstPerAddress: number
-  /**
-   * Addresses whose rate is remembered, 16 to 10,000,000. Above it the address that was inactive longest is forgotten.
-   */
-  readonly trackedAddresses: number
-}
-
-export const limitsDefaults: LimitsSettings = {
-  messageRate: 0,
-  messageBurst: 0,
-  byteRate: 0,
-  byteBurst: 0,
-  whenExceeded: "slow",
-  connectionRatePerAddress: 0,
-  connectionBurstPerAddress: 0,
-  trackedAddresses: 65_536
-}
+import { section, setting } from "../table.ts"
 
 /** The limits of one client. A zone may change them. */
-export const clientLimits: Fields<
-  Pick<LimitsSettings, "messageRate" | "messageBurst" | "byteRate" | "byteBurst" | "whenExceeded">
-> = {
-  messageRate: ["message_rate", integer(0, 10_000_000)],
-  messageBurst: ["message_burst", integer(0, 10_000_000)],
-  byteRate: ["byte_rate", size(0, GIB)],
-  byteBurst: ["byte_burst", size(0, GIB)],
-  whenExceeded: ["when_exceeded", choice(["slow", "refuse", "disconnect"])]
+export const clientLimits = {
+  messageRate: setting("message_rate", integer(0, 10_000_000), 0)`
+    PUBLISH packets per second of one connection, {range}; 0 = no limit. when_exceeded says what happens above it.`,
+  messageBurst: setting("message_burst", integer(0, 10_000_000), 0)`
+    Packets that a client may send at once after a pause, {range}. 0 = those of one second. The broker always allows at
+    least a fifth of message_rate.`,
+  byteRate: setting("byte_rate", size("0B", "1GiB"), "0B")`
+    Bytes of PUBLISH packets per second of one connection, {range}; "0B" = no limit. A single packet may be larger, but
+    then the client has to wait longer before the next one.`,
+  byteBurst: setting("byte_burst", size("0B", "1GiB"), "0B")`
+    Bytes that a client may send at once after a pause, {range}. "0B" = those of one second.`,
+  whenExceeded: setting("when_exceeded", choice(["slow", "refuse", "disconnect"]), "slow")`
+    "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client
+    down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it
+    neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x
+    clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed).`
 }
 
-export const limits: Fields<LimitsSettings> = {
-  ...clientLimits,
-  connectionRatePerAddress: ["connection_rate_per_address", integer(0, 1_000_000)],
-  connectionBurstPerAddress: ["connection_burst_per_address", integer(0, 1_000_000)],
-  trackedAddresses: ["tracked_addresses", integer(16, 10_000_000)]
-}
+export const limits = section({
+  isLive: true,
+  explanation: `
+    How fast clients may connect and publish. SIGHUP also changes these limits for connected clients.`,
+  fields: {
+    ...clientLimits,
+    connectionRatePerAddress: setting("connection_rate_per_address", integer(0, 1_000_000), 0)`
+      New connections per second from one address (IPv6: from one /64 network) on all listeners together, {range}; 0 =
+      no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). With TLS the connection is closed before the
+      handshake. A load balancer without PROXY protocol counts as one address.`,
+    connectionBurstPerAddress: setting("connection_burst_per_address", integer(0, 1_000_000), 0)`
+      Connections that an address may open at once after a pause, {range}. 0 = those of one second.`,
+    trackedAddresses: setting("tracked_addresses", integer(16, 10_000_000), 65_536)`
+      Addresses whose rate is remembered, {range}, about 200 bytes each. Above it the address that was inactive longest
+      is forgotten.`
+  }
+})
+
+export type LimitsSettings = typeof limits.defaults

@@ -1,8 +1,8 @@
 // `[listeners.<name>]`: an address on which clients are accepted, its protocol, and which clients may connect.
-import type { Fields } from "../table.ts"
-import { choice, cidrList, duration, integer, text, textList, truth } from "../settingCodecs.ts"
-import { type AuthenticatorType, listenerLinks } from "./authentication.ts"
-import { webSocketDefaults, webSocketFields, type WebSocketSettings } from "./webSocket.ts"
+import { choice, choiceList, cidrList, duration, integer, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { authenticatorTypes } from "./authentication.ts"
+import { webSocketFields } from "./webSocket.ts"
 
 export const listenerTypes = ["tcp", "tls", "ws", "wss"] as const
 export type ListenerType = (typeof listenerTypes)[number]
@@ -12,111 +12,129 @@ export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 18
 
 export const certificateNames = ["none", "user_name_cn", "user_name_dn", "client_id_cn", "client_id_dn"] as const
 
-export interface ListenerSettings extends WebSocketSettings {
-  /** The name in `[listeners.<name>]`: letters, digits, `_` and `-`. */
-  readonly name: string
-  /** Default: the listener's name if it is one of the types, otherwise tcp. */
-  readonly type: ListenerType
-  /**
-   * An IP address, a host name, or `unix:` and a path. `0.0.0.0` means all IPv4 interfaces, `::` all IPv6 and IPv4
-   * interfaces.
-   */
-  readonly address: string
-  /**
-   * 0 to 65535; 0 = the system chooses. If the port is in use or not permitted, the broker exits with code 69. Ignored
-   * with `unix:`.
-   */
-  readonly port: number
-  /** Permissions of a Unix socket's file, in octal. */
-  readonly unixMode: string
-  /** 1 to 10,000,000. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
-  readonly maxConnections: number
-  /**
-   * New connections per second, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3).
-   */
-  readonly maxConnectionRate: number
-  /**
-   * Connections that may arrive at once after a pause, 0 to 1,000,000. 0 = as many as the rate allows in one second.
-   */
-  readonly maxConnectionBurst: number
-  /** Connections that the kernel holds until they are accepted, 1 to 65535. The system has its own maximum. */
-  readonly backlog: number
-  /**
-   * After this time without traffic the kernel checks whether the client's host still answers. 10 s to 2 h; 0 = never.
-   */
-  readonly tcpKeepAliveMillis: number
-  readonly enabled: boolean
-  /** 100 ms to 10 min; 0 = connection.connect_timeout. */
-  readonly connectTimeoutMillis: number
-  /** Networks whose clients may connect; empty = all. */
-  readonly allow: ReadonlyArray<string>
-  /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
-  readonly deny: ReadonlyArray<string>
-  /** A prefix for every topic of these clients. `%c` is the client id, `%u` the user name; "" = none. */
-  readonly mountpoint: string
-  /** The table [zones.<name>] whose limits apply to these clients; "" = none. */
-  readonly zone: string
-  /** The authenticators for these clients, in their order. Empty = `authentication.links`. */
-  readonly authentication: ReadonlyArray<AuthenticatorType>
-  /** True if each connection begins with a PROXY header, version 1 or 2. A connection without one is closed. */
-  readonly proxyProtocol: boolean
-  /** Time limit for the PROXY header, 100 ms to 10 min. */
-  readonly proxyProtocolTimeoutMillis: number
-  /** A PEM file with the certificate and its chain. */
-  readonly certificate: string
-  /** A PEM file. */
-  readonly key: string
-  /** `server name=certificate file:key file`, for clients that request this name (SNI). */
-  readonly sniCertificates: ReadonlyArray<string>
-  /** A PEM file with the authorities that sign client certificates. */
-  readonly ca: string
-  /** A PEM file with revoked certificates; "" = none. */
-  readonly crl: string
-  readonly clientCertificate: "off" | "optional" | "required"
-  /** How the name in a client certificate is used. */
-  readonly certificateAs: (typeof certificateNames)[number]
-  readonly tlsVersions: ReadonlyArray<string>
-  /** As a list for OpenSSL; "" = the runtime's default. */
-  readonly ciphers: string
-  /** Time limit of a TLS handshake, 100 ms to 10 min. */
-  readonly handshakeTimeoutMillis: number
-  /** TLS handshakes at the same time, 1 to 1,000,000. A further connection is closed. */
-  readonly maxHandshakes: number
+/** The path in `unix:/run/emqttd.sock`, or undefined if the address is not a Unix socket. */
+export const unixPathOf = (address: string): string | undefined =>
+  address.startsWith("unix:") ? address.slice("unix:".length) : undefined
+
+const isMountpoint = (value: string): boolean =>
+  value === "" || (!/[+#\0]/.test(value) && !value.startsWith("$") && Buffer.byteLength(value) <= 1024)
+
+export const anyText = text("a text", () => true)
+
+export const listenAddress = text(
+  "an IP address or a host name, without port, or unix: and a path",
+  (value) => value.startsWith("unix:") ? /^unix:\/.{1,100}$/.test(value) : /^[\w.:%-]+$/.test(value)
+)
+const unixMode = text(`octal permissions, as in "0660"`, (value) => /^0?[0-7]{3}$/.test(value))
+const mountPoint = text("a topic of at most 1,024 bytes without + and #, not beginning with $", isMountpoint)
+const sniCertificates = textList(
+  `"server name=certificate file:key file"`,
+  (value) => /^[^=]+=[^:]+:[^:]+$/.test(value)
+)
+export const tlsVersions = textList(`"1.2" and "1.3"`, (value) => value === "1.2" || value === "1.3")
+
+const listenerLinks = choiceList(
+  authenticatorTypes,
+  (input) => input === "" || Array.isArray(input),
+  ", or an empty list"
+)
+
+// The defaults of type and port depend on the name of the listener (listenerDefaults.ts).
+const fields = {
+  type: setting("type", choice(listenerTypes), "tcp")`
+    The protocol: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS).
+    Default: the name of the listener if it is one of these, otherwise "tcp".`,
+  address: setting("address", listenAddress, "0.0.0.0")`
+    "0.0.0.0" means all IPv4 interfaces, and also ::1 if the machine has IPv6, because "localhost" often means that
+    address. "::" means all IPv6 and IPv4 interfaces, "127.0.0.1" only this machine, and "unix:/run/emqttd/mqtt.sock" a
+    Unix socket. The broker replaces a socket file that no process uses. Clients of a Unix socket count as local.`,
+  port: setting("port", integer(0, 65_535), 1883)`
+    {range}; 0 = the system chooses a port, and the log shows it. If the port is in use, or needs a privilege (below
+    1024), the broker exits with code 69. Default: 1883 for tcp, 8883 for tls, 8083 for ws, 8084 for wss.`,
+  unixMode: setting("unix_mode", unixMode, "0660")`
+    Permissions of a Unix socket's file, in octal. "0666" allows every user of the machine to connect.`,
+  maxConnections: setting("max_connections", integer(1, 10_000_000), 1_000_000)`
+    Connections at the same time, {range}. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). Each connection
+    needs an open file, so all listeners together stay below the system's limit (ulimit -n). At the start the log has a
+    warning if that limit allows fewer than 4,096 clients.`,
+  maxConnectionRate: setting("max_connection_rate", integer(0, 1_000_000), 50_000)`
+    New connections per second, {range}; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). Lower
+    it if services behind the broker cannot handle all clients that reconnect at once.`,
+  maxConnectionBurst: setting("max_connection_burst", integer(0, 1_000_000), 0)`
+    Connections that may arrive at once after a pause, {range}. 0 = those of one second.`,
+  backlog: setting("backlog", integer(1, 65_535), 4_096)`
+    Connections that the kernel holds until the broker accepts them, {range}, but at most net.core.somaxconn. Further
+    clients have to wait.`,
+  tcpKeepAliveMillis: setting("tcp_keep_alive", duration("10s", "2h", "0s"), "10m")`
+    TCP keep alive. After this time without traffic the kernel checks whether the client's host still answers. If there
+    is no answer for the same time again, the connection is closed. {range}; "0s" = never. This finds clients that have
+    vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection.`,
+  enabled: setting("enabled", trueOrFalse, true)`
+    false: this listener stays closed.`,
+  connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m", "0s"), "0s")`
+    Time limit from the accepted socket to a complete CONNECT, {range}. After it the socket is closed. "0s" =
+    connection.connect_timeout.`,
+  allow: setting("allow", cidrList, [])`
+    Networks whose clients may connect, such as ["10.0.0.0/8", "fd00::/8"]. Others are disconnected at once. Empty = all
+    may connect.`,
+  deny: setting("deny", cidrList, [])`
+    Networks whose clients are disconnected at once. It takes precedence over allow.`,
+  mountpoint: setting("mountpoint", mountPoint, "")`
+    A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those
+    that they receive. So several groups of clients can share a broker without seeing each other's messages. %c is the
+    client id, %u the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x:
+    2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with
+    the name.`,
+  zone: setting("zone", anyText, "")`
+    The zone whose limits apply to these clients, see [zones].`,
+  authentication: setting("authentication", listenerLinks, [])`
+    How these clients authenticate: a list as in authentication.links. ["password_file"] requires a password on this
+    listener, whatever other listeners do. Empty = authentication.links. SCRAM is offered if the list has "users" or is
+    empty.`,
+  proxyProtocol: setting("proxy_protocol", trueOrFalse, false)`
+    true: a proxy in front of this listener sends a PROXY header, version 1 or 2, before all other bytes, also before
+    TLS. The broker then uses the client address in that header. A connection with a missing or invalid header is
+    closed.`,
+  proxyProtocolTimeoutMillis: setting("proxy_protocol_timeout", duration("100ms", "10m"), "5s")`
+    Time limit for the PROXY header, {range}. After it the connection is closed.`,
+  certificate: setting("certificate", anyText, "")`
+    For tls and wss: a PEM file with the certificate, followed by its chain. The broker reads it and the files below
+    again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log
+    says why. If it is unreadable or invalid at the start, the broker exits with code 78.`,
+  key: setting("key", anyText, "")`
+    A PEM file with the private key of the certificate.`,
+  sniCertificates: setting("sni_certificates", sniCertificates, [])`
+    Other certificates for clients that request another server name (SNI), as "name=certificate:key":
+    ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"].`,
+  ca: setting("ca", anyText, "")`
+    A PEM file with the authorities that sign client certificates.`,
+  crl: setting("crl", anyText, "")`
+    A PEM file with revocation lists. It needs one for each authority in ca: if a list is missing or expired, the broker
+    rejects all clients of that authority. The log and \`emqttd check\` warn seven days before a list expires. Only for
+    Bun: with Deno the broker does not start. When the lists are read again, connected clients with a revoked
+    certificate are disconnected (MQTT 5: DISCONNECT 0x87 Not authorized), unless authentication.when_revoked =
+    "keep".`,
+  clientCertificate: setting("client_certificate", choice(["off", "optional", "required"]), "off")`
+    Whether clients need a certificate: "off", "optional" (a client may have none, but an invalid one is rejected) or
+    "required".`,
+  certificateAs: setting("certificate_as", choice(certificateNames), "none")`
+    Uses the certificate's name as "user_name_cn", "user_name_dn", "client_id_cn" or "client_id_dn"; CN is the common
+    name, DN the whole name. It takes precedence over the name in CONNECT. "none" = the name is not used.`,
+  tlsVersions: setting("tls_versions", tlsVersions, ["1.2", "1.3"])`
+    The accepted TLS versions, "1.2" and "1.3".`,
+  ciphers: setting("ciphers", anyText, "")`
+    The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default.`,
+  handshakeTimeoutMillis: setting("handshake_timeout", duration("100ms", "10m"), "10s")`
+    Time limit for a TLS handshake, {range}. After it the connection is closed.`,
+  maxHandshakes: setting("max_handshakes", integer(1, 1_000_000), 1_000)`
+    TLS handshakes at the same time, or connections that wait for their PROXY header, {range}. A further connection is
+    closed, so that connected clients keep their service.`,
+  ...webSocketFields
 }
 
-export const defaultListener: ListenerSettings = {
-  name: "tcp",
-  type: "tcp",
-  address: "0.0.0.0",
-  port: 1883,
-  unixMode: "0660",
-  maxConnections: 1_000_000,
-  maxConnectionRate: 50_000,
-  maxConnectionBurst: 0,
-  backlog: 4096,
-  tcpKeepAliveMillis: 600_000,
-  enabled: true,
-  connectTimeoutMillis: 0,
-  allow: [],
-  deny: [],
-  mountpoint: "",
-  zone: "",
-  authentication: [],
-  proxyProtocol: false,
-  proxyProtocolTimeoutMillis: 5_000,
-  certificate: "",
-  key: "",
-  sniCertificates: [],
-  ca: "",
-  crl: "",
-  clientCertificate: "off",
-  certificateAs: "none",
-  tlsVersions: ["1.2", "1.3"],
-  ciphers: "",
-  handshakeTimeoutMillis: 10_000,
-  maxHandshakes: 1_000,
-  ...webSocketDefaults
-}
+export type ListenerSettings = Named<ValuesOf<typeof fields>>
+
+export const defaultListener: ListenerSettings = { name: "tcp", ...defaultsOf(fields) }
 
 /** This listener exists besides `tcp` as long as the settings mention no listener. */
 export const defaultWebSocketListener: ListenerSettings = {
@@ -126,57 +144,18 @@ export const defaultWebSocketListener: ListenerSettings = {
   port: usualPorts.ws
 }
 
-/** The path in `unix:/run/emqttd.sock`, or undefined if the address is not a Unix socket. */
-export const unixPathOf = (address: string): string | undefined =>
-  address.startsWith("unix:") ? address.slice("unix:".length) : undefined
+export const listeners = namedSection({
+  example: "tcp",
+  defaults: [defaultListener, defaultWebSocketListener],
+  isLive: true,
+  explanation: `
+    Each table [listeners.<name>] opens one address. The listener \`tcp\` exists by default. The listener \`ws\` exists
+    as long as neither this file nor the environment nor a flag mentions a listener. Tables with the name or type tls,
+    ws or wss use the default port of that type. To close a listener, set enabled = false. Names have lower-case
+    letters, digits, - and _.
 
-const isMountpoint = (value: string): boolean =>
-  value === "" || (!/[+#\0]/.test(value) && !value.startsWith("$") && Buffer.byteLength(value) <= 1024)
-
-const seconds = { minimum: "100ms", maximum: "10m" }
-const anyText = text("a text", () => true)
-
-export const listener: Fields<Omit<ListenerSettings, "name">> = {
-  type: ["type", choice(listenerTypes)],
-  address: [
-    "address",
-    text(
-      "an IP address or a host name, without port, or unix: and a path",
-      (value) => value.startsWith("unix:") ? /^unix:\/.{1,100}$/.test(value) : /^[\w.:%-]+$/.test(value)
-    )
-  ],
-  port: ["port", integer(0, 65_535)],
-  unixMode: ["unix_mode", text(`octal permissions, as in "0660"`, (value) => /^0?[0-7]{3}$/.test(value))],
-  maxConnections: ["max_connections", integer(1, 10_000_000)],
-  maxConnectionRate: ["max_connection_rate", integer(0, 1_000_000)],
-  maxConnectionBurst: ["max_connection_burst", integer(0, 1_000_000)],
-  backlog: ["backlog", integer(1, 65_535)],
-  tcpKeepAliveMillis: ["tcp_keep_alive", duration({ minimum: "10s", maximum: "2h", zero: true })],
-  enabled: ["enabled", truth],
-  connectTimeoutMillis: ["connect_timeout", duration({ ...seconds, zero: true })],
-  allow: ["allow", cidrList],
-  deny: ["deny", cidrList],
-  mountpoint: [
-    "mountpoint",
-    text("a topic of at most 1,024 bytes without + and #, not beginning with $", isMountpoint)
-  ],
-  zone: ["zone", anyText],
-  authentication: ["authentication", listenerLinks],
-  proxyProtocol: ["proxy_protocol", truth],
-  proxyProtocolTimeoutMillis: ["proxy_protocol_timeout", duration(seconds)],
-  certificate: ["certificate", anyText],
-  key: ["key", anyText],
-  sniCertificates: [
-    "sni_certificates",
-    textList(`"server name=certificate file:key file"`, (value) => /^[^=]+=[^:]+:[^:]+$/.test(value))
-  ],
-  ca: ["ca", anyText],
-  crl: ["crl", anyText],
-  clientCertificate: ["client_certificate", choice(["off", "optional", "required"])],
-  certificateAs: ["certificate_as", choice(certificateNames)],
-  tlsVersions: ["tls_versions", textList(`"1.2" and "1.3"`, (value) => value === "1.2" || value === "1.3")],
-  ciphers: ["ciphers", anyText],
-  handshakeTimeoutMillis: ["handshake_timeout", duration(seconds)],
-  maxHandshakes: ["max_handshakes", integer(1, 1_000_000)],
-  ...webSocketFields
-}
+    After SIGHUP the broker reads this file and the certificates again. It starts, stops and changes the listeners that
+    differ. Other listeners and their clients are not affected. Clients of a removed listener get 0x98 Administrative
+    action.`,
+  fields
+}, tableSchema(fields))

@@ -1,29 +1,24 @@
 // `[log]`: which events are logged, and in which format.
-import type { Fields } from "../table.ts"
 import { choice, duration } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
 export const logLevels = ["trace", "debug", "info", "warning", "error"] as const
 export const logFormats = ["auto", "pretty", "logfmt", "json"] as const
 export type LogLevel = typeof logLevels[number]
 export type LogFormat = typeof logFormats[number]
 
-export interface LogSettings {
-  readonly level: LogLevel
-  /** `auto` = pretty on a terminal, otherwise logfmt. The log always goes to stderr. */
-  readonly format: LogFormat
-  /**
-   * The shortest time between two log lines about the same limit, 0 s to 1 h. Each line has the number of events since
-   * the previous one.
-   */
-  readonly repeatIntervalMillis: number
-}
+export const log = section({
+  fields: {
+    level: setting("level", choice(logLevels), "info", "live")`
+      trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every
+      connection. A reload changes this setting.`,
+    format: setting("format", choice(logFormats), "auto")`
+      auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise.
+      Use json for Loki, Vector or jq.`,
+    repeatIntervalMillis: setting("repeat_interval", duration("0s", "1h"), "10s")`
+      The log has at most one line about the same limit in this time, with the number of events since the last line.
+      {range}. "0s" logs every event, and then a client in a loop can fill the disk.`
+  }
+})
 
-const SECOND = 1_000
-
-export const logDefaults: LogSettings = { level: "info", format: "auto", repeatIntervalMillis: 10 * SECOND }
-
-export const log: Fields<LogSettings> = {
-  level: ["level", choice(logLevels)],
-  format: ["format", choice(logFormats)],
-  repeatIntervalMillis: ["repeat_interval", duration({ minimum: "0s", maximum: "1h" })]
-}
+export type LogSettings = typeof log.defaults

@@ -1,100 +1,87 @@
 // `[message_rules.<name>]`: SQL that picks messages and events, and what happens with its results.
-import { Option, Schema } from "effect"
-import { choice, codec, duration, integer, mqttText, type SettingCodec, size, text, truth } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
-import type { WhenQueueFull } from "./queue.ts"
+import {
+  choice,
+  duration,
+  integer,
+  mqttText,
+  plain,
+  size,
+  text,
+  trueOrFalse,
+  type ValueCodec
+} from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
+import { whenFull } from "./queue.ts"
 
-export interface MessageRuleSettings {
-  /** The name in `[message_rules.<name>]`: letters, digits, `_` and `-`. */
-  readonly name: string
-  readonly enabled: boolean
-  readonly sql: string
-  /** The table [sinks.<name>] that gets the results. "" = they are published again, under `publishTopic`. */
-  readonly sink: string
-  /**
-   * The text for the sink, with placeholders such as ${temp}: a statement of a database, a command of Redis, a line of
-   * InfluxDB, the body of an HTTP request, or the payload of the new message. "" = the result as JSON.
-   */
-  readonly template: string
-  /**
-   * How bytes that are not UTF-8 leave the rule. "auto" = a new message keeps them, and a sink gets base64, which the
-   * rule logs once.
-   */
-  readonly bytes: "auto" | "raw" | "base64"
-  readonly publishTopic: string
-  /** A text is one placeholder, such as "${qos}". */
-  readonly publishQoS: 0 | 1 | 2 | string
-  readonly publishRetain: boolean | string
-  /** If true, a matching message is stored before it is acknowledged. It stays on disk until its result is written. */
-  readonly keep: boolean
-  /** Only results that differ from the last one of the same topic. */
-  readonly onChange: boolean
-  /** At most one result for each topic in this time. 0 = all. */
-  readonly everyMillis: number
-  /** The limits of the queue for the sink. */
-  readonly queueMessages: number
-  readonly queueBytes: number
-  readonly whenFull: WhenQueueFull
-  /** A message that has waited longer is dropped. */
-  readonly maxAgeMillis: number
-  /** Limits for the results of one message. FOREACH runs in one turn of the publisher, while all other clients wait. */
-  readonly maxElements: number
-  readonly maxResultBytes: number
-  /** Limits for the results that the sink has refused. Above them, the oldest result is dropped. */
-  readonly setAsideMessages: number
-  readonly setAsideBytes: number
-}
-
-export const messageRuleDefaults: Omit<MessageRuleSettings, "name" | "sql"> = {
-  enabled: true,
-  sink: "",
-  template: "",
-  bytes: "auto",
-  publishTopic: "",
-  publishQoS: 1,
-  publishRetain: false,
-  keep: true,
-  onChange: false,
-  everyMillis: 0,
-  queueMessages: 10_000_000,
-  queueBytes: 10 * 1024 ** 3,
-  whenFull: "drop_oldest",
-  maxAgeMillis: Infinity,
-  maxElements: 10_000,
-  maxResultBytes: 64 * 1024 * 1024,
-  setAsideMessages: 10_000,
-  setAsideBytes: 64 * 1024 * 1024
-}
-
-const anyText = text("a text", (value) => !value.includes("\0"))
+const anyText = text("a text")
 
 const isPlaceholder = (value: unknown): value is string => typeof value === "string" && /^\$\{[^{}]+\}$/.test(value)
 
-const orPlaceholder = <A>(expected: string, fixed: SettingCodec<A>): SettingCodec<A | string> => {
-  const read = (input: unknown) =>
-    isPlaceholder(input) ? input : Option.getOrUndefined(Schema.decodeUnknownOption(fixed)(input))
-  const is = (value: unknown): value is A | string => read(value) === value
-  return codec(`${expected} or a placeholder such as "\${qos}"`, is, read, (value) => value)
+const orPlaceholder = <A>(expected: string, fixed: ValueCodec<A>) =>
+  plain<A | string>(
+    `${expected} or a placeholder such as "\${qos}"`,
+    { kind: "other" },
+    (input) => isPlaceholder(input) ? input : fixed.read(input)
+  )
+
+const fields = {
+  enabled: setting("enabled", trueOrFalse, true)`
+    false: the rule does nothing. Results that wait for its sink stay.`,
+  sql: setting("sql", anyText, "", "required")`
+    The rule, as in 'SELECT payload.temp AS temp FROM "sensors/#" WHERE payload.temp > 30'. Required.`,
+  sink: setting("sink", anyText, "")`
+    The name of a table [sinks.NAME], which gets the results. "" = they are published again.`,
+  template: setting("template", anyText, "")`
+    The text for the sink, with placeholders such as \${temp}: a database statement, a command of Redis, a line of
+    InfluxDB, the body of a request, or the payload of a new message. "" = JSON.`,
+  bytes: setting("bytes", choice(["auto", "raw", "base64"]), "auto")`
+    Bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new
+    message keeps them, a sink gets base64, and the rule logs once when it encodes.`,
+  publishTopic: setting("publish_topic", mqttText, "")`
+    Without a sink: the topic of the new message. It may have placeholders.`,
+  publishQoS: setting("publish_qos", orPlaceholder("0, 1, 2", choice([0, 1, 2])), 1)`
+    Without a sink: the QoS of the new message, 0, 1, 2 or a placeholder such as "\${qos}". A result without that field
+    gets QoS 0.`,
+  publishRetain: setting("publish_retain", orPlaceholder("true, false", trueOrFalse), false)`
+    Without a sink: true = the new message is retained. It may be a placeholder such as "\${flags.retain}"; a result
+    without that field is not retained.`,
+  keep: setting("keep", trueOrFalse, true)`
+    true: messages with QoS 1 and 2 that match are stored before their publisher gets the acknowledgement, and stay
+    until the sink has them. false: they may be lost when the broker stops.`,
+  onChange: setting("on_change", trueOrFalse, false)`
+    true: only results that differ from the last one of the same topic.`,
+  everyMillis: setting("every", duration("10ms", "30d", "0s"), "0s")`
+    At most one result for each topic in this time, {range}. "0s" = all results.`,
+  queueMessages: setting("queue_messages", integer(1, 100_000_000), 10_000_000)`
+    Messages that may wait for the sink, {range}. Then when_full applies.`,
+  queueBytes: setting("queue_bytes", size("64KiB", "16TiB"), "10GiB")`
+    The size of the messages that may wait, {range}. Then when_full applies.`,
+  whenFull: setting("when_full", whenFull, "drop_oldest")`
+    "drop_oldest", "drop_newest", or "drop_oldest_qos0_first". Dropped messages are counted.`,
+  maxAgeMillis: setting("max_age", duration("1s", "3650d", "never"), "never")`
+    A message that has waited longer is dropped, {range}. "never" = it is kept.`,
+  // FOREACH runs in one turn of the publisher, while all other clients wait.
+  maxElements: setting("max_elements", integer(1, 100_000), 10_000)`
+    The longest list that FOREACH takes, {range}. A message with a longer list has no results and counts as too_large.`,
+  maxResultBytes: setting("max_result_bytes", size("1KiB", "128MiB"), "64MiB")`
+    The size of all results of one message, {range}. Above it, the rule drops them and counts one too_large.`,
+  setAsideMessages: setting("set_aside_messages", integer(1, 100_000), 10_000)`
+    Results that the sink has refused and that the rule keeps, {range}. Then it drops the oldest and counts it as
+    discarded.`,
+  setAsideBytes: setting("set_aside_bytes", size("1KiB", "1GiB"), "64MiB")`
+    The same limit for their size, {range}. They are in memory and on disk.`
 }
 
-export const messageRule: Fields<Omit<MessageRuleSettings, "name">> = {
-  enabled: ["enabled", truth],
-  sql: ["sql", anyText],
-  sink: ["sink", anyText],
-  template: ["template", anyText],
-  bytes: ["bytes", choice(["auto", "raw", "base64"])],
-  publishTopic: ["publish_topic", mqttText],
-  publishQoS: ["publish_qos", orPlaceholder("0, 1, 2", choice([0, 1, 2]))],
-  publishRetain: ["publish_retain", orPlaceholder("true, false", truth)],
-  keep: ["keep", truth],
-  onChange: ["on_change", truth],
-  everyMillis: ["every", duration({ minimum: "10ms", maximum: "30d", zero: true })],
-  queueMessages: ["queue_messages", integer(1, 100_000_000)],
-  queueBytes: ["queue_bytes", size(64 * 1024, 16 * 1024 ** 4)],
-  whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
-  maxAgeMillis: ["max_age", duration({ minimum: "1s", maximum: "3650d", never: true })],
-  maxElements: ["max_elements", integer(1, 100_000)],
-  maxResultBytes: ["max_result_bytes", size(1024, 128 * 1024 * 1024)],
-  setAsideMessages: ["set_aside_messages", integer(1, 100_000)],
-  setAsideBytes: ["set_aside_bytes", size(1024, 1024 ** 3)]
-}
+export const messageRules = namedSection({
+  example: "temperatures",
+  hasUniformNames: true,
+  isLive: true,
+  explanation: `
+    A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again
+    (docs/rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies
+    changes.`,
+  fields
+}, tableSchema(fields))
+
+export type MessageRuleSettings = Named<ValuesOf<typeof fields>>
+export const messageRuleDefaults = defaultsOf(fields)

@@ -1,59 +1,42 @@
 // `[node]`: the name of this node, its data directory and its resources.
-import type { Fields } from "../table.ts"
 import { decimal, duration, filePath, integer, text } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface NodeSettings {
-  /** `name@host`, unique in a cluster, 3 to 255 characters. */
-  readonly name: string
-  /**
-   * The directory of all stored data. Created if it is missing. If it is not writable, the broker exits with code 74.
-   */
-  readonly dataDir: string
-  /** How long a stopping broker waits for clients and the store, 0 s to 10 min. After that the process ends anyway. */
-  readonly shutdownTimeoutMillis: number
-  /** Time between the signal to stop and the end of the listeners, 0 s to 10 min. /readyz fails meanwhile. */
-  readonly shutdownDelayMillis: number
-  /** The process is killed if its event loop hangs for this time, 1 s to 1 h. Infinity = never. */
-  readonly watchdogMillis: number
-  /**
-   * A share (0 to 1) of the memory that the process may use: the container's limit or the machine's memory. 0 = off.
-   * Above it new connections get 0x89 Server busy (3.x: 3) until enough memory is free again.
-   */
-  readonly memoryHighWatermark: number
-  /**
-   * Number of processes that share the same ports, 1 to 256. Each is a node of one cluster. A change needs a restart.
-   */
-  readonly workers: number
-  /** The number of a worker process, from 1 on; 0 if this is not a worker. The parent sets it, never the user. */
-  readonly worker: number
-}
+const nodeName = text(
+  `a name like "emqttd@10.0.0.1", at most 255 characters`,
+  (value) => value.length <= 255 && /^[\w.-]+@[\w.:-]+$/.test(value)
+)
 
-const SECOND = 1_000
+export const node = section({
+  fields: {
+    name: setting("name", nodeName, "emqttd@127.0.0.1")`
+      The name of this node, name@host. Each node of a cluster needs a different name.`,
+    dataDir: setting("data_dir", filePath("the path of a directory", true), "./data")`
+      The directory of all stored data. The broker creates it if it is missing, readable only for its own user. If it is
+      full or not writable, the broker does not start (exit 74). Packages set this to /var/lib/emqttd.`,
+    shutdownTimeoutMillis: setting("shutdown_timeout", duration("0s", "10m"), "10s")`
+      After SIGTERM or SIGINT the broker disconnects its clients (MQTT 5: DISCONNECT 0x8B Server shutting down) and
+      writes its state to disk. After this time the process ends anyway. {range}. It must be shorter than the time limit
+      of your service manager (systemd: TimeoutStopSec, 90 s; Docker: 10 s).`,
+    shutdownDelayMillis: setting("shutdown_delay", duration("0s", "10m"), "0s")`
+      Time between SIGTERM and the end of the listeners. During this time /readyz already fails, but clients can still
+      connect. So a load balancer can notice that this node stops. {range}; it comes before shutdown_timeout.`,
+    watchdogMillis: setting("watchdog", duration("1s", "1h", "never"), "1m")`
+      If the event loop hangs for this time, the broker logs which actor was running and kills itself, so that its
+      service manager starts it again. {range}, or "never" for use with a debugger.`,
+    memoryHighWatermark: setting("memory_high_watermark", decimal(0, 1), 0.8)`
+      A share of the memory that this process may use: the container's limit, or the machine's memory. Above it new
+      clients get CONNACK 0x89 Server busy (3.x: 3), and connected clients stay. {range}; 0 = off. Lower it if other
+      programs need memory on the same machine.`,
+    workers: setting("workers", integer(1, 256), 1)`
+      Number of processes that share the same ports, {range}: one for each core that may serve clients. They are nodes
+      of one cluster. They communicate over sockets in data_dir, or, if the cluster uses the network, over
+      cluster.listen and the ports above it. The first uses data_dir itself, the others data_dir/worker-2 and so on. If
+      one ends, it is started again. Each listener needs a fixed port, not 0.`,
+    worker: setting("worker", integer(0, 256), 0)`
+      The number of a worker process. The broker sets it; do not change it.`
+  }
+})
 
-export const nodeDefaults: NodeSettings = {
-  name: "emqttd@127.0.0.1",
-  dataDir: "./data",
-  shutdownTimeoutMillis: 10 * SECOND,
-  shutdownDelayMillis: 0,
-  watchdogMillis: 60 * SECOND,
-  memoryHighWatermark: 0.8,
-  workers: 1,
-  worker: 0
-}
-
-export const node: Fields<NodeSettings> = {
-  name: [
-    "name",
-    text(
-      `a name like "emqttd@10.0.0.1", at most 255 characters`,
-      (value) => value.length <= 255 && /^[\w.-]+@[\w.:-]+$/.test(value)
-    )
-  ],
-  dataDir: ["data_dir", filePath("the path of a directory", true)],
-  shutdownTimeoutMillis: ["shutdown_timeout", duration({ minimum: "0s", maximum: "10m" })],
-  shutdownDelayMillis: ["shutdown_delay", duration({ minimum: "0s", maximum: "10m" })],
-  watchdogMillis: ["watchdog", duration({ minimum: "1s", maximum: "1h", never: true })],
-  memoryHighWatermark: ["memory_high_watermark", decimal(0, 1)],
-  workers: ["workers", integer(1, 256)],
-  worker: ["worker", integer(0, 256)]
-}
+export type NodeSettings = typeof node.defaults
+export const nodeDefaults = node.defaults

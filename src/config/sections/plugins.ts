@@ -1,47 +1,45 @@
 // `[plugins]`: the directory of plugins and what happens when one of them fails. `[plugin_settings.<name>]`: how one
 // plugin runs, and the plugin's own values.
-import { choice, codec, duration, filePath, integer, type SettingCodec, size } from "../settingCodecs.ts"
+import { choice, codec, duration, filePath, integer, size, trueOrFalse } from "../settingCodecs.ts"
+import { namedSection, section, setting } from "../table.ts"
 import { isTree, type Tree } from "../SettingsSource.ts"
 import { hidden, shownAddress } from "../shownAddress.ts"
-import type { Fields } from "../table.ts"
 
 const policies = ["pass", "drop", "refuse"] as const
 /** Decides about a message, a client or a subscription if a plugin gives no answer. */
 export type PluginPolicy = (typeof policies)[number]
 
-export interface PluginsSettings {
-  /** "" = there are no plugins. */
-  readonly directory: string
-  readonly timeLimitMillis: number
-  /** How many messages of one client go to a plugin in a thread together. */
-  readonly batchSize: number
-  readonly onTimeout: PluginPolicy
-  readonly onFailure: PluginPolicy
-  /** A hook pauses after it has failed for this number of different senders in a row. */
-  readonly maxFailures: number
-  /** The limit for `context.state` of one plugin. */
-  readonly maxStateBytes: number
-}
+export const plugins = section({
+  isLive: true,
+  explanation: `
+    Plugins are files in TypeScript or JavaScript that change, drop or refuse messages, clients and subscriptions
+    (docs/plugins.md). A reload loads all of them again.`,
+  fields: {
+    directory: setting("directory", filePath(`a directory, or "" for none`), "")`
+      The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or
+      .mjs, so nobody else may write there.`,
+    timeLimitMillis: setting("time_limit", duration("1ms", "1m"), "100ms")`
+      Time limit for each call of a hook, {range}.`,
+    batchSize: setting("batch_size", integer(1, 1_000), 64)`
+      How many messages of one client go to a plugin in a thread together, {range}. Further messages wait for the next
+      batch. With a slow plugin, a smaller number lets other clients wait less.`,
+    onTimeout: setting("on_timeout", choice(policies), "pass")`
+      The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is
+      acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two
+      refuse them.`,
+    onFailure: setting("on_failure", choice(policies), "pass")`
+      The same for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns
+      of each plugin that checks clients or subscriptions.`,
+    maxFailures: setting("max_failures", integer(1, 1_000_000), 5)`
+      A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off,
+      {range}. The log has an error then. The hook comes on again by itself, after a second at first and a minute at
+      most.`,
+    maxStateBytes: setting("max_state", size("1KiB", "16MiB"), "64KiB")`
+      The limit for the values that one plugin keeps in context.state, {range}.`
+  }
+})
 
-export const pluginsDefaults: PluginsSettings = {
-  directory: "",
-  timeLimitMillis: 100,
-  batchSize: 64,
-  onTimeout: "pass",
-  onFailure: "pass",
-  maxFailures: 5,
-  maxStateBytes: 64 * 1024
-}
-
-export const plugins: Fields<PluginsSettings> = {
-  directory: ["directory", filePath(`a directory, or "" for none`)],
-  timeLimitMillis: ["time_limit", duration({ minimum: "1ms", maximum: "1m" })],
-  batchSize: ["batch_size", integer(1, 1_000)],
-  onTimeout: ["on_timeout", choice(policies)],
-  onFailure: ["on_failure", choice(policies)],
-  maxFailures: ["max_failures", integer(1, 1_000_000)],
-  maxStateBytes: ["max_state", size(1024, 16 * 1024 * 1024)]
-}
+export type PluginsSettings = typeof plugins.defaults
 
 export interface PluginSettings {
   /** The name of the file without its ending. */
@@ -51,10 +49,6 @@ export interface PluginSettings {
   /** `context.settings` */
   readonly values: Readonly<Record<string, unknown>>
 }
-
-type Unnamed = Omit<PluginSettings, "name">
-
-export const pluginSettingsKeys = ["in_process"]
 
 const inProcessOf = (given: unknown): boolean | undefined =>
   given === undefined || given === false || given === "false"
@@ -83,15 +77,26 @@ const shownValues = (values: Tree): Tree =>
     ])
   )
 
-export const pluginSettings: SettingCodec<Unnamed> = codec(
-  "a table in which in_process is true or false",
-  (value): value is Unnamed => isTree(value) && isTree(value["values"]),
-  (input) => {
+const onePlugin = codec("a table in which in_process is true or false", {
+  shape: { kind: "other" },
+  read: (input): Omit<PluginSettings, "name"> | undefined => {
     if (!isTree(input)) return undefined
     const { in_process, ...values }: Tree = input
     const inProcess = inProcessOf(in_process)
     return inProcess === undefined ? undefined : { inProcess, values }
   },
-  ({ inProcess, values }) => ({ in_process: inProcess, ...shownValues(values) }),
-  true
-)
+  write: ({ inProcess, values }) => ({ in_process: inProcess, ...shownValues(values) }),
+  isSecret: true
+})
+
+export const pluginSettings = namedSection({
+  example: "humidity",
+  isLive: true,
+  explanation: `
+    Settings of one plugin. NAME in [plugin_settings.NAME] is the name of its file without the ending. All further keys
+    are for the plugin, which reads them as context.settings.`,
+  fields: {
+    inProcess: setting("in_process", trueOrFalse, false)`
+      true: the plugin runs in the broker itself. It is faster, but an endless loop stops the broker.`
+  }
+}, onePlugin.schema)

@@ -1,51 +1,39 @@
 // `[queue]`: messages that wait for clients.
-import type { Fields } from "../table.ts"
-import { choice, integer, size, truth } from "../settingCodecs.ts"
+import { choice, integer, size, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export type WhenQueueFull = "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest"
-
-export interface QueueSettings {
-  /**
-   * Waiting messages of one session, without those in flight. 1 to 10,000,000. At this limit, `whenFull` applies, and
-   * dropped messages are counted.
-   */
-  readonly capacity: number
-  /**
-   * Bytes of the waiting packets of one session, in memory or on disk. 64 KiB to 1 TiB. At this limit, `whenFull`
-   * applies, and dropped messages are counted. A single message always fits.
-   */
-  readonly maxBytes: number
-  /**
-   * Memory for the waiting messages of all sessions, 0 to 1 TiB. 0 = a third of what node.memory_high_watermark allows.
-   * At this limit, the sessions with the most messages leave them on disk, or drop some as `whenFull` says. Dropped
-   * messages are counted.
-   */
-  readonly maxMemoryBytes: number
-  readonly whenFull: WhenQueueFull
-  /** True if QoS 0 messages are kept while the client is offline. */
-  readonly storeQoS0: boolean
-}
-
-const KIB = 1024
-const GIB = 1024 * 1024 * 1024
-
-export const queueDefaults: QueueSettings = {
-  capacity: 1000,
-  maxBytes: GIB,
-  maxMemoryBytes: 0,
-  whenFull: "drop_oldest_qos0_first",
-  storeQoS0: true
-}
+export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])
 
 /** The limits of one session. A zone may change them. */
-export const sessionQueue: Fields<Omit<QueueSettings, "maxMemoryBytes">> = {
-  capacity: ["capacity", integer(1, 10_000_000)],
-  maxBytes: ["max_bytes", size(64 * KIB, 1024 * GIB)],
-  whenFull: ["when_full", choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])],
-  storeQoS0: ["store_qos0", truth]
+
+export const sessionQueue = {
+  capacity: setting("capacity", integer(1, 10_000_000), 1_000, "uniform")`
+    Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
+    decides which message is dropped. Every drop is counted.`,
+  maxBytes: setting("max_bytes", size("64KiB", "1TiB"), "1GiB", "uniform")`
+    Bytes of the packets that wait for one session, in memory or on disk, {range}. At this limit, when_full decides
+    which message is dropped. Every drop is counted. A single message always fits.`,
+  whenFull: setting("when_full", whenFull, "drop_oldest_qos0_first", "uniform")`
+    "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest":
+    drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a
+    history.`,
+  storeQoS0: setting("store_qos0", trueOrFalse, true, "uniform")`
+    false: the broker drops QoS 0 messages for offline clients. MQTT allows both.`
 }
 
-export const queue: Fields<QueueSettings> = {
-  ...sessionQueue,
-  maxMemoryBytes: ["max_memory", size(0, 1024 * GIB)]
-}
+export const queue = section({
+  isLive: true,
+  fields: {
+    ...sessionQueue,
+    maxMemoryBytes: setting("max_memory", size("0B", "1TiB"), "0B")`
+      Memory for the waiting messages of all sessions together, {range}. "0B" = a third of the memory that
+      node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for
+      each of them. At this limit, the sessions with the most messages leave them on disk. Sessions that are not stored
+      drop messages according to when_full, and every drop is counted. Large packets have two more limits, each half as
+      high: one for packets that clients have not read yet, and one for packets that have not arrived completely
+      (docs/limits.md).`
+  }
+})
+
+export type QueueSettings = typeof queue.defaults
+export type WhenQueueFull = QueueSettings["whenFull"]

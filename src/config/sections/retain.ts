@@ -1,43 +1,23 @@
 // `[retain]`: limits of retained messages.
-import type { Fields } from "../table.ts"
 import { duration, integer, size } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface RetainSettings {
-  /**
-   * Number of retained messages, 0 to 100,000,000. When it is reached, a message for a new topic is rejected with 0x97
-   * in PUBACK or PUBREC. Messages with QoS 0 or from 3.x clients are delivered but not retained, and counted.
-   */
-  readonly maxMessages: number
-  /** Bytes of one payload, 0 to 256 MiB. Larger messages are treated as with `maxMessages`. */
-  readonly maxPayloadBytes: number
-  /**
-   * Bytes of all packets, 0 to 1 TiB, but at most half of what node.memory_high_watermark allows. Above it messages are
-   * treated as with `maxMessages`.
-   */
-  readonly maxTotalBytes: number
-  /** Lifetime of a retained message without Message Expiry Interval. Infinity = for ever. */
-  readonly expiryMillis: number
-  /**
-   * Retained messages that may wait to be handled, 16 to 1,048,576. Above it messages are treated as with
-   * `maxMessages`.
-   */
-  readonly mailboxCapacity: number
-}
+export const retain = section({
+  fields: {
+    maxMessages: setting("max_messages", integer(0, 100_000_000), 1_000_000, "uniform")`
+      Retained messages of this node, {range}. At this limit, a message for a new topic is rejected: MQTT 5 clients get
+      PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but
+      not retained, and counted. Existing retained messages can still be replaced and deleted.`,
+    maxPayloadBytes: setting("max_payload", size("0B", "256MiB"), "16MiB", "uniform")`
+      Bytes of one payload, {range}. Larger messages are treated as with max_messages.`,
+    maxTotalBytes: setting("max_total", size("0B", "1TiB"), "1GiB", "uniform")`
+      Bytes of all retained messages together, with topics and properties, {range}, but at most half of the memory that
+      node.memory_high_watermark allows. Above it messages are treated as with max_messages.`,
+    expiryMillis: setting("expiry", duration("1s", "3650d", "never"), "never", "uniform")`
+      How long a message without a Message Expiry Interval is retained, {range} or "never" (for ever).`,
+    mailboxCapacity: setting("mailbox_capacity", integer(16, 1_048_576), 65_536)`
+      Retained messages that may wait to be handled, {range}. Above it messages are treated as with max_messages.`
+  }
+})
 
-const MIB = 1024 * 1024
-
-export const retainDefaults: RetainSettings = {
-  maxMessages: 1_000_000,
-  maxPayloadBytes: 16 * MIB,
-  maxTotalBytes: 1024 * MIB,
-  expiryMillis: Infinity,
-  mailboxCapacity: 65_536
-}
-
-export const retain: Fields<RetainSettings> = {
-  maxMessages: ["max_messages", integer(0, 100_000_000)],
-  maxPayloadBytes: ["max_payload", size(0, 256 * MIB)],
-  maxTotalBytes: ["max_total", size(0, 1024 * 1024 * MIB)],
-  expiryMillis: ["expiry", duration({ minimum: "1s", maximum: "3650d", never: true })],
-  mailboxCapacity: ["mailbox_capacity", integer(16, 1_048_576)]
-}
+export type RetainSettings = typeof retain.defaults

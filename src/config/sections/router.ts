@@ -1,37 +1,22 @@
 // `[router]`: the table of subscriptions.
-import type { Fields } from "../table.ts"
 import { integer } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface RouterSettings {
-  /**
-   * Subscriptions of all sessions, 0 to 1,000,000,000. 0 = as many as fit into half of what node.memory_high_watermark
-   * allows, with 1 KiB each. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).
-   */
-  readonly maxSubscriptions: number
-  /** Topics whose subscribers are cached, 256 to 16,777,216, rounded up to a power of two. */
-  readonly topicCache: number
-  /**
-   * SUBSCRIBE and UNSUBSCRIBE requests that may wait, 16 to 1,048,576. Above it, a SUBSCRIBE gets SUBACK 0x83
-   * Implementation specific error (3.1.1: 0x80). An UNSUBSCRIBE is always accepted.
-   */
-  readonly mailboxCapacity: number
-  /**
-   * Messages of bridges that are remembered to recognise copies, 1,024 to 1,000,000,000, four bytes each. Above it, a
-   * copy of the oldest message counts as new.
-   */
-  readonly bridgedMessages: number
-}
+export const router = section({
+  fields: {
+    maxSubscriptions: setting("max_subscriptions", integer(0, 1_000_000_000), 0)`
+      Subscriptions of all sessions together, {range}. 0 = as many as fit into half of the memory that
+      node.memory_high_watermark allows, with 1 KiB each. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
+    topicCache: setting("topic_cache", integer(256, 16_777_216), 65_536)`
+      Topics whose subscribers are cached, {range} (rounded up to a power of two), about 300 bytes each. Other topics
+      also work, but each message needs a new search.`,
+    mailboxCapacity: setting("mailbox_capacity", integer(16, 1_048_576), 65_536)`
+      SUBSCRIBE and UNSUBSCRIBE requests of all clients that may wait, {range}. Above it a SUBSCRIBE gets SUBACK 0x83
+      (3.1.1: 0x80). An UNSUBSCRIBE is always accepted.`,
+    bridgedMessages: setting("bridged_messages", integer(1_024, 1_000_000_000), 4_194_304)`
+      Messages of bridges that are remembered to recognise copies, {range}, four bytes each. Above it, a copy of the
+      oldest message counts as new.`
+  }
+})
 
-export const routerDefaults: RouterSettings = {
-  maxSubscriptions: 0,
-  topicCache: 65_536,
-  mailboxCapacity: 65_536,
-  bridgedMessages: 4_194_304
-}
-
-export const router: Fields<RouterSettings> = {
-  maxSubscriptions: ["max_subscriptions", integer(0, 1_000_000_000)],
-  topicCache: ["topic_cache", integer(256, 16_777_216)],
-  mailboxCapacity: ["mailbox_capacity", integer(16, 1_048_576)],
-  bridgedMessages: ["bridged_messages", integer(1_024, 1_000_000_000)]
-}
+export type RouterSettings = typeof router.defaults

@@ -1,66 +1,43 @@
 // `[session]`: state that outlives a connection.
-import type { Fields } from "../table.ts"
 import { duration, integer } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface SessionSettings {
-  /**
-   * How long a session of an MQTT 3.x client with clean session 0 lives after the connection ends, at most
-   * `maxExpiryMillis`. Infinity = for ever.
-   */
-  readonly persistentExpiryMillis: number
-  /** The longest Session Expiry Interval that is granted and told in CONNACK. Infinity = any. */
-  readonly maxExpiryMillis: number
-  /**
-   * Unacknowledged QoS 1 and 2 messages sent to a client, 1 to 65535, or its Receive Maximum if that is smaller. Others
-   * wait in the queue.
-   */
-  readonly maxInflight: number
-  /**
-   * QoS 2 messages of a client between PUBREC and PUBREL, 1 to 65535. Above it the connection is closed. MQTT 3.x has
-   * no such limit, so by default all are allowed. MQTT 5 clients must respect `receiveMaximum` (0x93).
-   */
-  readonly maxAwaitingPubrel: number
-  /** When the limit is reached, exchanges older than this are dropped and counted. 1 s to 24 h. */
-  readonly awaitPubrelTimeoutMillis: number
-  /**
-   * Time after which a message is sent again on the same connection, for MQTT 3.x clients only. 1 s to 1 h; 0 = never.
-   * MQTT 5 forbids it.
-   */
-  readonly retryIntervalMillis: number
-  /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
-  readonly maxSubscriptions: number
-  /** Sessions of the node, 1 to 100,000,000. Above it a new client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
-  readonly maxSessions: number
-  /**
-   * Deliveries that may wait to be handled, 512 to 1,048,576. At this limit, the session runs next. At twice this
-   * number new deliveries are dropped and counted.
-   */
-  readonly mailboxCapacity: number
-}
+export const session = section({
+  isLive: true,
+  fields: {
+    persistentExpiryMillis: setting("persistent_expiry", duration("1s", "3650d", "never"), "90d", "uniform")`
+      How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, {range}
+      or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time
+      themselves.`,
+    maxExpiryMillis: setting("max_expiry", duration("0s", "3650d", "never"), "never", "uniform")`
+      The longest Session Expiry Interval for an MQTT 5 client, {range} or "never" (any). A client that requests more
+      gets this value.`,
+    maxInflight: setting("max_inflight", integer(1, 65_535), 32)`
+      QoS 1 and 2 messages sent to one client and not yet acknowledged, {range}, or its own Receive Maximum if that is
+      smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight /
+      round trip time.`,
+    maxAwaitingPubrel: setting("max_awaiting_pubrel", integer(1, 65_535), 65_535)`
+      QoS 2 messages of one client between PUBREC and PUBREL, {range}. MQTT 3.x has no such limit, so the default allows
+      all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect
+      connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded.`,
+    awaitPubrelTimeoutMillis: setting("await_pubrel_timeout", duration("1s", "24h"), "5m")`
+      When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL
+      longer than this time, {range}. Each is counted. Short values weaken "exactly once" for clients that reconnect
+      late.`,
+    retryIntervalMillis: setting("retry_interval", duration("1s", "1h", "0s"), "0s")`
+      "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. {range}: 3.1
+      and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose
+      messages.`,
+    maxSubscriptions: setting("max_subscriptions", integer(1, 1_000_000), 100_000, "uniform")`
+      Subscriptions of one session, {range}. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
+    maxSessions: setting("max_sessions", integer(1, 100_000_000), 1_000_000, "restart")`
+      Sessions of this node, with and without a connected client, {range}. At this limit, a client that needs a new
+      session gets CONNACK 0x97 Quota exceeded (3.x: 3).`,
+    mailboxCapacity: setting("mailbox_capacity", integer(512, 1_048_576), 4_096)`
+      Messages that were passed to a session and not yet handled, {range}. At this number the session runs before any
+      further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive
+      within one turn of the event loop. Raise the limit if the counter increases.`
+  }
+})
 
-const MINUTE = 60_000
-const DAY = 24 * 3_600_000
-
-export const sessionDefaults: SessionSettings = {
-  persistentExpiryMillis: 90 * DAY,
-  maxExpiryMillis: Infinity,
-  maxInflight: 32,
-  maxAwaitingPubrel: 65_535,
-  awaitPubrelTimeoutMillis: 5 * MINUTE,
-  retryIntervalMillis: 0,
-  maxSubscriptions: 100_000,
-  maxSessions: 1_000_000,
-  mailboxCapacity: 4096
-}
-
-export const session: Fields<SessionSettings> = {
-  persistentExpiryMillis: ["persistent_expiry", duration({ minimum: "1s", maximum: "3650d", never: true })],
-  maxExpiryMillis: ["max_expiry", duration({ minimum: "0s", maximum: "3650d", never: true })],
-  maxInflight: ["max_inflight", integer(1, 65_535)],
-  maxAwaitingPubrel: ["max_awaiting_pubrel", integer(1, 65_535)],
-  awaitPubrelTimeoutMillis: ["await_pubrel_timeout", duration({ minimum: "1s", maximum: "24h" })],
-  retryIntervalMillis: ["retry_interval", duration({ minimum: "1s", maximum: "1h", zero: true })],
-  maxSubscriptions: ["max_subscriptions", integer(1, 1_000_000)],
-  maxSessions: ["max_sessions", integer(1, 100_000_000)],
-  mailboxCapacity: ["mailbox_capacity", integer(512, 1_048_576)]
-}
+export type SessionSettings = typeof session.defaults

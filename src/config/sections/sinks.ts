@@ -1,75 +1,20 @@
 // `[sinks.<name>]`: where message rules write their results, such as a database or a web service. Several rules can use
 // one sink.
-import { addressText, choice, duration, filePath, integer, secret, size, truth } from "../settingCodecs.ts"
-import { noSecret, type Secret } from "../Secret.ts"
-import type { Fields } from "../table.ts"
-import { secretHeaders } from "./authHttp.ts"
+import {
+  addressText,
+  choice,
+  duration,
+  filePath,
+  integer,
+  secret,
+  secretHeaders,
+  size,
+  trueOrFalse
+} from "../settingCodecs.ts"
+import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
 
 export const sinkTypes = ["postgres", "mysql", "influx", "redis", "http", "file"] as const
 export type SinkType = (typeof sinkTypes)[number]
-
-export interface SinkSettings {
-  /** The name in `[sinks.<name>]`: letters, digits, `_` and `-`. */
-  readonly name: string
-  readonly type: SinkType
-  /** Without a password. "" for a file. */
-  readonly url: string
-  /** The password of a database, or the token of InfluxDB. */
-  readonly password: Secret
-  /** "name: value". For HTTP and InfluxDB. Secret. */
-  readonly headers: ReadonlyArray<Secret>
-  readonly method: "post" | "put"
-  /**
-   * For HTTP. "single" sends a request for each result. "list" sends a JSON list, and "lines" a line for each result.
-   */
-  readonly body: "single" | "list" | "lines"
-  readonly tls: boolean
-  readonly tlsVerify: boolean
-  readonly ca: string
-  readonly certificate: string
-  readonly key: string
-  /** For a file: its path. Relative to the data directory. */
-  readonly path: string
-  /** For a file. "auto" is "csv" if the path or the template looks like it, and "text" otherwise. */
-  readonly format: "auto" | "text" | "csv"
-  /** The file is renamed when it reaches this size, or when a new day begins. */
-  readonly maxFileBytes: number
-  readonly maxFiles: number
-  /** The limit of results in one request, and how long the first result waits for more. */
-  readonly batchSize: number
-  readonly batchMillis: number
-  /** A batch ends at this size, because servers limit their requests. A larger result goes alone. */
-  readonly batchBytes: number
-  readonly timeoutMillis: number
-  readonly poolSize: number
-  /** The first and the longest pause between two attempts. */
-  readonly retryMinMillis: number
-  readonly retryMaxMillis: number
-}
-
-export const sinkDefaults: Omit<SinkSettings, "name" | "type"> = {
-  url: "",
-  password: noSecret,
-  headers: [],
-  method: "post",
-  body: "single",
-  tls: false,
-  tlsVerify: true,
-  ca: "",
-  certificate: "",
-  key: "",
-  path: "",
-  format: "auto",
-  maxFileBytes: 100 * 1024 * 1024,
-  maxFiles: 10,
-  batchSize: 1_000,
-  batchMillis: 100,
-  batchBytes: 1024 * 1024,
-  timeoutMillis: 10_000,
-  poolSize: 4,
-  retryMinMillis: 1_000,
-  retryMaxMillis: 60_000
-}
 
 const file = filePath(`a file, or "" for none`)
 
@@ -80,27 +25,66 @@ const isAddress = (value: string): boolean => {
   return new URL(value).password === ""
 }
 
-export const sink: Fields<Omit<SinkSettings, "name">> = {
-  type: ["type", choice(sinkTypes)],
-  url: ["url", addressText("an address without a password", isAddress)],
-  password: ["password", secret],
-  headers: ["headers", secretHeaders],
-  method: ["method", choice(["post", "put"])],
-  body: ["body", choice(["single", "list", "lines"])],
-  tls: ["tls", truth],
-  tlsVerify: ["tls_verify", truth],
-  ca: ["ca", file],
-  certificate: ["certificate", file],
-  key: ["key", file],
-  path: ["path", file],
-  format: ["format", choice(["auto", "text", "csv"])],
-  maxFileBytes: ["max_file_size", size(64 * 1024, 1024 ** 4)],
-  maxFiles: ["max_files", integer(1, 10_000)],
-  batchSize: ["batch_size", integer(1, 10_000)],
-  batchBytes: ["batch_bytes", size(1024, 64 * 1024 * 1024)],
-  batchMillis: ["batch_time", duration({ minimum: "1ms", maximum: "1m", zero: true })],
-  timeoutMillis: ["timeout", duration({ minimum: "100ms", maximum: "10m" })],
-  poolSize: ["pool_size", integer(1, 64)],
-  retryMinMillis: ["retry_min", duration({ minimum: "100ms", maximum: "1h" })],
-  retryMaxMillis: ["retry_max", duration({ minimum: "100ms", maximum: "1d" })]
+const fields = {
+  type: setting("type", choice(sinkTypes), "postgres", "required")`
+    "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol),
+    "redis", "http" or "file". Required.`,
+  url: setting("url", addressText("an address without a password", isAddress), "")`
+    The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host",
+    "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service.`,
+  password: setting("password", secret, "")`
+    The password of a database, or the token of InfluxDB. "file://PATH" = a file with it.`,
+  headers: setting("headers", secretHeaders, [])`
+    For "http" and "influx": headers, as in ["X-Key: secret"]. Logs and dumps do not show the values.`,
+  method: setting("method", choice(["post", "put"]), "post")`
+    For "http": "post" or "put".`,
+  body: setting("body", choice(["single", "list", "lines"]), "single")`
+    For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one
+    request with a line for each result.`,
+  tls: setting("tls", trueOrFalse, false)`
+    For databases: true = connect with TLS. https:// addresses always use it.`,
+  tlsVerify: setting("tls_verify", trueOrFalse, true)`
+    false: any certificate of the server is accepted. Deno always checks those of https:// addresses.`,
+  ca: setting("ca", file, "")`
+    A PEM file with the authorities that may sign the server's certificate. "" = those of the system.`,
+  certificate: setting("certificate", file, "")`
+    A PEM file with a certificate for this broker. "" = none.`,
+  key: setting("key", file, "")`
+    A PEM file with the private key of the certificate.`,
+  path: setting("path", file, "")`
+    For "file": the path, relative to the data directory. Each result is one line of JSON.`,
+  format: setting("format", choice(["auto", "text", "csv"]), "auto")`
+    For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text"
+    = lines of JSON or of the template. "auto" = a template is CSV if the path ends with .csv or .tsv, or if the
+    template looks like "\${a},\${b}".`,
+  maxFileBytes: setting("max_file_size", size("64KiB", "1TiB"), "100MiB")`
+    For "file": a new file begins at this size, {range}, and each day. The old file gets the date in its name.`,
+  maxFiles: setting("max_files", integer(1, 10_000), 10)`
+    For "file": how many files stay, {range}. The oldest one is deleted.`,
+  batchSize: setting("batch_size", integer(1, 10_000), 1_000)`
+    Results in one request, {range}.`,
+  batchBytes: setting("batch_bytes", size("1KiB", "64MiB"), "1MiB")`
+    The size of the results in one request, {range}. A larger result goes alone.`,
+  batchMillis: setting("batch_time", duration("1ms", "1m", "0s"), "100ms")`
+    How long a result waits for others to make a batch, {range}. "0s" = not at all.`,
+  timeoutMillis: setting("timeout", duration("100ms", "10m"), "10s")`
+    Time limit for one request, {range}.`,
+  poolSize: setting("pool_size", integer(1, 64), 4)`
+    Connections at the same time, {range}.`,
+  retryMinMillis: setting("retry_min", duration("100ms", "1h"), "1s")`
+    The first pause after a failure, {range}. It grows with each further failure.`,
+  retryMaxMillis: setting("retry_max", duration("100ms", "1d"), "1m")`
+    The longest pause between two attempts, {range}.`
 }
+
+export const sinks = namedSection({
+  example: "database",
+  isLive: true,
+  explanation: `
+    Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can
+    use it.`,
+  fields
+}, tableSchema(fields))
+
+export type SinkSettings = Named<ValuesOf<typeof fields>>
+export const sinkDefaults = defaultsOf(fields)

@@ -1,61 +1,42 @@
 // `[store]`: which data survives a restart, and where it is stored.
 import { addressText, choice, duration, integer, size, text } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
+import { section, setting } from "../table.ts"
 
-export type StoreEngine = "sqlite" | "postgres" | "memory"
-export type Durability = "fsync" | "process" | "memory"
+export const store = section({
+  fields: {
+    engine: setting("engine", choice(["sqlite", "postgres", "memory"]), "sqlite", "uniform")`
+      The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing
+      survives the process).`,
+    durability: setting("durability", choice(["fsync", "process", "memory"]), "fsync", "uniform")`
+      Acknowledged data survives a power failure with "fsync", and a kill -9 of the broker with "process". With "memory"
+      the broker writes nothing to disk.`,
+    url: setting("url", addressText("the address of a PostgreSQL database"), "")`
+      For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the
+      database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator
+      has created it (docs/durability.md). This setting does not appear in logs or dumps.`,
+    ca: setting("ca", text("the path of a file"), "")`
+      A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
+      "" = the authorities of the system, and TLS only with "sslmode=require" in url.`,
+    retryIntervalMillis: setting("retry_interval", duration("100ms", "10m"), "1s")`
+      If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
+      {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,
+    maxBytes: setting("max_size", size("0B", "1TiB"), "0B")`
+      For sqlite: the largest size of the database, {range}; "0B" = no limit but the disk. When it is reached, the
+      broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients
+      have received enough stored messages (store_quota_reached_total).`,
+    maxPendingBytes: setting("max_pending", size("1MiB", "1GiB"), "8MiB")`
+      Changes that wait in memory while the previous batch is written, {range}. That batch may need the same amount
+      again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that
+      publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store
+      fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total).`,
+    maxHeldAnswers: setting("max_held_answers", integer(1, 65_535), 1_024)`
+      Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its
+      session is loaded, {range}. At this number the broker stops reading from the client, and its keep alive does not
+      expire (connections_held_total).`
+  }
+})
 
-export interface StoreSettings {
-  /** `sqlite` = a file in node.data_dir; `postgres` = the database in `url`; `memory` = nothing survives. */
-  readonly engine: StoreEngine
-  /**
-   * Acknowledged data survives a power failure with `fsync`, and a kill -9 with `process`. With `memory` nothing is
-   * written.
-   */
-  readonly durability: Durability
-  /** postgres://user:password@host:port/database. Secret. */
-  readonly url: string
-  /** A PEM file with the authority that signed the certificate of the server in `url`. */
-  readonly ca: string
-  /** The pause before a failed batch of changes is tried again, 100 ms to 10 min. */
-  readonly retryIntervalMillis: number
-  /**
-   * Size on disk, 1 MiB to 1 TiB; 0 = no limit. When it is reached, messages that must be stored are rejected. Only for
-   * SQLite.
-   */
-  readonly maxBytes: number
-  /**
-   * Changes that may wait while the previous batch is written, 1 MiB to 1 GiB. etc/emqttd.toml says what happens at
-   * this limit.
-   */
-  readonly maxPendingBytes: number
-  /**
-   * Limit of answers to one client, and of acknowledgements from it, that may wait for the store. 1 to 65,535. At this
-   * limit the broker stops reading from the connection.
-   */
-  readonly maxHeldAnswers: number
-}
-
-const MIB = 1024 * 1024
-
-export const storeDefaults: StoreSettings = {
-  engine: "sqlite",
-  durability: "fsync",
-  url: "",
-  ca: "",
-  retryIntervalMillis: 1_000,
-  maxBytes: 0,
-  maxPendingBytes: 8 * MIB,
-  maxHeldAnswers: 1_024
-}
-
-export const store: Fields<StoreSettings> = {
-  engine: ["engine", choice(["sqlite", "postgres", "memory"])],
-  durability: ["durability", choice(["fsync", "process", "memory"])],
-  url: ["url", addressText("the address of a PostgreSQL database", (value) => !value.includes("\0"))],
-  ca: ["ca", text("the path of a file", (value) => !value.includes("\0"))],
-  retryIntervalMillis: ["retry_interval", duration({ minimum: "100ms", maximum: "10m" })],
-  maxBytes: ["max_size", size(0, 1024 * 1024 * MIB)],
-  maxPendingBytes: ["max_pending", size(MIB, 1024 * MIB)],
-  maxHeldAnswers: ["max_held_answers", integer(1, 65_535)]
-}
+export type StoreSettings = typeof store.defaults
+export const storeDefaults = store.defaults
+export type StoreEngine = StoreSettings["engine"]
+export type Durability = StoreSettings["durability"]

@@ -1,32 +1,26 @@
 // `[sys]`: what the broker publishes about itself under `$SYS`, and how often.
-import { choice, duration, truth } from "../settingCodecs.ts"
-import type { Fields } from "../table.ts"
+import { choice, duration, trueOrFalse } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface SysSettings {
-  /** Time between two reports of all statistics and counters, 1 s to 24 h. 0 = only presence messages. */
-  readonly intervalMillis: number
-  /** Time between two messages with uptime and datetime, and between two checks for highest values. 1 s to 1 h. */
-  readonly heartbeatMillis: number
-  /** True if a message is published for each client that connects or disconnects. */
-  readonly presence: boolean
-  /** The QoS of these messages. */
-  readonly presenceQoS: 0 | 1 | 2
-  /** True if the topics of Mosquitto, `$SYS/broker/…`, are published too. */
-  readonly mosquitto: boolean
-}
+export const sys = section({
+  explanation: `
+    The broker publishes information about itself under "$SYS/brokers" (docs/sys.md). No client can publish there.
+    Access rules decide who may read it. Without a rule file, these are clients on this machine and the user
+    "dashboard".`,
+  fields: {
+    intervalMillis: setting("interval", duration("1s", "24h", "0s"), "1m")`
+      Time between two reports of statistics and counters, {range}. "0s" = only the messages about clients.`,
+    heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s")`
+      Time between two messages with "uptime" and "datetime", {range}. They are sent only while a client subscribes to
+      "$SYS".`,
+    presence: setting("presence", trueOrFalse, true)`
+      true: a message tells when a client has connected or disconnected (clients/ID/connected and
+      clients/ID/disconnected). Without subscribers no such message is created.`,
+    presenceQoS: setting("presence_qos", choice([0, 1, 2]), 1)`
+      The QoS of those messages: 0, 1 or 2.`,
+    mosquitto: setting("mosquitto", trueOrFalse, false)`
+      true: the topics of Mosquitto, "$SYS/broker/…", are published too, for this node only.`
+  }
+})
 
-export const sysDefaults: SysSettings = {
-  intervalMillis: 60_000,
-  heartbeatMillis: 1_000,
-  presence: true,
-  presenceQoS: 1,
-  mosquitto: false
-}
-
-export const sys: Fields<SysSettings> = {
-  intervalMillis: ["interval", duration({ minimum: "1s", maximum: "24h", zero: true })],
-  heartbeatMillis: ["heartbeat", duration({ minimum: "1s", maximum: "1h" })],
-  presence: ["presence", truth],
-  presenceQoS: ["presence_qos", choice([0, 1, 2])],
-  mosquitto: ["mosquitto", truth]
-}
+export type SysSettings = typeof sys.defaults

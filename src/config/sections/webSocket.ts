@@ -1,42 +1,6 @@
 // The settings of a listener that apply only to `ws` and `wss`. They are in `[listeners.<name>]` (listener.ts).
-import type { Fields } from "../table.ts"
-import { codec, duration, size, textList, truth } from "../settingCodecs.ts"
-
-export interface WebSocketSettings {
-  /** One or several paths for MQTT. A request for another path gets 404. */
-  readonly path: string | ReadonlyArray<string>
-  /**
-   * If true, a client that offers no subprotocol gets 400, as MQTT requires. A client that offers only unknown ones
-   * always gets 400.
-   */
-  readonly wsRequireSubprotocol: boolean
-  /**
-   * Origins of web pages that may connect, as scheme://host[:port] or null. Others get 403. Empty = all, with two
-   * exceptions. With a client certificate only the request's own origin may connect. If access.anonymous = "loopback",
-   * a browser on this machine may only connect from pages of this machine.
-   */
-  readonly wsAllowedOrigins: ReadonlyArray<string>
-  /** Size of a message, in one frame or in fragments, 1 KiB to 1 GiB. A larger one closes the connection with 1009. */
-  readonly wsMaxFrameSize: number
-  /** Size of the request that opens a WebSocket, 512 bytes to 64 KiB. A larger one gets 431. */
-  readonly wsMaxHeaderSize: number
-  /** The broker sends a WebSocket Ping after this time without sending anything, 1 s to 1 h; 0 = never. */
-  readonly wsPingIntervalMillis: number
-  /**
-   * True if the last address in X-Forwarded-For is the client's address. A request without this header then gets 400.
-   */
-  readonly trustForwardedFor: boolean
-}
-
-export const webSocketDefaults: WebSocketSettings = {
-  path: "/mqtt",
-  wsRequireSubprotocol: true,
-  wsAllowedOrigins: [],
-  wsMaxFrameSize: 16 * 1024 * 1024,
-  wsMaxHeaderSize: 8 * 1024,
-  wsPingIntervalMillis: 30_000,
-  trustForwardedFor: false
-}
+import { duration, plain, size, textList, trueOrFalse } from "../settingCodecs.ts"
+import { setting, type ValuesOf } from "../table.ts"
 
 const isPath = (value: unknown): value is string =>
   typeof value === "string" && /^\/[!$&'()*+,\-./0-9:;=@A-Z_a-z~%]{0,255}$/.test(value)
@@ -44,29 +8,51 @@ const arePaths = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.length > 0 && value.every(isPath)
 
 /** One path, or a list. In a text, as in the environment, a comma before a slash separates two paths. */
-const paths = codec(
+const paths = plain<string | ReadonlyArray<string>>(
   `a path that begins with /, as in "/mqtt", or a list of them`,
-  (value): value is string | ReadonlyArray<string> => isPath(value) || arePaths(value),
+  { kind: "list" },
   (input) => {
     const given = typeof input === "string" ? input.split(/,\s*(?=\/)/) : input
     if (!arePaths(given)) return undefined
     return given.length === 1 ? given[0] : given
-  },
-  (value) => value
+  }
 )
 
-export const webSocketFields: Fields<WebSocketSettings> = {
-  path: ["path", paths],
-  wsRequireSubprotocol: ["ws_require_subprotocol", truth],
-  wsAllowedOrigins: [
-    "ws_allowed_origins",
-    textList(
-      `origins like "https://example.com", or "null"`,
-      (value) => value === "null" || /^[a-z][a-z0-9+.-]*:\/\/[^/\s]+$/i.test(value)
-    )
-  ],
-  wsMaxFrameSize: ["ws_max_frame_size", size(1024, 2 ** 30)],
-  wsMaxHeaderSize: ["ws_max_header_size", size(512, 65_536)],
-  wsPingIntervalMillis: ["ws_ping_interval", duration({ minimum: "1s", maximum: "1h", zero: true })],
-  trustForwardedFor: ["trust_forwarded_for", truth]
+const wsAllowedOrigins = textList(
+  `origins like "https://example.com", or "null"`,
+  (value) => value === "null" || /^[a-z][a-z0-9+.-]*:\/\/[^/\s]+$/i.test(value)
+)
+
+export const webSocketFields = {
+  path: setting("path", paths, "/mqtt")`
+    The path of the URL, as in ws://host:8083/mqtt. For several paths use a list: ["/mqtt", "/ws", "/"]. A request for
+    another path gets HTTP 404, and a request without WebSocket gets 426. Both answers explain what this port is.`,
+  wsRequireSubprotocol: setting("ws_require_subprotocol", trueOrFalse, true)`
+    true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others
+    get HTTP 400. false: a client may offer none, but one that offers only unknown ones still gets HTTP 400.`,
+  wsAllowedOrigins: setting("ws_allowed_origins", wsAllowedOrigins, [])`
+    Only web pages of these origins may connect, such as ["https://example.com"]. Others get HTTP 403. "null" is the
+    origin of local files. Empty = all pages may connect, with two exceptions, because any web page can make a browser
+    connect. First, with a client certificate, only pages of the same origin may connect (https, same host and port).
+    Second, on the broker's own machine only pages of http://localhost and similar origins may connect, as long as
+    access.anonymous = "loopback" admits local clients without a user name. Clients other than browsers send no origin
+    and are not affected.`,
+  wsMaxFrameSize: setting("ws_max_frame_size", size("1KiB", "1GiB"), "16MiB")`
+    Size of one WebSocket message, in one frame or in fragments, {range}. A larger one closes the connection with code
+    1009. Its content is MQTT packets, for which connection.max_packet_size applies. A high value needs no memory,
+    because the broker does not collect frames.`,
+  wsMaxHeaderSize: setting("ws_max_header_size", size("512B", "64KiB"), "8KiB")`
+    Size of the HTTP request that opens a WebSocket, cookies included, {range}. A larger one gets HTTP 431. The request
+    must be complete within connect_timeout.`,
+  wsPingIntervalMillis: setting("ws_ping_interval", duration("1s", "1h", "0s"), "30s")`
+    The broker sends a WebSocket ping after this time without sending anything, {range}; "0s" = never. Proxies close
+    silent connections, nginx after 60 s.`,
+  trustForwardedFor: setting("trust_forwarded_for", trueOrFalse, false)`
+    true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses
+    it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such
+    an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine
+    and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not
+    count as local.`
 }
+
+export type WebSocketSettings = ValuesOf<typeof webSocketFields>

@@ -1,14 +1,12 @@
 // `[will]`: the Will Message.
-import type { Fields } from "../table.ts"
 import { duration } from "../settingCodecs.ts"
+import { section, setting } from "../table.ts"
 
-export interface WillSettings {
-  /** The longest Will Delay Interval. A longer one is reduced to it. Infinity = any. */
-  readonly maxDelayMillis: number
-}
+export const will = section({
+  fields: {
+    maxDelayMillis: setting("max_delay", duration("0s", "3650d", "never"), "never", "uniform")`
+      The longest Will Delay Interval, {range} or "never" (any). A longer one is reduced to it.`
+  }
+})
 
-export const willDefaults: WillSettings = { maxDelayMillis: Infinity }
-
-export const will: Fields<WillSettings> = {
-  maxDelayMillis: ["max_delay", duration({ minimum: "0s", maximum: "3650d", never: true })]
-}
+export type WillSettings = typeof will.defaults

@@ -1,20 +1,34 @@
-// `[zones.<name>]`: other limits for the clients of listeners that use this zone. It has the keys of [limits],
-// [connection], [session] and [queue] in tables of the same names.
+// `[zones.<name>]`: other limits for the clients of listeners that use this zone.
 // Invariant: a missing key takes its value from the node's table of the same name.
-import { connection, type ConnectionSettings } from "./connection.ts"
-import { clientLimits, type LimitsSettings } from "./limits.ts"
-import { type QueueSettings, sessionQueue } from "./queue.ts"
-import { session, type SessionSettings } from "./session.ts"
-
-export interface ZoneSettings {
-  readonly name: string
-  readonly limits: Partial<{ readonly [Name in keyof typeof clientLimits]: LimitsSettings[Name] }>
-  readonly connection: Partial<ConnectionSettings>
-  readonly session: Partial<Omit<SessionSettings, "maxSessions">>
-  readonly queue: Partial<Omit<QueueSettings, "maxMemoryBytes">>
-}
+import { Schema } from "effect"
+import { namedSection, partialTableSchema } from "../table.ts"
+import { connection } from "./connection.ts"
+import { clientLimits } from "./limits.ts"
+import { sessionQueue } from "./queue.ts"
+import { session } from "./session.ts"
 
 // The number of sessions is a limit of the whole node.
-const { maxSessions: _, ...sessionOfZone } = session
+const { maxSessions: _, ...sessionOfZone } = session.fields
 
-export const zoneTables = { limits: clientLimits, connection, session: sessionOfZone, queue: sessionQueue } as const
+const zone = Schema.Struct({
+  limits: partialTableSchema(clientLimits),
+  connection: partialTableSchema(connection.fields),
+  session: partialTableSchema(sessionOfZone),
+  queue: partialTableSchema(sessionQueue)
+})
+
+export const zones = namedSection({
+  example: "field",
+  hasUniformNames: true,
+  isLive: true,
+  explanation: `
+    Zones have other limits for the clients of some listeners: those with zone = "<name>". The tables
+    [zones.<name>.connection], [zones.<name>.session], [zones.<name>.queue] and [zones.<name>.limits] have the keys of
+    [connection], [session] (except max_sessions), [queue] (except max_memory) and [limits] (except those of addresses).
+    A session keeps the limits under which it was created. For example:
+      [zones.field.connection]
+      max_packet_size = "4KiB"`,
+  fields: {}
+}, zone)
+
+export type ZoneSettings = typeof zones.defaults[number]

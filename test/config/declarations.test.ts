@@ -1,0 +1,132 @@
+// The things that follow from the declaration of a setting.
+import { assert, describe, it } from "@effect/vitest"
+import { Result } from "effect"
+import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
+import { decodeSettings, formatFault } from "../../src/config/decodeSettings.ts"
+import { paragraphsOf } from "../../src/config/explanation.ts"
+import { parseSettings } from "../../src/config/parseSettings.ts"
+import { duration } from "../../src/config/settingCodecs.ts"
+import { defaultSettings, sections } from "../../src/config/Settings.ts"
+import { setting } from "../../src/config/table.ts"
+import { uniformSettings } from "../../src/config/uniformSettings.ts"
+
+const decoded = (text: string) => decodeSettings([Result.getOrThrow(parseSettings("a.toml", text))])
+const settingsOf = (text: string) => Result.getOrThrow(decoded(text))
+const faultsOf = (text: string) => Result.getOrThrow(Result.flip(decoded(text))).map(formatFault)
+
+describe("a declaration", () => {
+  it("is data for a form", () => {
+    const pause = setting("pause", duration("1s", "1h", "never"), "1m30s")`
+      The pause between two
+      attempts, {range}:
+        pause = "5s"
+      That is all.
+
+      A second paragraph.`
+    assert.strictEqual(pause.default, 90_000)
+    const shape = { kind: "number", unit: "milliseconds", minimum: 1_000, maximum: 3_600_000, also: "never" } as const
+    assert.deepStrictEqual(pause.codec.shape, shape)
+    assert.deepStrictEqual(paragraphsOf(pause.explanation, shape), [
+      'The pause between two attempts, "1s" to "1h":',
+      '  pause = "5s"',
+      "That is all.",
+      "",
+      "A second paragraph."
+    ])
+  })
+
+  it("needs a default within its range", () => {
+    assert.throws(() => setting("pause", duration("1s", "1h"), "2h"), /pause refuses its default/)
+  })
+})
+
+describe("a required setting", () => {
+  it("is reported if it is missing", () => {
+    assert.deepStrictEqual(faultsOf('[message_rules.a]\nsink = "b"\n[sinks.b]\nurl = ""'), [
+      "a.toml:1: message_rules.a.sql: missing: this setting is required",
+      "a.toml:3: sinks.b.type: missing: this setting is required"
+    ])
+  })
+
+  it("is reported once if it is wrong or misspelt", () => {
+    assert.deepStrictEqual(faultsOf('[sinks.a]\ntype = "kafka"\n[sinks.b]\ntyp = "file"'), [
+      'a.toml:2: sinks.a.type: expected "postgres", "mysql", "influx", "redis", "http" or "file", got "kafka"',
+      "a.toml:4: sinks.b.typ: unknown key; did you mean sinks.b.type?"
+    ])
+  })
+})
+
+describe("a reload", () => {
+  it("applies a live setting of a table that needs a restart", () => {
+    const next = settingsOf("[cluster]\nallow_protocol_1 = true\nmax_members = 5")
+    assert.deepStrictEqual(changedForRestart(defaultSettings, next), ["cluster.max_members"])
+    assert.deepStrictEqual(withLiveTables(defaultSettings, next).cluster, {
+      ...defaultSettings.cluster,
+      allowProtocol1: true
+    })
+  })
+
+  it("applies named tables as a whole, because they come and go", () => {
+    for (const [name, { example, fields, isLive }] of Object.entries(sections)) {
+      if (example === undefined) continue
+      assert.isTrue(isLive, name)
+      assert.deepStrictEqual(
+        Object.values(fields).flatMap(({ marks }) => marks).filter((mark) => mark !== "required"),
+        [],
+        name
+      )
+    }
+  })
+})
+
+describe("the settings that nodes compare", () => {
+  it("have the keys and the notation of release 0.2.0", () => {
+    const rules = '[message_rules.b]\nsql = ""\n[message_rules.a]\nsql = ""'
+    assert.include(Object.fromEntries(uniformSettings(settingsOf(rules))), {
+      "access.anonymous": "loopback",
+      "access.refused_subscriptions": "",
+      "authentication.links": "anonymous",
+      "authentication.on_failure": "deny",
+      "authentication.takeover": "anyone",
+      "authorization.no_match": "allow",
+      "authorization.deny_action": "ignore",
+      "authorization.deny_covers": "true",
+      "cluster.adopt_after": "1m",
+      "cluster.forget_after": "1d",
+      "cluster.max_frame": "8MiB",
+      "cluster.minority": "serve",
+      "cluster.suspicion_timeout": "5s",
+      "cluster.takeover_timeout": "10s",
+      "connection.max_client_id_length": "1024",
+      "connection.max_packet_size": "16MiB",
+      "connection.max_topic_length": "65535",
+      "connection.max_topic_levels": "128",
+      "connection.maximum_qos": "2",
+      "connection.retain_available": "true",
+      "connection.shared_available": "true",
+      "connection.wildcard_available": "true",
+      "queue.capacity": "1000",
+      "queue.max_bytes": "1GiB",
+      "queue.store_qos0": "true",
+      "queue.when_full": "drop_oldest_qos0_first",
+      "retain.expiry": "never",
+      "retain.max_messages": "1000000",
+      "retain.max_payload": "16MiB",
+      "retain.max_total": "1GiB",
+      "session.max_expiry": "never",
+      "session.max_subscriptions": "100000",
+      "session.persistent_expiry": "90d",
+      "shared.strategy": "round_robin",
+      "store.durability": "fsync",
+      "store.engine": "sqlite",
+      "will.max_delay": "never",
+      "message_rules": "a,b",
+      "zones": ""
+    })
+  })
+
+  it("have no secret", () => {
+    const all = Object.values(sections).flatMap(({ fields }) => Object.values(fields))
+    assert.deepStrictEqual(all.filter(({ codec, marks }) => codec.isSecret && marks.includes("uniform")), [])
+  })
+})
