@@ -6,12 +6,12 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import type { OpenEngine } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
-import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
+import { openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { openSqliteReader } from "../../src/store/sqlite/openReader.ts"
-import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import type { OpenReader } from "../../src/store/StoreReader.ts"
 import type { Random } from "../mqtt/generators.ts"
 import { runHistories } from "../property/histories.ts"
+import { openForTest } from "../support/openForTest.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { assertSameContent, deliveriesOf, plain, storeContent } from "../support/storeContent.ts"
 import { RandomBatches } from "./modelBatches.ts"
@@ -20,9 +20,6 @@ import { sqliteFolder } from "./sqliteFolder.ts"
 const seeds = Number(process.env["CRASH_ROUNDS"] ?? 4)
 const steps = 80
 const timeout = 60_000 + seeds * 30_000
-
-/** The options of both engines. They are chosen anew at each start. */
-const engineOptions = (random: Random) => ({ durability: random.one(["process", "process", "fsync"] as const) })
 
 interface Place {
   readonly open: () => OpenEngine
@@ -38,8 +35,7 @@ const inSqlite = (random: Random) =>
     let folder = directory
     const file = () => path.join(folder, "store.sqlite")
     return {
-      open: () =>
-        openSqlite({ file: file(), log: (_, text) => assert.notMatch(text, /damaged/), ...engineOptions(random) }),
+      open: () => openForTest(file(), random),
       read: () => openSqliteReader(file()),
       crash: () => {
         const former = file()
@@ -57,8 +53,7 @@ const inPostgres = (server: PostgresServer) => (random: Random, seed: number) =>
         "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
     )
   return Effect.succeed<Place>({
-    // A start is refused if the crashed engine updates its lease at the same moment.
-    open: () => Effect.retry(openPostgres({ url, ...engineOptions(random) }), { times: 5 }),
+    open: () => openForTest(url, random),
     read: () => openPostgresReader(url),
     crash: disconnect,
     disconnect

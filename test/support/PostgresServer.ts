@@ -87,6 +87,20 @@ export class PostgresServer {
     return this.run("psql", ["-h", this.directory, "-U", "emqttd", "-d", "postgres", "-Atc", sql]).trim()
   }
 
+  /** The SQL that makes this schema again, without comments and without commands that only some versions of psql have. */
+  dump(schema: string): string {
+    const sql = this.run("pg_dump", ["-h", this.directory, "-U", "emqttd", "-n", schema, "--no-owner", "postgres"])
+    return sql.replaceAll(/^(?:--|\\(?:un)?restrict |SET ).*\n/gm, "")
+  }
+
+  /** Runs SQL of any length, such as a dump. */
+  load(sql: string): void {
+    const file = path.join(this.directory, "load.sql")
+    fs.writeFileSync(file, sql)
+    fs.chmodSync(file, 0o644)
+    this.run("psql", ["-h", this.directory, "-U", "emqttd", "-d", "postgres", "-qv", "ON_ERROR_STOP=1", "-f", file])
+  }
+
   stop(): void {
     this.pause()
     fs.rmSync(this.directory, { recursive: true, force: true })

@@ -1,0 +1,18 @@
+// The process that upkeep.test.ts kills. It opens a store, which may migrate it, and commits the batches on its standard
+// input. It cleans up between and after them, and prints the time of each batch that it has committed.
+import { Effect } from "effect"
+import * as fs from "node:fs"
+import { openForTest } from "../support/openForTest.ts"
+
+const batches = JSON.parse(fs.readFileSync(0, "utf8"))
+
+await Effect.runPromise(Effect.scoped(Effect.gen(function* () {
+  const engine = yield* openForTest(process.argv[2] ?? "")
+  for (const { changes, now } of batches) {
+    yield* engine.commit(changes, now)
+    fs.writeSync(1, `${now}\n`)
+    yield* engine.tidy
+  }
+  while (yield* engine.tidy) continue
+})))
+process.exit(0)

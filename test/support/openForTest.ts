@@ -1,0 +1,23 @@
+// Opens an engine for the tests that compare it with the memory engine: store/model.test.ts and crash/upkeep.test.ts.
+import { Effect } from "effect"
+import type { OpenEngine } from "../../src/store/Engine.ts"
+import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
+import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
+import { Random } from "../mqtt/generators.ts"
+
+/** The options of both engines. Any of them must give the same content. */
+const engineOptions = (_random: Random) => ({ durability: "fsync" as const })
+
+const failOnError = (level: string, text: string): void => {
+  if (level === "error") throw new Error(text)
+}
+
+/** `place` is the file of SQLite or the address of PostgreSQL. */
+export const openForTest = (place: string, random = new Random(0)): OpenEngine =>
+  place.startsWith("postgres:")
+    // A start is refused if an engine that has lost its connection updates its lease at the same moment.
+    ? Effect.retry(openPostgres({ url: place, ...engineOptions(random) }), {
+      times: 5,
+      while: ({ kind }) => kind === "locked"
+    })
+    : openSqlite({ file: place, log: failOnError, ...engineOptions(random) })
