@@ -9,8 +9,8 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["router", "retain", "access", "publish", "hooks", "http"],
   ["session", "cluster"],
   ["listener", "connection", "consumer", "extension"],
-  ["admin", "web", "bridge", "messageRules", "plugin", "sys", "trace"],
-  ["app"],
+  ["bridge", "messageRules", "plugin", "sys", "trace"],
+  ["app", "admin", "manage", "web"],
   ["cli", "dashboard"]
 ]
 const entryPoint = "main.ts" // stands above all floors
@@ -21,8 +21,12 @@ const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => /\.tsx?$/.test(file))
   .sort()
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
-const floorOf = (file: string): number =>
-  file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(file.split("/")[0] ?? ""))
+/** The verbs of `emqttd ctl` stand in the folders of their resources, and belong to the command line. */
+const isVerb = (file: string): boolean => /^manage\/\w+\/ctl/.test(file)
+const floorOf = (file: string): number => {
+  const folder = isVerb(file) ? "cli" : file.split("/")[0] ?? ""
+  return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
+}
 
 /** The code without comments and without the contents of strings and templates, so that words in them count for nothing. */
 const codeOf = (text: string): string =>
@@ -59,8 +63,8 @@ const readsOwnJson = [
   "session/will/storedSubject.ts",
   "store/transfer/lines.ts",
   // Answers of the management API.
-  "admin/OtherNodes.ts",
-  "admin/allNodes/mergePages.ts",
+  "manage/server/OtherNodes.ts",
+  "manage/server/mergePages.ts",
   "app/admin/diagnostics.ts",
   "cli/ctl/remoteNode.ts",
   "cli/ctl/trace.ts",

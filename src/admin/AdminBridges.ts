@@ -1,7 +1,7 @@
 // The part of AdminNode for bridges to other brokers. app/admin/adminBridges.ts implements it.
 import type { Effect } from "effect"
 import type { AddedBridge, ListedBridge, NewBridge } from "./bridgesApi.ts"
-import type { Refused } from "./faults.ts"
+import type { Refused } from "../manage/faults.ts"
 
 export interface AdminBridges {
   readonly list: Effect.Effect<ReadonlyArray<ListedBridge>>

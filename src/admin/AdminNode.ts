@@ -15,7 +15,7 @@ import type {
 } from "./accessApi.ts"
 import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./Api.ts"
+import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./nodeApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AdminBridges } from "./AdminBridges.ts"
 import type { AdminMessageRules } from "./AdminMessageRules.ts"
@@ -26,12 +26,12 @@ import type { ClientEvent } from "./eventsApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { ProcessMetrics } from "./metricsApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
-import type { Invalid, Refused } from "./faults.ts"
-import type { OtherNodes } from "./OtherNodes.ts"
-import type { InSlices } from "./pageAnswer.ts"
-import type { Page, PageRequest } from "./pages.ts"
+import type { Invalid, Refused } from "../manage/faults.ts"
+import type { OtherNodes } from "../manage/server/OtherNodes.ts"
+import type { InSlices } from "../manage/server/pageAnswer.ts"
+import type { Page, PageRequest } from "../manage/pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
-import type { CallerFacts, CallerRole } from "./Caller.ts"
+import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { Concern, CurrentLoad, LoadHistory } from "./overviewApi.ts"
 import type { Branches, BranchesQuery, TopicValues } from "./topicTreeApi.ts"
@@ -45,6 +45,7 @@ import type {
   SessionsQuery,
   SubscriptionsQuery
 } from "./sessionsApi.ts"
+import type { ManagedNode } from "../manage/server/ManagedNode.ts"
 
 /** A missing field keeps its value. */
 export interface UserChange {
@@ -228,6 +229,7 @@ export interface AdminOverview {
 }
 
 export interface AdminNode {
+  readonly broker: ManagedNode
   readonly overview: AdminOverview
   readonly topicTree: AdminTopicTree
   /** True if this role may read the payloads of all topics. */

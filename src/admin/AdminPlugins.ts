@@ -1,6 +1,6 @@
 // The part of AdminNode for plugins. app/admin/adminPlugins.ts implements it.
 import type { Effect } from "effect"
-import type { Refused } from "./faults.ts"
+import type { Refused } from "../manage/faults.ts"
 import type { ListedPlugin } from "./pluginsApi.ts"
 
 export interface AdminPlugins {

@@ -8,8 +8,3 @@ import { OpenApi } from "effect/http-api"
  */
 export const about = (summary: string, description: string): Context.Context<never> =>
   OpenApi.annotations({ summary, description })
-
-/** Annotates an endpoint with values for optional parameters, if a request without them makes no sense. */
-export const ExampleQuery = Context.Reference<Readonly<Record<string, string>>>("emqttd/admin/ExampleQuery", {
-  defaultValue: () => ({})
-})

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { Invalid, NotFound, Refused } from "./faults.ts"
+import { Invalid, NotFound, Refused } from "../manage/faults.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,

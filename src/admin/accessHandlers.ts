@@ -2,7 +2,8 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound, type Refused } from "./Api.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound, type Refused } from "../manage/faults.ts"
 
 const foundUser = (name: string, changed: Effect.Effect<boolean, Refused>): Effect.Effect<void, NotFound | Refused> =>
   Effect.filterOrFail(changed, (found) => found, () => new NotFound({ message: `there is no user ${name}` })).pipe(

@@ -2,8 +2,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { Invalid, NotFound, Refused } from "./faults.ts"
-import { pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid, NotFound, Refused } from "../manage/faults.ts"
+import { pageFields, pageQuery, paging } from "../manage/pages.ts"
 
 export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),

@@ -2,8 +2,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
-import { NotFound, Refused } from "./faults.ts"
+import { missing } from "../manage/combining.ts"
+import { NotFound, Refused } from "../manage/faults.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
 

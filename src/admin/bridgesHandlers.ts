@@ -2,7 +2,8 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound, type Refused } from "./Api.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound, type Refused } from "../manage/faults.ts"
 
 const noBridge = (name: string) => new NotFound({ message: `there is no bridge ${name}` })
 

@@ -5,8 +5,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
 import { ClientEvent } from "./eventsApi.ts"
-import { Invalid, NotFound } from "./faults.ts"
-import { pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid, NotFound } from "../manage/faults.ts"
+import { pageFields, pageQuery, paging } from "../manage/pages.ts"
 
 export const Client = Schema.Struct({
   client_id: Schema.String,

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { Refused } from "./faults.ts"
+import { Refused } from "../manage/faults.ts"
 
 export const ClusterMember = Schema.Struct({
   name: Schema.String,

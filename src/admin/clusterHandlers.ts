@@ -3,7 +3,8 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminCluster, AdminNode } from "./AdminNode.ts"
-import { Api, Refused } from "./Api.ts"
+import { Api } from "../manage/Api.ts"
+import { Refused } from "../manage/faults.ts"
 
 const none = new Refused({
   message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"
-import { Refused } from "./faults.ts"
+import { Refused } from "../manage/faults.ts"
 
 export const LoginLink = Schema.Struct({
   url: Schema.String,

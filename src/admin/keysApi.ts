@@ -4,8 +4,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { keyRoles } from "../access/keys/ApiKey.ts"
 import { about } from "./about.ts"
-import { Invalid, NotFound, Refused } from "./faults.ts"
-import { pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid, NotFound, Refused } from "../manage/faults.ts"
+import { pageFields, pageQuery, paging } from "../manage/pages.ts"
 
 export const ListedKey = Schema.Struct({
   name: Schema.String,

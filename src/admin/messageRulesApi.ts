@@ -2,9 +2,9 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
-import { ShowsPayloads } from "./Caller.ts"
-import { NotFound } from "./faults.ts"
+import { alone, missing } from "../manage/combining.ts"
+import { NotFound } from "../manage/faults.ts"
+import { Annotation } from "../manage/endpoint.ts"
 
 export const UnreadablePayload = Schema.Struct({
   at: Schema.Finite,
@@ -98,7 +98,7 @@ export class MessageRulesApi extends HttpApiGroup.make("messageRules").add(
     success: SetAsideList,
     error: NotFound
   })
-    .annotate(ShowsPayloads, true)
+    .annotate(Annotation, { combining: alone, showsPayloads: true })
     .annotateMerge(
       about(
         "List the refused results of a rule",

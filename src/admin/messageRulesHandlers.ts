@@ -2,8 +2,9 @@
 import { Effect, Struct } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound } from "./Api.ts"
-import { Caller } from "./Caller.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound } from "../manage/faults.ts"
+import { Caller } from "../manage/Caller.ts"
 import type { ListedMessageRule } from "./messageRulesApi.ts"
 
 const orMissing = (name: string) => <A>(found: A | undefined): Effect.Effect<A, NotFound> =>

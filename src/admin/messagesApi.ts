@@ -4,7 +4,9 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { AllowedRoles, type CallerRole } from "./Caller.ts"
+import type { CallerRole } from "../manage/Caller.ts"
+import { Annotation } from "../manage/endpoint.ts"
+import { alone } from "../manage/combining.ts"
 
 const Pair = Schema.Tuple([Schema.String, Schema.String])
 
@@ -83,7 +85,7 @@ export class MessagesApi extends HttpApiGroup.make("messages").add(
     payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
     success: Schema.Union([PublishedMessage, PublishedList]),
     error: [MessageInvalid, MessageDenied, TooFast, NotStored]
-  }).annotate(AllowedRoles, publishers).annotateMerge(
+  }).annotate(Annotation, { combining: alone, roles: publishers }).annotateMerge(
     about(
       "Publish one message or a list",
       "The broker treats a message like a PUBLISH of an MQTT client with the rights of the caller. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published."
@@ -96,7 +98,7 @@ export class MessagesApi extends HttpApiGroup.make("messages").add(
     },
     success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
     error: [MessageInvalid, MessageDenied, NotStored]
-  }).annotate(AllowedRoles, subscribers).annotateMerge(
+  }).annotate(Annotation, { combining: alone, roles: subscribers }).annotateMerge(
     about(
       "Receive messages as a stream",
       "Subscribes to each topic filter with the rights of the caller and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream."

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api } from "./Api.ts"
+import { Api } from "../manage/Api.ts"
 
 export const metricsHandlers = ({ metrics }: AdminNode) =>
   HttpApiBuilder.group(

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
+import { missing } from "../manage/combining.ts"
 
 export const Load = Schema.Struct({
   clients: Schema.Finite,

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api } from "./Api.ts"
+import { Api } from "../manage/Api.ts"
 
 export const overviewHandlers = ({ overview }: AdminNode) =>
   HttpApiBuilder.group(Api, "overview", (handlers) =>

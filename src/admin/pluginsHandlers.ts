@@ -2,8 +2,9 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound, type Refused } from "./Api.ts"
-import { Caller } from "./Caller.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound, type Refused } from "../manage/faults.ts"
+import { Caller } from "../manage/Caller.ts"
 import { pluginWithoutErrors } from "./withoutPluginErrors.ts"
 
 export const pluginsHandlers = ({ name: node, plugins, showsPayloads }: AdminNode) => {

@@ -3,9 +3,9 @@
 import { reasonName } from "../mqtt/ReasonCode.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { AdminMessages, MessageFault, PublishedResult } from "./AdminNode.ts"
-import type { CallerFacts } from "./Caller.ts"
+import type { CallerFacts } from "../manage/Caller.ts"
 import type { PublishedMessage } from "./messagesApi.ts"
-import { BodyFault, deepestMessages, readJsonBody } from "./readJsonBody.ts"
+import { BodyFault, deepestMessages, readJsonBody } from "../manage/server/readJsonBody.ts"
 import { FieldInvalid, type GivenMessage, readMessage } from "./readMessages.ts"
 
 export const publishRequest = async (

@@ -4,7 +4,7 @@
 import { Buffer } from "node:buffer"
 import type { PublishProperties, QoS, UserProperties } from "../mqtt/Packet.ts"
 import { writeJson } from "../platform/json/writeJson.ts"
-import { isObject } from "./readJsonBody.ts"
+import { isObject } from "../manage/server/readJsonBody.ts"
 
 /** A message as the caller has given it. Its topic and properties are not checked yet. */
 export interface GivenMessage {

@@ -2,9 +2,10 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { ShowsPayloads } from "./Caller.ts"
-import { Invalid, NotFound, Refused } from "./faults.ts"
-import { pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid, NotFound, Refused } from "../manage/faults.ts"
+import { pageFields, pageQuery, paging } from "../manage/pages.ts"
+import { Annotation } from "../manage/endpoint.ts"
+import { alone } from "../manage/combining.ts"
 
 export const ListedRetained = Schema.Struct({
   topic: Schema.String,
@@ -68,7 +69,7 @@ export class RetainedApi extends HttpApiGroup.make("retained").add(
       )
     ),
   HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound })
-    .annotate(ShowsPayloads, true).annotateMerge(
+    .annotate(Annotation, { combining: alone, showsPayloads: true }).annotateMerge(
       about("Show a retained message", "Answers with the payload as text, or in base64 if it is not valid UTF-8.")
     ),
   HttpApiEndpoint.delete("remove", "/:topic", {

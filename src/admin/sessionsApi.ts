@@ -3,8 +3,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
 import { ClientDetails, ClientSubscription } from "./clientsApi.ts"
-import { Invalid, NotFound, Refused } from "./faults.ts"
-import { nodeField, pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid, NotFound, Refused } from "../manage/faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "../manage/pages.ts"
 
 export const ListedSession = Schema.Struct({
   ...nodeField,

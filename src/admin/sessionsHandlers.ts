@@ -2,8 +2,9 @@
 import { Effect } from "effect"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound } from "./Api.ts"
-import { pageAnswer } from "./pageAnswer.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound } from "../manage/faults.ts"
+import { pageAnswer } from "../manage/server/pageAnswer.ts"
 
 const found = <A, E>(answer: Effect.Effect<A | undefined, E>, message: string): Effect.Effect<A, E | NotFound> =>
   Effect.flatMap(

@@ -2,7 +2,7 @@
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { eventStream } from "../web/eventStream.ts"
 import type { AdminMessages } from "./AdminNode.ts"
-import type { CallerFacts } from "./Caller.ts"
+import type { CallerFacts } from "../manage/Caller.ts"
 import { refused, statusOf } from "./publishRequest.ts"
 
 export const streamRequest = async (

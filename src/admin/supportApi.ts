@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { logLevels } from "../config/sections/log.ts"
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
+import { missing } from "../manage/combining.ts"
 
 export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
 

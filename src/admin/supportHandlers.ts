@@ -3,8 +3,8 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api } from "./Api.ts"
-import { Caller } from "./Caller.ts"
+import { Api } from "../manage/Api.ts"
+import { Caller } from "../manage/Caller.ts"
 import { lineWithoutPluginErrors } from "./withoutPluginErrors.ts"
 
 export const supportHandlers = ({ showsPayloads, support }: AdminNode) =>

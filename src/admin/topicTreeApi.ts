@@ -3,9 +3,9 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
-import { ShowsPayloads } from "./Caller.ts"
-import { NotFound } from "./faults.ts"
+import { alone, missing } from "../manage/combining.ts"
+import { NotFound } from "../manage/faults.ts"
+import { Annotation } from "../manage/endpoint.ts"
 
 export const mostBranches = 200
 
@@ -75,7 +75,7 @@ export class TopicTreeApi extends HttpApiGroup.make("topicTree").add(
     )
   ),
   HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues })
-    .annotate(ShowsPayloads, true).annotateMerge(
+    .annotate(Annotation, { combining: alone, showsPayloads: true }).annotateMerge(
       about(
         "Show the last values of a topic",
         "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It answers with the last 20 of them, and always with the latest one."
@@ -85,7 +85,7 @@ export class TopicTreeApi extends HttpApiGroup.make("topicTree").add(
     query: { topic: Schema.String, id: Schema.String },
     success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
     error: NotFound
-  }).annotate(ShowsPayloads, true).annotateMerge(
+  }).annotate(Annotation, { combining: alone, showsPayloads: true }).annotateMerge(
     about(
       "Download a whole payload",
       "id names a value of the topic. The node has the retained message, and the latest message since the values were requested."

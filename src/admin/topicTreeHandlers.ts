@@ -3,8 +3,9 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound } from "./Api.ts"
-import { Caller } from "./Caller.ts"
+import { Api } from "../manage/Api.ts"
+import { NotFound } from "../manage/faults.ts"
+import { Caller } from "../manage/Caller.ts"
 
 /** No browser may show a payload as a page of the broker. */
 const download = {

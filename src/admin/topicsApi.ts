@@ -2,8 +2,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import { about } from "./about.ts"
-import { Invalid } from "./faults.ts"
-import { nodeField, pageFields, pageQuery, paging } from "./pages.ts"
+import { Invalid } from "../manage/faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "../manage/pages.ts"
 
 export const ListedTopic = Schema.Struct({
   ...nodeField,

@@ -3,9 +3,11 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { payloadForms } from "../trace/PayloadForm.ts"
-import { about, ExampleQuery } from "./about.ts"
-import { Forbidden } from "./Caller.ts"
-import { Invalid, Refused } from "./faults.ts"
+import { about } from "./about.ts"
+import { Forbidden } from "../manage/Caller.ts"
+import { Invalid, Refused } from "../manage/faults.ts"
+import { Annotation } from "../manage/endpoint.ts"
+import { alone } from "../manage/combining.ts"
 
 export const TraceQuery = Schema.Struct({
   /** A client id. The request names one of client, topic and address. */
@@ -24,7 +26,7 @@ export class TraceApi extends HttpApiGroup.make("trace").add(
     query: TraceQuery.fields,
     success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
     error: [Invalid, Refused, Forbidden]
-  }).annotate(ExampleQuery, { client: "example-client" }).annotateMerge(
+  }).annotate(Annotation, { combining: alone, exampleQuery: { client: "example-client" } }).annotateMerge(
     about(
       "Follow clients live",
       "Answers with an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads."

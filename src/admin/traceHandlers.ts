@@ -5,9 +5,9 @@ import { HttpApiBuilder } from "effect/http-api"
 import type { PayloadForm } from "../trace/PayloadForm.ts"
 import { TraceFilter, traceSubjects } from "../trace/TraceFilter.ts"
 import type { AdminNode } from "./AdminNode.ts"
-import { Api } from "./Api.ts"
-import { Caller, Forbidden } from "./Caller.ts"
-import { Invalid } from "./faults.ts"
+import { Api } from "../manage/Api.ts"
+import { Caller, Forbidden } from "../manage/Caller.ts"
+import { Invalid } from "../manage/faults.ts"
 import type { TraceQuery } from "./traceApi.ts"
 
 const defaultSeconds = 600

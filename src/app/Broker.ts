@@ -4,11 +4,11 @@
 import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import type { AdminCluster } from "../admin/AdminNode.ts"
-import { adminSocketPath, claimAdminSocket } from "../admin/AdminSocket.ts"
-import type { Reloaded } from "../admin/Api.ts"
+import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
+import type { Reloaded } from "../admin/nodeApi.ts"
 import type { LoginLink } from "../admin/dashboardApi.ts"
-import { Refused } from "../admin/faults.ts"
-import { type HostProgram, noProgram } from "../admin/HostProgram.ts"
+import { Refused } from "../manage/faults.ts"
+import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
 import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
@@ -27,7 +27,6 @@ import { clientRecheck, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { adminNode } from "./admin/adminNode.ts"
 import { makeLoginLink } from "./admin/makeLoginLink.ts"
-import { startAdmin } from "./admin/startAdmin.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
 import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
@@ -43,6 +42,7 @@ import { startSystemTopics } from "./startSystemTopics.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
+import { lazyApi } from "../manage/server/lazyApi.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -213,7 +213,7 @@ export class Broker {
       const broker = new Broker({ access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown })
       core.root.startChild(clientRecheck(broker, () => broker.current))
       const node = adminNode(broker)
-      clusteredNode?.serveApi(node)
+      clusteredNode?.serveApi(lazyApi(node, "refuse"))
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, node)
       const { keys } = access.builtIn
       const site = {

@@ -1,5 +1,5 @@
 // A request to the HTTP listener, as the parts of the site get it.
-import type { CallerFacts } from "../admin/Caller.ts"
+import type { CallerFacts } from "../manage/Caller.ts"
 import type { HttpPeer } from "../http/HttpServer.ts"
 
 export interface SiteRequest {

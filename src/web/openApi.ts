@@ -1,12 +1,12 @@
-// Makes the OpenAPI document of the management API from its one definition in src/admin/Api.ts. /openapi.json sends it,
+// Makes the OpenAPI document of the management API from its one definition in manage/Api.ts. /openapi.json sends it,
 // and docsPage.ts shows it to people.
 // Invariant: nothing in the document is secret or belongs to this node, because it needs no credentials.
 import packageJson from "../../package.json" with { type: "json" }
 import { Context, Option, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
-import { ExampleQuery } from "../admin/about.ts"
-import { Api } from "../admin/Api.ts"
-import { type CallerRole, rolesFor, ShowsPayloads } from "../admin/Caller.ts"
+import { Api } from "../manage/Api.ts"
+import type { CallerRole } from "../manage/Caller.ts"
+import { declarationOf, rolesFor } from "../manage/endpoint.ts"
 
 /** A JSON schema, as far as this document uses it. */
 export interface JsonSchema {
@@ -135,11 +135,11 @@ const makeDocument = (): ApiDocument => {
 /** Adds what the definition of the API says about callers, and the types of parameters. */
 const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operation => {
   const roles = rolesFor(endpoint)
-  const examples = Context.get(endpoint.annotations, ExampleQuery)
+  const examples = declarationOf(endpoint).exampleQuery ?? {}
   const keyRoles = roles.filter((role) => role !== "user")
   const allowed = [
     ...(keyRoles.length > 0 ? [`API keys with the role ${keyRoles.join(" or ")}`] : []),
-    ...(Context.get(endpoint.annotations, ShowsPayloads) ? ["viewers if http.viewer_payloads is true"] : []),
+    ...(declarationOf(endpoint).showsPayloads ? ["viewers if http.viewer_payloads is true"] : []),
     ...(roles.includes("user") ? ["MQTT users"] : [])
   ]
   return {

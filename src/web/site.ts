@@ -3,10 +3,9 @@
 // Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
 // metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { AdminNode } from "../admin/AdminNode.ts"
-import { allNodes } from "../admin/allNodes/allNodes.ts"
-import type { CallerFacts } from "../admin/Caller.ts"
-import { lazyApi } from "../admin/lazyApi.ts"
-import type { ApiHandler } from "../admin/webHandler.ts"
+import { allNodes } from "../manage/server/allNodes.ts"
+import type { ApiHandler, CallerFacts } from "../manage/Caller.ts"
+import { lazyApi } from "../manage/server/lazyApi.ts"
 import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
 import type { Counters } from "../metrics/Counters.ts"

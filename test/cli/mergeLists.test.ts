@@ -1,6 +1,6 @@
 // One page from the pages of several workers: no entry is missing and none comes twice, page after page.
 import { assert, describe, it } from "@effect/vitest"
-import { comparePositions, readCursor } from "../../src/admin/pages.ts"
+import { comparePositions, readCursor } from "../../src/manage/pages.ts"
 import { mergeLists } from "../../src/cli/ctl/mergeLists.ts"
 
 const positionOf = (name: string) => ({ key: name, name })

@@ -2,8 +2,7 @@
 // of its settings. Only the node that runs a bridge knows the bridge's state. After a split of the cluster two nodes
 // may run a bridge. Then the list has both. Pure.
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
-import type { All } from "./combine.ts"
-import type { NodeAnswer } from "./ways.ts"
+import type { All, NodeAnswer } from "../../manage/combining.ts"
 
 export const combinedBridges = (all: All<BridgesList>): BridgesList => {
   const names = new Set(all.flatMap(({ bridges }) => bridges.map(({ name }) => name)))

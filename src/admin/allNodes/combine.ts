@@ -2,11 +2,8 @@
 // Invariant: the figures of the single nodes are added up. A value that is the same on all nodes comes from the first
 // answer.
 import type { ClusterMember, ClusterStatus } from "../clusterApi.ts"
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.ts"
-
-export type All<A> = readonly [A, ...Array<A>]
-
-export const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
+import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
+import { type All, sum } from "../../manage/combining.ts"
 
 export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): ReadonlyArray<ListenerStatus> =>
   all[0].map((first) => {

@@ -1,7 +1,7 @@
 // Merges the events that the nodes have about one client or address, by their times. Pure.
 // Invariant: the events of each node keep their order.
 import type { ClientEvent, Events } from "../eventsApi.ts"
-import type { All } from "./combine.ts"
+import type { All } from "../../manage/combining.ts"
 
 /** Within this time, in ms, the clocks of two nodes do not tell which event came first. */
 const doubtMillis = 1_000

@@ -5,13 +5,12 @@
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
 import type { PluginsList } from "../pluginsApi.ts"
 import type { ClusterStatus } from "../clusterApi.ts"
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../Api.ts"
+import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
 import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
 import { bridgeWhereItRuns, combinedBridges } from "./bridges.ts"
 import { combinedCount, combinedMessageRules, combinedRule, combinedSetAside } from "./messageRules.ts"
 import { combinedPlugins } from "./plugins.ts"
 import {
-  type All,
   combinedCluster,
   combinedCounts,
   combinedListeners,
@@ -19,6 +18,18 @@ import {
   combinedStatus,
   combinedTree
 } from "./combine.ts"
+import {
+  type All,
+  type Among,
+  anyone,
+  type Combining,
+  everyone,
+  holder,
+  mergedPages,
+  mergedStreams,
+  type NodeAnswer,
+  notWithWorkers
+} from "../../manage/combining.ts"
 import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
 import type { Diagnostics, LogLines } from "../supportApi.ts"
@@ -26,13 +37,16 @@ import type { Attention, CurrentLoad, LoadHistory } from "../overviewApi.ts"
 import type { Branches, TopicValues } from "../topicTreeApi.ts"
 import { combinedAttention, combinedHistory, combinedLoad, combinedLog } from "./overview.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
-import { pages } from "./mergePages.ts"
 import { combinedEvents } from "./combinedEvents.ts"
-import { eventsOfAll } from "./mergeStreams.ts"
-import { anyone, combined, everyone, type NodeAnswer, notWithWorkers, type Way, whoHasIt } from "./ways.ts"
+
+const combined = <A>(
+  among: Among,
+  combine: (all: All<NodeAnswer<A>>) => object,
+  addsMissing = true
+): Combining<unknown> => ({ _tag: "Merged", among, merge: (all) => combine(all as All<NodeAnswer<A>>), addsMissing })
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
-const endpoints: { readonly [endpoint: string]: Way } = {
+const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/status": combined<Status>("members", (all) => ({
     ...combinedStatus(answersOf(all)),
     nodes: answersOf(all)
@@ -43,7 +57,7 @@ const endpoints: { readonly [endpoint: string]: Way } = {
   "GET /api/v1/log": combined<LogLines>("members", (all) => combinedLog(answersOf(all))),
   "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
   "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),
-  "GET /api/v1/topics/payload": whoHasIt,
+  "GET /api/v1/topics/payload": holder,
   "GET /api/v1/counters": combined<Counts>("members", (all) => combinedCounts(answersOf(all)), false),
   "GET /api/v1/tree": combined<TreePart>(
     "workers",
@@ -61,12 +75,12 @@ const endpoints: { readonly [endpoint: string]: Way } = {
   ),
   "POST /api/v1/listeners/:name/start": everyone("workers"),
   "POST /api/v1/listeners/:name/stop": everyone("workers"),
-  "GET /api/v1/clients": pages,
-  "GET /api/v1/clients/:id": whoHasIt,
-  "DELETE /api/v1/clients/:id": whoHasIt,
+  "GET /api/v1/clients": mergedPages,
+  "GET /api/v1/clients/:id": holder,
+  "DELETE /api/v1/clients/:id": holder,
   "GET /api/v1/clients/:id/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
   "GET /api/v1/addresses/:address/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
-  "GET /api/v1/trace": eventsOfAll(({ node, reason }) =>
+  "GET /api/v1/trace": mergedStreams(({ node, reason }) =>
     aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
   ),
   "PUT /api/v1/log/level": everyone("workers"),
@@ -74,14 +88,14 @@ const endpoints: { readonly [endpoint: string]: Way } = {
     ...first.answer,
     nodes: [first, ...rest].flatMap(({ answer }) => answer.nodes)
   })),
-  "GET /api/v1/sessions": pages,
-  "GET /api/v1/sessions/:id": whoHasIt,
-  "DELETE /api/v1/sessions/:id": whoHasIt,
-  "GET /api/v1/topics": pages,
-  "GET /api/v1/topics/match": pages,
-  "GET /api/v1/subscriptions": pages,
-  "POST /api/v1/subscriptions": whoHasIt,
-  "DELETE /api/v1/subscriptions": whoHasIt,
+  "GET /api/v1/sessions": mergedPages,
+  "GET /api/v1/sessions/:id": holder,
+  "DELETE /api/v1/sessions/:id": holder,
+  "GET /api/v1/topics": mergedPages,
+  "GET /api/v1/topics/match": mergedPages,
+  "GET /api/v1/subscriptions": mergedPages,
+  "POST /api/v1/subscriptions": holder,
+  "DELETE /api/v1/subscriptions": holder,
   // Each node disconnects its own clients of the user.
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
@@ -133,7 +147,7 @@ const table = Object.entries(endpoints).map(([endpoint, way]) => {
 })
 
 /** Returns undefined for an endpoint that the asked node answers alone. */
-export const wayOf = (method: string, path: string): Way | undefined => {
+export const notMoved = (method: string, path: string): Combining<unknown> | undefined => {
   const asked = partsOf(path)
   return table.find((one) =>
     one.method === method && one.parts.length === asked.length &&

@@ -3,7 +3,7 @@
 import { JsonFault, readJson } from "../../platform/json/readJson.ts"
 import { forStringify } from "../../platform/json/writeJson.ts"
 import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
-import type { All } from "./combine.ts"
+import type { All } from "../../manage/combining.ts"
 
 const trouble = { faulty: 3, troubled: 2, running: 1, disabled: 0 } as const
 

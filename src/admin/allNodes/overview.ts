@@ -2,7 +2,7 @@
 import { lastOfEachKind } from "../LogTail.ts"
 import { type Attention, concernKinds, type CurrentLoad, type Load, type LoadHistory } from "../overviewApi.ts"
 import type { LogLines } from "../supportApi.ts"
-import { type All, sum } from "./combine.ts"
+import { type All, sum } from "../../manage/combining.ts"
 
 const mostRows = 200
 

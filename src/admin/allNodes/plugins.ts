@@ -1,7 +1,7 @@
 // Combines what the nodes of a cluster, or the workers of a node, know about their plugins. Each node or worker runs
 // its own plugins. The calls are added up, and the node with the most trouble decides the state. Pure.
 import type { ListedPlugin, PluginsList } from "../pluginsApi.ts"
-import type { All } from "./combine.ts"
+import type { All } from "../../manage/combining.ts"
 
 const trouble: { readonly [State in ListedPlugin["state"]]: number } = { running: 0, unloaded: 1, off: 2, faulty: 3 }
 

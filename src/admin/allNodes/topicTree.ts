@@ -1,7 +1,7 @@
 // Combines the topic trees of several nodes. Each node counts the messages of its own publishers, and all have the same
 // retained messages. Plain functions without I/O.
 import { type Branch, type Branches, mostBranches, type TopicValues } from "../topicTreeApi.ts"
-import { type All, sum } from "./combine.ts"
+import { type All, sum } from "../../manage/combining.ts"
 
 const combinedBranch = (one: Branch, other: Branch): Branch => {
   const [older, newer] = (one.last_at ?? 0) < (other.last_at ?? 0) ? [one, other] : [other, one]

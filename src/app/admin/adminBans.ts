@@ -4,13 +4,13 @@ import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { Author } from "../../admin/Caller.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Author } from "../../manage/Caller.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { Ban as BanAnswer } from "../../admin/bansApi.ts"
-import type { InSlices } from "../../admin/pageAnswer.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { awaitDisk } from "./awaitDisk.ts"
-import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 export const adminBans = (
   bans: Bans,

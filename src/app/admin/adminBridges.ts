@@ -1,8 +1,8 @@
 // Answers the requests of the management API about bridges.
 import { Effect } from "effect"
 import type { AdminBridges } from "../../admin/AdminBridges.ts"
-import { Refused } from "../../admin/faults.ts"
-import type { OtherNodes } from "../../admin/OtherNodes.ts"
+import { Refused } from "../../manage/faults.ts"
+import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
 import type { BridgeConnection, ListedBridge } from "../../admin/bridgesApi.ts"
 import type { BridgeLane, BridgeState, BridgeStatus } from "../../bridge/BridgeStatus.ts"
 import { bridgeFaults } from "../../config/bridgeFaults.ts"

@@ -14,8 +14,8 @@ import type {
   WaitingMessage
 } from "../../admin/clientsApi.ts"
 import type { ClientEvent } from "../../admin/eventsApi.ts"
-import { Invalid } from "../../admin/faults.ts"
-import type { InSlices } from "../../admin/pageAnswer.ts"
+import { Invalid } from "../../manage/faults.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
@@ -26,8 +26,8 @@ import type { Outgoing } from "../../session/outgoing/Outgoing.ts"
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { LastWill } from "../../session/will/LastWill.ts"
-import { FirstRows } from "./pages/FirstRows.ts"
-import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+import { FirstRows } from "../../manage/server/FirstRows.ts"
+import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
 import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
 
 export interface AdminSessionsParts {

@@ -3,7 +3,7 @@
 import { Effect, Fiber } from "effect"
 import type { AdminCluster } from "../../admin/AdminNode.ts"
 import type { ClusterMember } from "../../admin/clusterApi.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
 import type { Links } from "../../cluster/links/Links.ts"
@@ -14,7 +14,7 @@ import { unixPath } from "../../platform/Tcp.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
-import { otherNodes } from "./otherNodes.ts"
+import { otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 
 /** `toSystemTime` converts times of the broker's own clock for people. */
 export const adminCluster = (

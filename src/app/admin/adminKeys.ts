@@ -4,15 +4,15 @@ import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/key
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import type { AdminKeys } from "../../admin/AdminNode.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { ListedKey, NewKey } from "../../admin/keysApi.ts"
-import type { InSlices } from "../../admin/pageAnswer.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { awaitDisk } from "./awaitDisk.ts"
 import { logChange } from "./logChange.ts"
-import { checkCursor, makePage } from "./pages/makePage.ts"
+import { checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 export interface AdminKeysParts {
   readonly keys: ApiKeys

@@ -4,7 +4,7 @@
 // Invariant: a caller waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
-import type { CallerFacts } from "../../admin/Caller.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
 import type { GivenMessage } from "../../admin/readMessages.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"

@@ -1,28 +1,19 @@
 // Answers the management API from the parts of the broker. It changes a part only by messages, as all other parts do.
 import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
-import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"
-import type { ListenerStatus, Reloaded } from "../../admin/Api.ts"
+import type { ListenerStatus } from "../../admin/nodeApi.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
-import type { Refused } from "../../admin/faults.ts"
+import type { Refused } from "../../manage/faults.ts"
 import type { Connection } from "../../connection/Connection.ts"
-import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
-import type { Overload } from "../../listener/Overload.ts"
 import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { TreeNode } from "../../otp/ChildSpec.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
-import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
-import type { Extensions } from "../extensions.ts"
+import { processMetrics } from "../metrics/processMetrics.ts"
 import { adminBans } from "./adminBans.ts"
-import type { HttpAddress } from "../http/HttpListeners.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminBridges } from "./adminBridges.ts"
 import { adminMessageRules } from "./adminMessageRules.ts"
@@ -34,10 +25,9 @@ import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
 import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
-import { adminSupport, type SupportedBroker } from "./adminSupport.ts"
+import { adminSupport } from "./adminSupport.ts"
 import { adminTrace } from "./adminTrace.ts"
 import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
-import type { OpenStreams } from "./adminStreams.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { adminTopicTree } from "./adminTopicTree.ts"
 import { logChange } from "./logChange.ts"
@@ -47,22 +37,11 @@ import { LostConnections } from "./overview/LostConnections.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** The part of the broker that an administrator sees. */
-export interface AdministeredBroker extends MeasuredBroker, SupportedBroker, Omit<Extensions, "all"> {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly listeners: Listeners
-  readonly overload: Overload
-  readonly builtIn: BuiltInAccess
-  readonly streams: OpenStreams
+export interface AdministeredBroker extends ManagedNode {
   readonly cluster: AdminCluster | undefined
-  readonly isClosing: boolean
-  /** The program that started the broker sets this, because it knows where the settings come from. */
-  readonly reloadSettings: Effect.Effect<Reloaded, Refused>
-  readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
-  readonly tree: (limit: number) => TreeNode
-  readonly httpAddresses: ReadonlyArray<HttpAddress>
   readonly loginLink: Effect.Effect<LoginLink, Refused>
 }
 
@@ -100,6 +79,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   ]
 
   const node: AdminNode = {
+    broker,
     cluster: broker.cluster === undefined ? undefined : withAuthors(broker.cluster, log),
     status: () => {
       const reasons = healthProblems()

@@ -1,7 +1,7 @@
 // Answers the requests of the management API about plugins.
 import { Effect } from "effect"
 import type { AdminPlugins } from "../../admin/AdminPlugins.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { LazyExtension } from "../../extension/Extension.ts"
 import type { Plugins } from "../../plugin/Plugins.ts"

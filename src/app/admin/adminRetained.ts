@@ -4,8 +4,8 @@
 // Invariant: a request never deletes a message that arrived after the request.
 import { Effect } from "effect"
 import type { AdminRetained } from "../../admin/AdminNode.ts"
-import { Invalid, Refused } from "../../admin/faults.ts"
-import type { InSlices } from "../../admin/pageAnswer.ts"
+import { Invalid, Refused } from "../../manage/faults.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import type { ListedRetained, RetainedFilter } from "../../admin/retainedApi.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
@@ -18,7 +18,7 @@ import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer, brokerSource } from "../../publish/Source.ts"
 import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
 import { logChange } from "./logChange.ts"
-import { checkCursor, makePage } from "./pages/makePage.ts"
+import { checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 /** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
 const deletedAtOnce = 200

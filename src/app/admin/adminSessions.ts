@@ -2,7 +2,7 @@
 // turn of the session, and the answer comes when they are on disk.
 import { Effect } from "effect"
 import type { AdminSessions, AdminSubscriptions } from "../../admin/AdminNode.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { ListedSession, ListedSubscription } from "../../admin/sessionsApi.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -16,7 +16,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { type AdminSessionsParts, secondsOf, subscriptionRow } from "./adminClients.ts"
 import { awaitDisk } from "./awaitDisk.ts"
 import { logChange } from "./logChange.ts"
-import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 interface Parts extends AdminSessionsParts {
   readonly journal: Journal

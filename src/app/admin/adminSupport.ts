@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { AdminSupport } from "../../admin/AdminSupport.ts"
-import type { HostProgram } from "../../admin/HostProgram.ts"
+import type { HostProgram } from "../../manage/server/HostProgram.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"

@@ -2,10 +2,10 @@
 // the sessions, because these can be read in slices while they change. The table of the router cannot.
 import { Effect } from "effect"
 import type { AdminTopics } from "../../admin/AdminNode.ts"
-import { Invalid } from "../../admin/faults.ts"
+import { Invalid } from "../../manage/faults.ts"
 import { isOfClient, shownId } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { InSlices } from "../../admin/pageAnswer.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Matches } from "../../router/Matches.ts"
 import type { Route } from "../../router/Route.ts"
@@ -13,7 +13,7 @@ import type { Router } from "../../router/Router.ts"
 import type { Subscription } from "../../router/Subscription.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { subscriptionsOf } from "./adminSessions.ts"
-import { atMost, checkCursor, makePage } from "./pages/makePage.ts"
+import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 export interface AdminTopicsParts {
   readonly inSlices: InSlices

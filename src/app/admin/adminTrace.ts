@@ -1,7 +1,7 @@
 // Starts live traces for the management API. The log names their authors, because a trace shows what clients do.
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { Tracer } from "../../trace/Tracer.ts"

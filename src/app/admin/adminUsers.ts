@@ -3,7 +3,7 @@
 import { Effect, Semaphore } from "effect"
 import type { AdminUsers } from "../../admin/AdminNode.ts"
 import type { KeptUser } from "../../admin/accessApi.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { AuthenticatorFailure } from "../../access/authentication/Authenticator.ts"
 import type { ScramSettings } from "../../access/scram/Scram.ts"
 import { makeUser, userFault } from "../../access/users/makeUser.ts"

@@ -1,6 +1,6 @@
 // Lets an answer of the management API wait until its change is on disk.
 import { Effect } from "effect"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import { awaitBatch } from "../../store/awaitBatch.ts"
 import type { Journal } from "../../store/Journal.ts"
 

@@ -1,7 +1,7 @@
 // Makes a one-time link to the HTTP listener that a browser on this machine can reach.
 import { Effect } from "effect"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { linkMinutes, type LoginLinks } from "../../web/loginLinks.ts"
 import type { HttpAddress } from "../http/HttpListeners.ts"

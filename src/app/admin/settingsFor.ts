@@ -1,6 +1,6 @@
 // Finds the settings that apply to a caller of the management API when it publishes or subscribes. An MQTT user gets
 // the settings of the listener `http.users_of` and its zone. A key gets the settings of the node.
-import type { CallerFacts } from "../../admin/Caller.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 

@@ -5,7 +5,7 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { brokersOwn, type InForce } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { AccessQuestion } from "../../admin/accessApi.ts"
-import { Invalid } from "../../admin/faults.ts"
+import { Invalid } from "../../manage/faults.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 

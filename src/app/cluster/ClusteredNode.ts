@@ -1,7 +1,7 @@
 // The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
 // where there is a cluster.
 import type { Effect } from "effect"
-import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"
+import type { AdminCluster } from "../../admin/AdminNode.ts"
 import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
@@ -18,6 +18,7 @@ import type { Membership } from "../../cluster/membership/Membership.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
+import type { ApiHandler } from "../../manage/Caller.ts"
 
 export interface ClusteredNode {
   readonly cluster: Cluster
@@ -35,7 +36,7 @@ export interface ClusteredNode {
   /** Passes requests of the management API on to the other nodes, and answers theirs. */
   readonly apiRequests: ApiRequests
   /** Answers requests of other nodes from now on. */
-  readonly serveApi: (node: AdminNode) => void
+  readonly serveApi: (api: ApiHandler) => void
   /** A node that has left takes no part until `join`. */
   readonly state: "member" | "leaving" | "left"
   /** The steps that hand clients and sessions over to other nodes before this node leaves, in this order. */

@@ -17,7 +17,7 @@ import { uniformSettings } from "../../config/uniformSettings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { adminCluster } from "../admin/adminCluster.ts"
-import { answerOtherNodes } from "../admin/otherNodes.ts"
+import { answerOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
@@ -115,7 +115,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     bridges,
     tokens,
     apiRequests,
-    serveApi: (node) => answerOtherNodes(apiRequests, node),
+    serveApi: (api) => answerOtherNodes(apiRequests, api),
     transport,
     routes: makeClusterRoutes(needs, cluster, links, membership),
     handOver,

@@ -1,7 +1,7 @@
 // The destination of `emqttd copy retained`: a running node, through an MQTT connection, or the store of a stopped
 // node.
 import { Clock, Effect, type Scope } from "effect"
-import { adminSocketPath } from "../../admin/AdminSocket.ts"
+import { adminSocketPath } from "../../manage/server/socket.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"

@@ -1,6 +1,6 @@
 // Carries out the commands of `emqttd ctl` about one client, session, subscription or retained message.
 import { Effect } from "effect"
-import { NotFound } from "../../admin/Api.ts"
+import { NotFound } from "../../manage/faults.ts"
 import type { ClientDetails } from "../../admin/clientsApi.ts"
 import type { RetainedFilter, RetainedMessage } from "../../admin/retainedApi.ts"
 import type { NewSubscription } from "../../admin/sessionsApi.ts"

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { KeyRole } from "../../access/keys/ApiKey.ts"
 import type { ListedKey } from "../../admin/keysApi.ts"
-import type { PageRequest } from "../../admin/pages.ts"
+import type { PageRequest } from "../../manage/pages.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { ask, type Target } from "./askNode.ts"

@@ -2,7 +2,7 @@
 // Each asks all workers of the node and prints one page.
 import { Console, Effect } from "effect"
 import type { Client, ClientsQuery } from "../../admin/clientsApi.ts"
-import type { Position } from "../../admin/pages.ts"
+import type { Position } from "../../manage/pages.ts"
 import type { ListedRetained, RetainedQuery } from "../../admin/retainedApi.ts"
 import type { ListedSession, ListedSubscription, SessionsQuery, SubscriptionsQuery } from "../../admin/sessionsApi.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "../../admin/topicsApi.ts"

@@ -1,8 +1,8 @@
 // Merges the pages from the workers of a node into one page. Plain function without I/O.
 // Invariant: if a worker has further rows, the merged page ends at the last row that this worker has sent, or earlier.
 // So the cursor is right for all workers.
-import type { Missing } from "../../admin/allNodes/missing.ts"
-import { comparePositions, type Position, withinLimit, writeCursor } from "../../admin/pages.ts"
+import type { Missing } from "../../manage/combining.ts"
+import { comparePositions, type Position, withinLimit, writeCursor } from "../../manage/pages.ts"
 
 export interface WorkerPage<Row> {
   readonly total: number

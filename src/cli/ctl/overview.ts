@@ -1,6 +1,6 @@
 // Carries out the commands of overviewCommands.ts: asks all workers, combines their answers and prints them.
 import { Effect } from "effect"
-import type { All } from "../../admin/allNodes/combine.ts"
+import type { All } from "../../manage/combining.ts"
 import { combinedAttention, combinedLoad, combinedLog } from "../../admin/allNodes/overview.ts"
 import { combinedBranches } from "../../admin/allNodes/topicTree.ts"
 import type { BranchesQuery } from "../../admin/topicTreeApi.ts"

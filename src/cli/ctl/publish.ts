@@ -1,7 +1,7 @@
 // Carries out `emqttd ctl publish`: sends one message to the node and prints the number of receivers.
 import { Buffer } from "node:buffer"
 import { Effect } from "effect"
-import { Refused } from "../../admin/faults.ts"
+import { Refused } from "../../manage/faults.ts"
 import { ask, type Target } from "./askNode.ts"
 import { print, type Told } from "./questions.ts"
 

@@ -1,7 +1,7 @@
 // Carries out the commands of `emqttd ctl`: each function sends a request to the node and prints the answer, as text or
 // JSON.
 import { Console, Effect } from "effect"
-import { NotFound } from "../../admin/Api.ts"
+import { NotFound } from "../../manage/faults.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import {
   combinedCounts,

@@ -1,6 +1,6 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useState } from "preact/hooks"
-import type { JointStatus, ListenerStatus } from "../../admin/Api.ts"
+import type { JointStatus, ListenerStatus } from "../../admin/nodeApi.ts"
 import type { CurrentLoad } from "../../admin/overviewApi.ts"
 import { commandText } from "../format/names.ts"
 import { login } from "../state/api.ts"

@@ -3,7 +3,7 @@
 // the table, or with the next action of the user.
 import type { ComponentChildren } from "preact"
 import { useRef, useState } from "preact/hooks"
-import type { Missing } from "../../admin/allNodes/missing.ts"
+import type { Missing } from "../../manage/combining.ts"
 import { numberText } from "../format/numbers.ts"
 import type { Answer } from "../state/live.ts"
 import { texts } from "../texts.ts"

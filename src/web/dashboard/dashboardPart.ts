@@ -2,8 +2,7 @@
 // comes from the management API.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { type CallerFacts, type CallerRole, refusalOf, rolesOfMethod } from "../../admin/Caller.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import { type ApiHandler, type CallerFacts, type CallerRole, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"

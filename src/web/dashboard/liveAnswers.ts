@@ -3,9 +3,8 @@
 // Invariant: a request is repeated only after the page has read its answer. Expensive requests are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { CallerFacts } from "../../admin/Caller.ts"
-import { readJsonBody } from "../../admin/readJsonBody.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { ApiHandler, CallerFacts } from "../../manage/Caller.ts"
+import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Shares } from "../../http/Shares.ts"
 import type { Counters } from "../../metrics/Counters.ts"

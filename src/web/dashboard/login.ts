@@ -1,7 +1,7 @@
 // Logs browsers in and out. A login needs a one-time link or an API key.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { CallerFacts, CallerRole } from "../../admin/Caller.ts"
+import type { CallerFacts, CallerRole } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorAnswer } from "../answers.ts"

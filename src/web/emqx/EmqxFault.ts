@@ -1,6 +1,6 @@
 // The errors of the endpoints below /api/v5, in the form that EMQX's callers know: {code, message}.
 import { Data } from "effect"
-import type { Refused } from "../../admin/faults.ts"
+import type { Refused } from "../../manage/faults.ts"
 
 export class EmqxFault extends Data.TaggedError("EmqxFault")<{
   readonly status: number

@@ -1,8 +1,8 @@
 // A path below /api/v5 and what its methods do. emqxPart.ts has checked the caller's role before.
 import { Effect, Schema } from "effect"
-import type { CallerFacts } from "../../admin/Caller.ts"
-import type { Refused } from "../../admin/faults.ts"
-import { BodyFault, readJsonBody } from "../../admin/readJsonBody.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
+import type { Refused } from "../../manage/faults.ts"
+import { BodyFault, readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { HttpPeer } from "../../http/HttpServer.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 

@@ -1,9 +1,7 @@
 // Asks /api/v1 on behalf of a caller of /api/v5. Endpoints use it if their answer concerns all nodes of a cluster.
 import { Effect } from "effect"
-import { missingHeader } from "../../admin/allNodes/allNodes.ts"
-import { nodeHeader } from "../../admin/allNodes/ways.ts"
-import type { CallerFacts } from "../../admin/Caller.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import { missingHeader, nodeHeader } from "../../manage/server/jointAnswer.ts"
+import type { ApiHandler, CallerFacts } from "../../manage/Caller.ts"
 import { EmqxFault } from "./EmqxFault.ts"
 
 export interface ApiReply<A> {

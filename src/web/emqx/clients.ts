@@ -1,7 +1,7 @@
 // EMQX's endpoints for clients: the list of clients, one client, and its disconnection.
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { CallerFacts } from "../../admin/Caller.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
 import type { Client, ClientDetails } from "../../admin/clientsApi.ts"
 import type { ListedSession } from "../../admin/sessionsApi.ts"
 import { databaseTypes } from "../../config/sections/databases.ts"

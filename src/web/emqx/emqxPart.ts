@@ -3,8 +3,7 @@
 // Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../admin/Caller.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import { type ApiHandler, Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"

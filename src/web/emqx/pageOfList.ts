@@ -1,7 +1,7 @@
 // Makes a numbered page of EMQX out of a list of /api/v1, which has cursors.
 // Invariant: a request looks at a limited number of entries. /api/v1 has no such limit.
 import { Effect } from "effect"
-import type { CallerFacts } from "../../admin/Caller.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import type { PageAsked } from "./pages.ts"

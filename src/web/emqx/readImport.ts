@@ -1,7 +1,7 @@
 // Reads the users that EMQX's `import_users` gets: JSON or CSV, as the body or as a file that is uploaded in a form.
 import { Effect, Result, Schema } from "effect"
 import { Buffer } from "node:buffer"
-import { isObject } from "../../admin/readJsonBody.ts"
+import { isObject } from "../../manage/server/readJsonBody.ts"
 import { decodeText } from "../../config/decodeText.ts"
 import { JsonFault, readJson } from "../../platform/json/readJson.ts"
 import { csvUsers, type ImportedUser, onlyPasswords } from "./csvUsers.ts"

@@ -2,7 +2,7 @@
 import { Effect, Schema } from "effect"
 import type { KeptUser } from "../../admin/accessApi.ts"
 import type { AdminNode, AdminUsers } from "../../admin/AdminNode.ts"
-import type { Refused } from "../../admin/faults.ts"
+import type { Refused } from "../../manage/faults.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ImportedUser } from "./csvUsers.ts"
 import { badRequest, type EmqxFault, notFound } from "./EmqxFault.ts"

@@ -1,7 +1,7 @@
 // Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names.
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ProcessMetrics } from "../../admin/metricsApi.ts"
-import { askMembers } from "../../admin/OtherNodes.ts"
+import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies } from "../../metrics/combineFamilies.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { nodeNames } from "../emqx/nodeNames.ts"

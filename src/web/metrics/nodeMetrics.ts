@@ -2,7 +2,7 @@
 // answers over HTTP.
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ProcessMetrics } from "../../admin/metricsApi.ts"
-import { askWorkers } from "../../admin/OtherNodes.ts"
+import { askWorkers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies, type WorkerFamilies } from "../../metrics/combineFamilies.ts"
 import { type Family, gauge } from "../../metrics/Family.ts"
 import { WorkerTotals } from "../../metrics/WorkerTotals.ts"

@@ -4,10 +4,10 @@
 import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
-import type { CallerFacts } from "../../admin/Caller.ts"
+import type { CallerFacts } from "../../manage/Caller.ts"
 import { publishers } from "../../admin/messagesApi.ts"
 import { statusOf } from "../../admin/publishRequest.ts"
-import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../admin/readJsonBody.ts"
+import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import {
   bytesOf,
   FieldInvalid,

@@ -3,7 +3,7 @@
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { publishers } from "../../admin/messagesApi.ts"
 import { publishRequest } from "../../admin/publishRequest.ts"
-import type { ApiHandler } from "../../admin/webHandler.ts"
+import type { ApiHandler } from "../../manage/Caller.ts"
 import type { HttpSettings } from "../../config/Settings.ts"
 import type { SitePart } from "../SiteRequest.ts"
 

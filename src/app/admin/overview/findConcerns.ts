@@ -9,7 +9,7 @@ import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import { expiriesOf, type MeasuredBroker } from "../../metrics/processMetrics.ts"
-import { atMost } from "../pages/makePage.ts"
+import { atMost } from "../../../manage/server/makePage.ts"
 import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
 import type { LostConnection, LostConnections } from "./LostConnections.ts"
 

@@ -4,7 +4,7 @@
 // requests.
 import { Schema } from "effect"
 import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
-import { missing } from "./allNodes/missing.ts"
+import { missing } from "./combining.ts"
 
 export const defaultLimit = 1_000
 export const maximumLimit = 10_000
@@ -74,3 +74,14 @@ export const readCursor = (text: string): Position | undefined => {
 
 export const withinLimit = (asked: number | undefined, otherwise = defaultLimit): number =>
   Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
+
+/** A node that asks for this type gets the page in lines. */
+export const linesType = "application/vnd.emqttd.page"
+
+/** The first line of a page in lines. Each further line has the cursor of a row, a space and the row. */
+export interface PageHead {
+  readonly field: string
+  readonly total: number
+  readonly next: string | null
+  readonly more: object
+}

@@ -2,14 +2,15 @@
 // root can open it. The broker claims the socket before it opens a listener, so two brokers never use one data
 // directory.
 // Invariant: a socket file that another process listens on is never removed.
-import { Data, Effect, type Scope } from "effect"
+import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
-import type { Settings } from "../config/Settings.ts"
-import { serveOnSocket } from "../http/serveOnSocket.ts"
-import { hasSocketFiles, probeSocket, removeSocket } from "../platform/unixSocket.ts"
-import { nobodyKnown } from "../access/rules/Rule.ts"
-import type { AdminNode } from "./AdminNode.ts"
-import type { CallerFacts } from "./Caller.ts"
+import { nobodyKnown } from "../../access/rules/Rule.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { serveOnSocket } from "../../http/serveOnSocket.ts"
+import type { Supervisor } from "../../otp/Supervisor.ts"
+import { hasSocketFiles, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
+import type { CallerFacts } from "../Caller.ts"
 import { lazyApi } from "./lazyApi.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
@@ -43,7 +44,7 @@ export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
 })
 
 /** Serves requests until the scope ends. */
-export const serveAdmin = (
+const serveAdmin = (
   socketPath: string,
   node: AdminNode
 ): Effect.Effect<void, AdminSocketUnusable, Scope.Scope> =>
@@ -67,3 +68,21 @@ const owner: CallerFacts = {
   subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },
   mountpoint: ""
 }
+
+/** Serves as a child of the supervision tree. The socket is open when this returns, and again after a crash. */
+export const startAdmin = Effect.fnUntraced(function* (
+  root: Supervisor,
+  socketPath: string,
+  node: AdminNode
+): Effect.fn.Return<void, AdminSocketUnusable> {
+  const opened = yield* Deferred.make<void, AdminSocketUnusable>()
+  const start = Effect.flatMap(
+    Effect.exit(serveAdmin(socketPath, node)),
+    (exit) =>
+      // A failure of the first attempt ends the start of the broker. Later ones are crashes, after which the supervisor
+      // tries again.
+      Effect.flatMap(Deferred.done(opened, exit), (isFirst) => isFirst || Exit.isSuccess(exit) ? Effect.never : exit)
+  )
+  root.startChild({ id: "admin", kind: "worker", restart: "permanent", start })
+  yield* Deferred.await(opened)
+})

@@ -1,35 +1,36 @@
-// Implements the requests of Api.ts. Each calls one function of AdminNode. lazyApi.ts loads
-// this file at the first request, so a broker without requests spends no start time and no memory on HTTP.
+// Serves the resources of Api.ts with their handlers. lazyApi.ts loads this file at the first request, so a broker
+// without requests spends no start time and no memory on HTTP.
 import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { HttpApiBuilder } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
-import type { ListenerFailed } from "../listener/transport.ts"
-import { rulesHandlers, usersHandlers } from "./accessHandlers.ts"
-import { bridgesHandlers } from "./bridgesHandlers.ts"
-import { messageRulesHandlers } from "./messageRulesHandlers.ts"
-import { pluginsHandlers } from "./pluginsHandlers.ts"
-import { clientsHandlers } from "./clientsHandlers.ts"
-import { clusterHandlers } from "./clusterHandlers.ts"
-import { eventsHandlers } from "./eventsHandlers.ts"
-import { dashboardHandlers } from "./dashboardHandlers.ts"
-import { keysHandlers } from "./keysHandlers.ts"
-import { retainedHandlers, topicsHandlers } from "./topicsHandlers.ts"
-import { sessionsHandlers, subscriptionsHandlers } from "./sessionsHandlers.ts"
-import { metricsHandlers } from "./metricsHandlers.ts"
-import { messagesHandlers } from "./messagesHandlers.ts"
-import { supportHandlers } from "./supportHandlers.ts"
-import { overviewHandlers } from "./overviewHandlers.ts"
-import { topicTreeHandlers } from "./topicTreeHandlers.ts"
+import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { bridgesHandlers } from "../../admin/bridgesHandlers.ts"
+import { clientsHandlers } from "../../admin/clientsHandlers.ts"
+import { clusterHandlers } from "../../admin/clusterHandlers.ts"
+import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
+import { eventsHandlers } from "../../admin/eventsHandlers.ts"
+import { keysHandlers } from "../../admin/keysHandlers.ts"
+import { messageRulesHandlers } from "../../admin/messageRulesHandlers.ts"
+import { messagesHandlers } from "../../admin/messagesHandlers.ts"
+import { metricsHandlers } from "../../admin/metricsHandlers.ts"
+import { overviewHandlers } from "../../admin/overviewHandlers.ts"
+import { pluginsHandlers } from "../../admin/pluginsHandlers.ts"
+import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
+import { supportHandlers } from "../../admin/supportHandlers.ts"
+import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
+import { topicTreeHandlers } from "../../admin/topicTreeHandlers.ts"
+import { traceHandlers } from "../../admin/traceHandlers.ts"
+import type { ListenerFailed } from "../../listener/transport.ts"
+import { Api, resources } from "../Api.ts"
+import type { ApiHandler, CallerFacts } from "../Caller.ts"
+import { NotFound, Refused } from "../faults.ts"
+import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
+import type { Handler } from "./Handlers.ts"
+import type { ManagedNode } from "./ManagedNode.ts"
 import { pageAnswer } from "./pageAnswer.ts"
-import { traceHandlers } from "./traceHandlers.ts"
-import type { AdminNode } from "./AdminNode.ts"
-import { Api, NotFound, Refused } from "./Api.ts"
-import { type CallerFacts, roleCheck } from "./Caller.ts"
-import { checkRequest, type UnknownFields, withMessage } from "./checkRequest.ts"
-
-/** Answers a request to the management API. The caller's credentials were checked before. */
-export type ApiHandler = (request: Request, caller: CallerFacts) => Promise<Response>
+import type { HttpApi, HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 
 const defaultLimit = 1_000
 const maximumLimit = 10_000
@@ -47,6 +48,27 @@ const oneInEachRound = () => {
   const wait = Effect.promise(() => turn = turn.then(() => nextRound()))
   return <A, E, R>(layer: Layer.Layer<A, E, R>) => Layer.unwrap(Effect.as(wait, layer))
 }
+
+type AnyHandlers = Readonly<Record<string, Handler<HttpApiEndpoint.Top>>>
+
+/** Loads the handlers of one resource. Api.ts has checked that they fit its endpoints. */
+const served = (
+  node: ManagedNode,
+  { identifier }: HttpApiGroup.Constraint,
+  load: () => Promise<{ readonly handlers: (node: ManagedNode) => object }>
+) =>
+  HttpApiBuilder.group(
+    Api as HttpApi.Constraint as HttpApi.Top,
+    identifier,
+    (builder) =>
+      Effect.map(Effect.promise(load), ({ handlers }) => {
+        for (const [name, handler] of Object.entries(handlers(node) as AnyHandlers)) {
+          if ("raw" in handler) builder.handleRaw(name, handler.raw)
+          else builder.handle(name, handler)
+        }
+        return builder as HttpApiBuilder.Handlers<never>
+      })
+  ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
 
 export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
   const nodeGroup = HttpApiBuilder.group(Api, "node", (handlers) =>
@@ -90,6 +112,10 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
   const later = oneInEachRound()
   const routes = later(HttpApiBuilder.layer(Api)).pipe(
     Layer.provide([
+      Layer.mergeAll(
+        Layer.empty,
+        ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
+      ),
       later(nodeGroup),
       later(listeners),
       later(clientsHandlers(node)),

@@ -1,7 +1,7 @@
 // Keeps the first rows of a sorted list, although the rows arrive in any order. It is a heap with the last kept row on
 // top. So rejecting a later row costs one comparison. Pure.
 // Invariant: it holds at most `limit` rows.
-import { comparePositions, type Position } from "../../../admin/pages.ts"
+import { comparePositions, type Position } from "../pages.ts"
 
 interface Entry<Row> {
   readonly position: Position

@@ -1,9 +1,8 @@
 // The other nodes of the cluster, as the management API sees them. Workers of one node are members too.
-// app/admin/otherNodes.ts implements the interface. Parts that need the figures of all workers of this node use
-// `askWorkers`.
+// requestsBetweenNodes.ts implements the interface.
 import { Buffer } from "node:buffer"
-import type { ApiAnswer, ApiRequest } from "../cluster/requests/requestFrames.ts"
-import type { Missing } from "./allNodes/missing.ts"
+import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import type { Missing } from "../combining.ts"
 
 /** An answer of this node or of another one. */
 export interface JointNodeAnswer extends ApiAnswer {
@@ -30,7 +29,7 @@ export interface WorkerAnswers<A> {
 
 /**
  * Sends a GET request to the other workers of this node and returns their JSON answers. This worker is not included.
- * `nodes` is `cluster?.nodes` of AdminNode. `path` is that of an endpoint, such as "/api/v1/counters". Without workers
+ * `path` is that of an endpoint, such as "/api/v1/counters". Without workers
  * there are no answers, and nothing is missing.
  */
 export const askWorkers = <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerAnswers<A>> =>
@@ -58,7 +57,7 @@ export const askMembers = async <A>(
   for (const [node, answer] of all) {
     if ("reason" in answer) missing.push(answer)
     else if (answer.status === 200) answers.push({ node, answer: jsonOf(answer) as A })
-    else missing.push({ node, reason: refusalOf(answer) })
+    else missing.push({ node, reason: whyRefused(answer) })
   }
   return { answers, missing }
 }
@@ -70,7 +69,7 @@ export const jsonOf = ({ body }: ApiAnswer): unknown =>
   body.length === 0 ? undefined : JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString())
 
 /** Says why a node did not answer as expected, with the text of its error. */
-export const refusalOf = (answer: ApiAnswer): string => {
+export const whyRefused = (answer: ApiAnswer): string => {
   const isJson = answer.headers.some(([name, value]) => name === "content-type" && value.includes("json"))
   const error = isJson ? jsonOf(answer) : undefined
   const message = typeof error === "object" && error !== null && "message" in error ? String(error.message) : ""

@@ -3,8 +3,8 @@
 // Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
-import type { JointNodeAnswer, OtherNodes } from "../../admin/OtherNodes.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
 
 /** The header with the number of a stream. Only other nodes see it. */
 const streamHeader = "emqttd-stream"

@@ -2,18 +2,11 @@
 // (otp/inSlices.ts), so entries may come and go in between.
 // Invariant: no name appears twice on a page. An entry that exists during the whole read is counted once.
 import { Effect } from "effect"
-import { Invalid } from "../../../admin/faults.ts"
-import {
-  type Page,
-  type PageRequest,
-  type Position,
-  readCursor,
-  withinLimit,
-  writeCursor
-} from "../../../admin/pages.ts"
-import type { Work } from "../../../otp/inSlices.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { fnv1a } from "../../router/textHash.ts"
+import { Invalid } from "../faults.ts"
+import { type Page, type PageRequest, type Position, readCursor, withinLimit, writeCursor } from "../pages.ts"
 import { FirstRows } from "./FirstRows.ts"
-import { NameSet } from "./NameSet.ts"
 
 export interface Listing<Entry, Row> {
   /** An undefined item stands for a step that found no entry. */
@@ -97,4 +90,30 @@ export function* atMost<Entry>(count: number, entries: Iterable<Entry>): Iterabl
     if (left-- <= 0) return
     yield entry
   }
+}
+
+/** A single Set with ten thousand names would block the event loop for several milliseconds each time it grows. */
+class NameSet {
+  private readonly sets: Array<Set<string> | undefined> = new Array(parts).fill(undefined)
+
+  has(name: string): boolean {
+    return this.sets[partOf(name)]?.has(name) === true
+  }
+
+  add(name: string): void {
+    const part = partOf(name)
+    const set = this.sets[part] ??= new Set()
+    set.add(name)
+  }
+
+  delete(name: string): void {
+    this.sets[partOf(name)]?.delete(name)
+  }
+}
+
+const parts = 256
+
+const partOf = (name: string): number => {
+  const hash = fnv1a(name)
+  return (hash ^ (hash >>> 16)) & (parts - 1)
 }

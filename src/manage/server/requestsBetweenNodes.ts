@@ -1,17 +1,15 @@
 // Lets the management API ask the other nodes of the cluster. It also answers their requests, in the same way as
 // requests over HTTP.
 // Invariant: an answer to another node concerns this node alone, so requests cannot loop.
-import type { AdminNode } from "../../admin/AdminNode.ts"
-import { type CallerFacts, roles } from "../../admin/Caller.ts"
-import type { OtherNodes } from "../../admin/OtherNodes.ts"
-import { lazyApi } from "../../admin/lazyApi.ts"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
+import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { type ApiRequests, mostAnswerBytes, mostForPeer } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
-import { otherWorkers } from "../../config/workerSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { otherWorkers } from "../../config/workerSettings.ts"
 import { Shares } from "../../http/Shares.ts"
-import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import { type ApiHandler, type CallerFacts, roles } from "../Caller.ts"
+import type { OtherNodes } from "./OtherNodes.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
 
 /** The time limit for an answer of another node. */
@@ -52,10 +50,9 @@ export const otherNodes = (
   }
 }
 
-/** Answers the requests of other nodes from now on. The API is loaded with the first one. */
-export const answerOtherNodes = (apiRequests: ApiRequests, node: AdminNode): void => {
+/** Answers the requests of other nodes from now on. */
+export const answerOtherNodes = (apiRequests: ApiRequests, api: ApiHandler): void => {
   const streams = new SentStreams()
-  const api = lazyApi(node, "refuse")
   apiRequests.answer = async (request, limitMillis) => {
     const ofStream = streams.answer(request, limitMillis)
     if (ofStream !== undefined) return ofStream

@@ -3,32 +3,10 @@
 // Times are milliseconds since 1970.
 // Invariant: the request limits the length of the answer, however many clients the node has.
 import { about } from "./about.ts"
-import { missing } from "./allNodes/missing.ts"
-import { RoleCheck } from "./Caller.ts"
-import { BansApi } from "./bansApi.ts"
-import { BridgesApi } from "./bridgesApi.ts"
-import { MessageRulesApi } from "./messageRulesApi.ts"
-import { PluginsApi } from "./pluginsApi.ts"
-import { ClientsApi } from "./clientsApi.ts"
-import { ClusterApi } from "./clusterApi.ts"
-import { EventsApi } from "./eventsApi.ts"
-import { TraceApi } from "./traceApi.ts"
-import { SupportApi } from "./supportApi.ts"
+import { missing } from "../manage/combining.ts"
 import { Schema } from "effect"
-import { HttpApi, HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
-import { RulesApi, UsersApi } from "./accessApi.ts"
-import { Invalid, NotFound, Refused, RequestCheck } from "./faults.ts"
-import { DashboardApi } from "./dashboardApi.ts"
-import { KeysApi } from "./keysApi.ts"
-import { RetainedApi } from "./retainedApi.ts"
-import { OverviewApi } from "./overviewApi.ts"
-import { TopicTreeApi } from "./topicTreeApi.ts"
-import { TopicsApi } from "./topicsApi.ts"
-import { SessionsApi, SubscriptionsApi } from "./sessionsApi.ts"
-import { MetricsApi } from "./metricsApi.ts"
-import { MessagesApi } from "./messagesApi.ts"
-
-export { Invalid, NotFound, Refused }
+import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
+import { NotFound, Refused } from "../manage/faults.ts"
 
 export const ListenerStatus = Schema.Struct({
   name: Schema.String,
@@ -121,7 +99,7 @@ export const Reloaded = Schema.Struct({
 })
 export type Reloaded = typeof Reloaded.Type
 
-class NodeApi extends HttpApiGroup.make("node").add(
+export class NodeApi extends HttpApiGroup.make("node").add(
   HttpApiEndpoint.get("status", "/status", { success: JointStatus }).annotateMerge(
     about(
       "Show the state of the node",
@@ -145,7 +123,7 @@ class NodeApi extends HttpApiGroup.make("node").add(
   )
 ).prefix("/api/v1").annotateMerge(about("Node", "The state of the node and its settings.")) {}
 
-class ListenersApi extends HttpApiGroup.make("listeners").add(
+export class ListenersApi extends HttpApiGroup.make("listeners").add(
   HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }).annotateMerge(
     about("List the MQTT listeners", "Answers with address, state and number of clients of each listener.")
   ),
@@ -159,31 +137,3 @@ class ListenersApi extends HttpApiGroup.make("listeners").add(
     )
   )
 ).prefix("/api/v1/listeners").annotateMerge(about("Listeners", "The addresses on which MQTT clients connect.")) {}
-
-export class Api extends HttpApi.make("emqttd")
-  .add(NodeApi)
-  .add(OverviewApi)
-  .add(ListenersApi)
-  .add(ClientsApi)
-  .add(SessionsApi)
-  .add(SubscriptionsApi)
-  .add(TopicsApi)
-  .add(TopicTreeApi)
-  .add(RetainedApi)
-  .add(BansApi)
-  .add(UsersApi)
-  .add(RulesApi)
-  .add(KeysApi)
-  .add(MetricsApi)
-  .add(MessagesApi)
-  .add(ClusterApi)
-  .add(BridgesApi)
-  .add(MessageRulesApi)
-  .add(PluginsApi)
-  .add(EventsApi)
-  .add(TraceApi)
-  .add(DashboardApi)
-  .add(SupportApi)
-  .middleware(RequestCheck)
-  // The last middleware runs first, so callers without the role learn nothing about the request.
-  .middleware(RoleCheck) {}

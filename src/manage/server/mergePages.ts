@@ -5,28 +5,8 @@
 import { Buffer } from "node:buffer"
 import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
-import { linesType, type PageHead } from "../pageAnswer.ts"
-import { comparePositions, type Position, readCursor, withinLimit } from "../pages.ts"
-import type { All } from "./combine.ts"
-import { type NodeAnswer, readAll, type Way } from "./ways.ts"
-
-/** Every list that is written by `pageAnswer` can be answered in this way. Each row gets the name of its node. */
-export const pages: Way = {
-  among: "members",
-  accept: linesType,
-  answer: async (question) => {
-    const read = await readAll(question)
-    if ("answer" in read) return read
-    const { missing, there } = read
-    const asked = question.query.get("limit")
-    const wanted = {
-      limit: withinLimit(asked === null ? undefined : Number(asked)),
-      order: question.query.get("order") === "desc" ? "desc" : "asc"
-    } as const
-    const body = await question.inSlices(() => mergePages(there, { ...wanted, more: { missing } }))
-    return { answer: { status: 200, headers: [["content-type", "application/json"]], body }, missing }
-  }
-}
+import type { All, NodeAnswer } from "../combining.ts"
+import { comparePositions, type PageHead, type Position, readCursor } from "../pages.ts"
 
 export interface WantedPage {
   readonly limit: number

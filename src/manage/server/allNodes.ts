@@ -1,32 +1,30 @@
 // Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
-// their answers as endpoints.ts says. `?node=NAME` asks one node.
+// their answers as the endpoint declares. `?node=NAME` asks one node.
 // Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
 // know the role of a caller, and not its access rules.
 import { Effect } from "effect"
+import type { AdminNode } from "../../admin/AdminNode.ts"
+import { notMoved } from "../../admin/allNodes/endpoints.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import type { AdminNode } from "../AdminNode.ts"
-import { bytesAnswer } from "../bytesAnswer.ts"
-import type { CallerFacts } from "../Caller.ts"
-import type { JointNodeAnswer, OtherNodes } from "../OtherNodes.ts"
-import { jsonOfBody } from "../readJsonBody.ts"
-import type { ApiHandler } from "../webHandler.ts"
-import { wayOf } from "./endpoints.ts"
-import type { Missing } from "./missing.ts"
-import { jsonAnswer, type Question, type Way } from "./ways.ts"
-
-/** The header that names the nodes without an answer, as JSON. A JSON object also lists them in its field `missing`. */
-export const missingHeader = "emqttd-missing"
+import { combiningAt } from "../Api.ts"
+import type { ApiHandler, CallerFacts } from "../Caller.ts"
+import type { Among, Missing } from "../combining.ts"
+import { linesType } from "../pages.ts"
+import { answerOf, jointAnswer, jsonAnswer, type Question, responseOf } from "./jointAnswer.ts"
+import { nodeName, runInSlices } from "./ManagedNode.ts"
+import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
+import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` answers for this node alone. */
 export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
-  const nodes = node.cluster?.nodes ?? { ...nobodyElse, self: node.status().node }
+  const nodes = node.cluster?.nodes ?? { ...nobodyElse, self: nodeName(node.broker) }
   return async (request, caller) => {
     const url = new URL(request.url)
     const name = url.searchParams.get("node")
     if (name === null && (node.cluster === undefined || !isPassedOn(caller))) return own(request, caller)
-    const way = wayOf(request.method, url.pathname)
-    if (name === null && way === undefined) return own(request, caller)
+    const combining = notMoved(request.method, url.pathname) ?? combiningAt(request.method, url.pathname)
+    if (name === null && combining._tag === "Alone") return own(request, caller)
     if (!isPassedOn(caller)) return responseOf(forbidden)
     const named = name === null ? undefined : namedNodes(nodes, name)
     if (named?.length === 0) return responseOf(unknownNode(nodes, name ?? ""))
@@ -34,11 +32,12 @@ export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
     url.searchParams.delete("node")
     const body = new Uint8Array(await request.arrayBuffer())
     const contentType = request.headers.get("content-type") ?? ""
+    const accept = combining._tag === "Pages" ? linesType : undefined
     const passed: ApiRequest = {
       method: request.method,
       path: url.pathname + url.search,
       contentType,
-      accept: way?.accept ?? "",
+      accept: accept ?? "",
       body,
       caller: caller.name,
       role: caller.role
@@ -53,17 +52,17 @@ export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
     const question: Omit<Question, "nodes"> = {
       query: url.searchParams,
       body: () => jsonOfBody(body),
-      ask: async (one) =>
-        one === nodes.self ? answerOf(await own(ownRequest(way?.accept), caller)) : nodes.ask(one, passed),
+      ask: async (one) => one === nodes.self ? answerOf(await own(ownRequest(accept), caller)) : nodes.ask(one, passed),
       isDead: nodes.isDead,
-      inSlices: (work) => Effect.runPromise(node.inSlices(work))
+      inSlices: (work) => Effect.runPromise(runInSlices(node.broker, work))
     }
-    if (way === undefined || way.when?.(question) === false) {
+    if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
       const [first = nodes.self] = named ?? []
       // The answer may be an endless stream, so this node passes its own answer on unchanged.
       return first === nodes.self ? own(ownRequest(), caller) : responseOf(relayed(await nodes.ask(first, passed)))
     }
-    const { answer, missing } = await way.answer({ ...question, nodes: named ?? concerned(nodes, way) })
+    const among = "among" in combining ? combining.among : "members"
+    const { answer, missing } = await jointAnswer(combining, { ...question, nodes: named ?? concerned(nodes, among) })
     return responseOf(answer, missing)
   }
 }
@@ -78,7 +77,7 @@ const nobodyElse: Omit<OtherNodes, "self"> = {
 const isPassedOn = ({ role }: CallerFacts): boolean => role === "administrator" || role === "viewer"
 
 /** This node comes first. */
-const concerned = ({ members, self, workers }: OtherNodes, { among }: Way): ReadonlyArray<string> => [
+const concerned = ({ members, self, workers }: OtherNodes, among: Among): ReadonlyArray<string> => [
   self,
   ...new Set([...workers, ...(among === "workers" ? [] : members())])
 ]
@@ -108,29 +107,3 @@ const relayed = (answer: JointNodeAnswer | Missing): JointNodeAnswer =>
       missing: [answer]
     })
     : answer
-
-const answerOf = async (response: Response): Promise<JointNodeAnswer> => {
-  const { body: stream, status } = response
-  const headers = [...response.headers]
-  return stream !== null && response.headers.get("content-type")?.startsWith("text/event-stream") === true
-    ? { status, headers, body: new Uint8Array(0), stream }
-    : { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
-}
-
-const responseOf = (
-  { body, headers, status, stream }: JointNodeAnswer,
-  missing: ReadonlyArray<Missing> = []
-): Response => {
-  const all = new Headers(headers.filter(([name]) => name !== "content-length").map(([name, value]) => [name, value]))
-  if (missing.length > 0) all.set(missingHeader, asciiJson(missing))
-  const init = { status, headers: all }
-  if (status === 204 || status === 304) return new Response(null, init)
-  return stream === undefined ? bytesAnswer(body, init) : new Response(stream, init)
-}
-
-/** Escapes all characters outside ASCII, because headers cannot contain them. */
-const asciiJson = (value: unknown): string =>
-  JSON.stringify(value).replace(
-    /[^ -~]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
-  )

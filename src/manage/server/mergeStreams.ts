@@ -1,31 +1,12 @@
 // Makes one event stream from those of several nodes.
 // Invariant: an event is never cut, even if it arrives in several parts.
 import { Buffer } from "node:buffer"
-import { askAll, type Way } from "./ways.ts"
-import type { Missing } from "./missing.ts"
+import type { Missing } from "../combining.ts"
 
 export interface NodeStream {
   readonly node: string
   readonly stream: ReadableStream<Uint8Array>
 }
-
-/** All nodes send their events. `lost` makes the data of an event for a node whose stream has broken. */
-export const eventsOfAll = (lost: (missing: Missing) => object): Way => ({
-  among: "members",
-  answer: async (question) => {
-    const { answers, missing } = await askAll(question)
-    const streams = answers.flatMap(({ answer: { stream }, node }) => stream === undefined ? [] : [{ node, stream }])
-    const [first] = answers
-    // The request is invalid, or the caller has no right to make it.
-    const refused = first?.answer.stream === undefined ? first : undefined
-    if (refused !== undefined) await Promise.all(streams.map(({ stream }) => stream.cancel()))
-    const answer = refused?.answer ?? first?.answer
-    if (answer === undefined || refused !== undefined) {
-      return { answer: answer ?? { status: 503, headers: [], body: new Uint8Array(0) }, missing }
-    }
-    return { answer: { ...answer, stream: mergeStreams(streams, lost) }, missing }
-  }
-})
 
 const eventEnd = "\n\n"
 

@@ -1,6 +1,5 @@
 // The errors of the management API. Their messages are written for people.
 import { Schema } from "effect"
-import { HttpApiMiddleware } from "effect/http-api"
 
 /** The client, user, rule, ban or listener of the request does not exist. */
 export class NotFound extends Schema.TaggedError<NotFound>()("NotFound", {
@@ -18,9 +17,3 @@ export class Refused extends Schema.TaggedError<Refused>()("Refused", {
   /** The code tells programs that the name is in use, or that the change is in force but not on disk. */
   code: Schema.optional(Schema.Literals(["already_exists", "not_on_disk"]))
 }, { httpApiStatus: 409 }) {}
-
-/** Checks path, query and body before each endpoint. checkRequest.ts implements it. */
-export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
-  "emqttd/admin/RequestCheck",
-  { error: Invalid }
-) {}

@@ -1,13 +1,15 @@
-// Checks path, query and body of a request against the definition of its endpoint, before the endpoint runs. The answer
-// names the field and the value. If an error answer of Effect has no message, this file adds one.
+// Checks the role of the caller, and path, query and body of its request, before the endpoint runs. The answer names the
+// field and the value. If an error answer of Effect has no message, this file adds one.
 // Invariant: every error of the management API has the form {_tag, message}, and a request with a fault changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
-import { HttpApi, type HttpApiEndpoint } from "effect/http-api"
-import { Decimal } from "../platform/json/Json.ts"
-import { writeJson } from "../platform/json/writeJson.ts"
-import { Api } from "./Api.ts"
-import { Invalid, RequestCheck } from "./faults.ts"
+import type { HttpApiEndpoint } from "effect/http-api"
+import { Decimal } from "../../platform/json/Json.ts"
+import { writeJson } from "../../platform/json/writeJson.ts"
+import { endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
+import { Author, Caller, type CallerFacts, type CallerRole, Forbidden, refusalOf, withoutPayloads } from "../Caller.ts"
+import { declarationOf, rolesFor } from "../endpoint.ts"
+import { Invalid } from "../faults.ts"
 import { BodyFault, readJsonBody } from "./readJsonBody.ts"
 
 /**
@@ -15,6 +17,26 @@ import { BodyFault, readJsonBody } from "./readJsonBody.ts"
  * version talk to this node.
  */
 export type UnknownFields = "refuse" | "ignore"
+
+/** `callerOf` returns the caller of a request that webHandler.ts has got. */
+export const roleCheck = (
+  callerOf: (request: object) => CallerFacts | undefined,
+  showsPayloads: (role: CallerRole) => boolean
+) =>
+  Layer.succeed(
+    RoleCheck,
+    RoleCheck.of((answer, { endpoint }) =>
+      Effect.gen(function* () {
+        const { source } = yield* HttpServerRequest.HttpServerRequest
+        const caller = callerOf(source)
+        const message = caller?.role === "viewer" && declarationOf(endpoint).showsPayloads
+          ? showsPayloads(caller.role) ? undefined : withoutPayloads
+          : refusalOf(caller, rolesFor(endpoint))
+        if (caller === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
+        return yield* answer.pipe(Effect.provideService(Caller, caller), Effect.provideService(Author, caller.name))
+      })
+    )
+  )
 
 /** `onDefect` is called when an endpoint fails unexpectedly. */
 export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: object, defect: unknown) => void) =>
@@ -122,25 +144,6 @@ const longest = 100
 
 const shortened = (text: string): string => text.length > longest ? `${text.slice(0, longest)}…` : text
 
-interface Route {
-  readonly method: string
-  readonly path: RegExp
-}
-
-let routes: ReadonlyArray<Route> | undefined
-
-const allRoutes = (): ReadonlyArray<Route> => {
-  const found: Array<Route> = []
-  HttpApi.reflect(Api, {
-    onGroup: () => {},
-    onEndpoint: ({ endpoint: { method, path } }) => {
-      const pattern = path.replace(/\/$/, "").replace(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`).replace(/:\w+/g, "[^/]+")
-      found.push({ method, path: new RegExp(`^${pattern}/?$`) })
-    }
-  })
-  return found
-}
-
 /** Adds a message to an error that has none: an unknown path, a wrong method, or a failure of the broker. */
 export const withMessage = (response: Response, request: Request): Response => {
   if (response.status < 400 || response.headers.get("content-type")?.includes("json") === true) return response
@@ -154,9 +157,8 @@ export const withMessage = (response: Response, request: Request): Response => {
       status: response.status
     })
   }
-  routes ??= allRoutes()
-  const methods = [...new Set(routes.filter((route) => route.path.test(pathname)).map(({ method }) => method))]
-  if (methods.length === 0 || methods.includes(request.method as Route["method"])) {
+  const methods: ReadonlyArray<string> = [...new Set(endpointsAt(pathname).map(({ method }) => method))]
+  if (methods.length === 0 || methods.includes(request.method)) {
     return Response.json({ _tag: "NotFound", message: `there is nothing at ${path}. /docs lists all requests.` }, {
       status: 404
     })

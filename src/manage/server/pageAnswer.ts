@@ -1,10 +1,12 @@
 // Writes a page of a long list as JSON, in slices. The schemas of the API would encode the whole page at once and hold
-// the event loop. For other nodes it writes lines, which they merge (allNodes/mergePages.ts).
+// the event loop. For other nodes it writes lines, which they merge (mergePages.ts).
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
-import type { Work } from "../otp/inSlices.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { linesType, type Page, type PageHead, type PageRequest, writeCursor } from "../pages.ts"
 import { bytesAnswer } from "./bytesAnswer.ts"
-import { type Page, writeCursor } from "./pages.ts"
+import { checkCursor, type Listing, makePage } from "./makePage.ts"
+import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
 
 /** Runs long work without holding the event loop. */
 export type InSlices = <A>(work: () => Work<A>) => Effect.Effect<A>
@@ -16,7 +18,7 @@ const costOfRow = 8
 const costOfPart = 40
 
 /** Joins the parts in steps, because the operating system needs time to provide memory for a large page. */
-export function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
+function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
   const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
   let at = 0
   for (const part of parts) {
@@ -38,17 +40,6 @@ export function* writePage(field: string, { next, rows, total }: Page<unknown>, 
   }
   parts.push(Buffer.from("]}"))
   return yield* joined(parts)
-}
-
-/** A node that asks for this type gets the page in lines. */
-export const linesType = "application/vnd.emqttd.page"
-
-/** The first line of a page in lines. Each further line has the cursor of a row, a space and the row. */
-export interface PageHead {
-  readonly field: string
-  readonly total: number
-  readonly next: string | null
-  readonly more: object
 }
 
 function* writeLines(
@@ -75,3 +66,19 @@ export const pageAnswer = (inSlices: InSlices, field: string, page: Page<unknown
     const type = asLines ? linesType : "application/json"
     return HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": type } }))
   })
+
+/** Answers with the page that `query` asks for. `field` is the name of the entries in the answer. */
+export const answerPage = Effect.fnUntraced(function* <Entry, Row>(
+  node: ManagedNode,
+  field: string,
+  query: PageRequest,
+  listing: () => Listing<Entry, Row>
+) {
+  yield* checkCursor(query)
+  const page = yield* runInSlices(node, () => makePage(query, listing()))
+  const { headers } = yield* HttpServerRequest.HttpServerRequest
+  const asLines = headers["accept"] === linesType
+  const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page) : writePage(field, page))
+  const type = asLines ? linesType : "application/json"
+  return HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": type } }))
+})

@@ -1,0 +1,107 @@
+// The management API: the list of all resources. server/webHandler.ts serves it, and `emqttd ctl` sends its requests.
+// Names are snake_case as in the settings. Times are milliseconds since 1970.
+// Invariants: only a server loads the handlers, so `emqttd ctl` stays small. The request limits the length of the
+// answer, however many clients the node has.
+import { Array as Arrays } from "effect"
+import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
+import { RulesApi, UsersApi } from "../admin/accessApi.ts"
+import { BansApi } from "../admin/bansApi.ts"
+import { BridgesApi } from "../admin/bridgesApi.ts"
+import { ClientsApi } from "../admin/clientsApi.ts"
+import { ClusterApi } from "../admin/clusterApi.ts"
+import { DashboardApi } from "../admin/dashboardApi.ts"
+import { EventsApi } from "../admin/eventsApi.ts"
+import { KeysApi } from "../admin/keysApi.ts"
+import { MessageRulesApi } from "../admin/messageRulesApi.ts"
+import { MessagesApi } from "../admin/messagesApi.ts"
+import { MetricsApi } from "../admin/metricsApi.ts"
+import { ListenersApi, NodeApi } from "../admin/nodeApi.ts"
+import { OverviewApi } from "../admin/overviewApi.ts"
+import { PluginsApi } from "../admin/pluginsApi.ts"
+import { RetainedApi } from "../admin/retainedApi.ts"
+import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
+import { SupportApi } from "../admin/supportApi.ts"
+import { TopicsApi } from "../admin/topicsApi.ts"
+import { TopicTreeApi } from "../admin/topicTreeApi.ts"
+import { TraceApi } from "../admin/traceApi.ts"
+import { type Caller, Forbidden } from "./Caller.ts"
+import { alone, type Combining } from "./combining.ts"
+import { combiningOf } from "./endpoint.ts"
+import { Invalid } from "./faults.ts"
+import type { Handlers } from "./server/Handlers.ts"
+
+export const resource = <Group extends HttpApiGroup.Constraint>(
+  { group }: { readonly group: Group },
+  load: () => Promise<{ readonly handlers: Handlers<{ readonly group: Group }> }>
+) => ({ group, load })
+
+/** /docs shows the resources in this order. */
+export const resources = [
+  { group: NodeApi, load: undefined },
+  { group: OverviewApi, load: undefined },
+  { group: ListenersApi, load: undefined },
+  { group: ClientsApi, load: undefined },
+  { group: SessionsApi, load: undefined },
+  { group: SubscriptionsApi, load: undefined },
+  { group: TopicsApi, load: undefined },
+  { group: TopicTreeApi, load: undefined },
+  { group: RetainedApi, load: undefined },
+  { group: BansApi, load: undefined },
+  { group: UsersApi, load: undefined },
+  { group: RulesApi, load: undefined },
+  { group: KeysApi, load: undefined },
+  { group: MetricsApi, load: undefined },
+  { group: MessagesApi, load: undefined },
+  { group: ClusterApi, load: undefined },
+  { group: BridgesApi, load: undefined },
+  { group: MessageRulesApi, load: undefined },
+  { group: PluginsApi, load: undefined },
+  { group: EventsApi, load: undefined },
+  { group: TraceApi, load: undefined },
+  { group: DashboardApi, load: undefined },
+  { group: SupportApi, load: undefined }
+] as const
+
+/** Checks path, query and body before each endpoint. server/checkRequest.ts implements it. */
+export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
+  "emqttd/manage/RequestCheck",
+  { error: Invalid }
+) {}
+
+/** Checks the role of the caller before each endpoint, and tells the endpoint who the caller is. */
+export class RoleCheck extends HttpApiMiddleware.Service<RoleCheck, { provides: Caller }>()(
+  "emqttd/manage/RoleCheck",
+  { error: Forbidden }
+) {}
+
+export class Api extends HttpApi.make("emqttd")
+  .add(...Arrays.map(resources, ({ group }) => group))
+  .middleware(RequestCheck)
+  // The last middleware runs first, so callers without the role learn nothing about the request.
+  .middleware(RoleCheck) {}
+
+const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")
+
+const isParameter = (part: string): boolean => part.startsWith(":")
+
+const routes: Array<{ readonly endpoint: HttpApiEndpoint.Top; readonly parts: ReadonlyArray<string> }> = []
+for (const { endpoints } of Object.values<HttpApiGroup.Constraint>(Api.groups)) {
+  for (const endpoint of Object.values(endpoints) as Array<HttpApiEndpoint.Top>) {
+    routes.push({ endpoint, parts: partsOf(endpoint.path) })
+  }
+}
+
+/** Returns the endpoints whose path fits, whatever their method is. */
+export const endpointsAt = (path: string): ReadonlyArray<HttpApiEndpoint.Top> => {
+  const asked = partsOf(path)
+  return routes.filter(({ parts }) =>
+    parts.length === asked.length && parts.every((part, index) => isParameter(part) || part === asked[index])
+  ).map(({ endpoint }) => endpoint)
+}
+
+/** As in the router, a fixed path wins over one with a parameter. A node refuses an unknown request alone. */
+export const combiningAt = (method: string, path: string): Combining<unknown> => {
+  const fitting = endpointsAt(path).filter((endpoint) => endpoint.method === method)
+  const found = fitting.find((endpoint) => !partsOf(endpoint.path).some(isParameter)) ?? fitting[0]
+  return found === undefined ? alone : combiningOf(found)
+}

@@ -1,0 +1,94 @@
+// Says how several nodes, or the workers of one node, answer a request together. Each endpoint declares one of these
+// forms. server/jointAnswer.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
+// Invariant: a change that the cluster copies to all nodes is made on one node.
+import { Schema } from "effect"
+
+export const Missing = Schema.Struct({
+  node: Schema.String,
+  /** The reason why the node has not answered, in a few words. */
+  reason: Schema.String
+})
+export type Missing = typeof Missing.Type
+
+/** The nodes that have not answered in time. Only answers of several nodes have this field. */
+export const missing = Schema.optional(Schema.Array(Missing))
+
+/** The node that got the request comes first. */
+export type All<A> = readonly [A, ...Array<A>]
+
+export interface NodeAnswer<A> {
+  readonly node: string
+  readonly answer: A
+}
+
+/** A request goes to all members of the cluster, or to the workers of the node that got it. */
+export type Among = "members" | "workers"
+
+export interface RequestParts {
+  readonly query: URLSearchParams
+  /** Returns the JSON of the request. */
+  readonly body: () => unknown
+}
+
+/** `A` is the answer of the endpoint. The values below explain the forms. */
+export type Combining<A> =
+  | { readonly _tag: "Alone" }
+  | {
+    readonly _tag: "Merged"
+    readonly among: Among
+    readonly merge: (all: All<NodeAnswer<A>>) => A
+    readonly addsMissing: boolean
+  }
+  | { readonly _tag: "Pages" }
+  | { readonly _tag: "Holder" }
+  | { readonly _tag: "Everyone"; readonly among: Among }
+  | { readonly _tag: "Anyone"; readonly when: (request: RequestParts) => boolean }
+  | { readonly _tag: "Streams"; readonly lost: (missing: Missing) => object }
+  | { readonly _tag: "NotWithWorkers"; readonly command: string }
+
+/** The node that got the request answers. That is right for everything that all nodes have, such as users and bans. */
+export const alone = { _tag: "Alone" } as const
+
+/**
+ * All nodes answer, and `merge` makes one answer of theirs. It gets the field `missing`, unless `addsMissing` is false,
+ * as it has to be for a list. A header names the missing nodes in any case.
+ */
+export const merged = <A>(
+  among: Among,
+  merge: (answers: All<A>, byNode: All<NodeAnswer<A>>) => A,
+  { addsMissing = true } = {}
+): Combining<A> => ({
+  _tag: "Merged",
+  among,
+  merge: (all) => merge([all[0].answer, ...all.slice(1).map(({ answer }) => answer)], all),
+  addsMissing
+})
+
+/** The pages of all members become one page, and each row names its node. The handler has to use `answerPage`. */
+export const mergedPages = { _tag: "Pages" } as const
+
+/** The member that has the client answers, and the others answer 404. */
+export const holder = { _tag: "Holder" } as const
+
+/** Every node carries out the request. The first refusal is the answer, or else the answer of the first node. */
+export const everyone = (among: Among) => ({ _tag: "Everyone", among }) as const
+
+/**
+ * Every member carries out the requests that `when` selects. Success on one is enough, because the change reaches the
+ * others. The node that got any other request answers it alone.
+ */
+export const anyone = (when: (request: RequestParts) => boolean) => ({ _tag: "Anyone", when }) as const
+
+/** The event streams of all members become one. `lost` makes the data of an event for a stream that has broken. */
+export const mergedStreams = (lost: (missing: Missing) => object) => ({ _tag: "Streams", lost }) as const
+
+/** A node with workers refuses the request, and names the command that does it. */
+export const notWithWorkers = (command: string) => ({ _tag: "NotWithWorkers", command }) as const
+
+export const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
+
+/** Adds up the figures that have the same name. */
+export const sumByName = (all: ReadonlyArray<Readonly<Record<string, number>>>): Record<string, number> =>
+  Object.fromEntries(
+    [...new Set(all.flatMap(Object.keys))].map((name) => [name, sum(all.map((figures) => figures[name] ?? 0))])
+  )

@@ -1,0 +1,73 @@
+// Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `endpoint`.
+// Invariant: a group takes only declared endpoints, so each of them says how the answers of several nodes combine.
+import { Context } from "effect"
+import type { NonEmptyReadonlyArray } from "effect/Array"
+import { HttpApiGroup, OpenApi } from "effect/http-api"
+import { type CallerRole, rolesOfMethod } from "./Caller.ts"
+import { alone, type Combining } from "./combining.ts"
+import type { HttpApiEndpoint } from "effect/http-api"
+
+/** /openapi.json and /docs show these texts. */
+interface About {
+  /** For an endpoint, it begins with a verb and has no full stop. */
+  readonly summary: string
+  /** Whole sentences: what the request changes, and what a caller has to know. */
+  readonly description: string
+}
+
+/** `A` is the answer of the endpoint. */
+export interface Declaration<A> extends About {
+  readonly combining: Combining<A>
+  /** By default viewers may use a GET, and administrators every method. */
+  readonly roles?: ReadonlyArray<CallerRole>
+  /** The answer contains payloads, so viewers get it only with `http.viewer_payloads`. */
+  readonly showsPayloads?: true
+  /** Values for optional parameters, if a request without them makes no sense. */
+  readonly exampleQuery?: Readonly<Record<string, string>>
+}
+
+type AnswerOf<E extends HttpApiEndpoint.Constraint> = E["~Success"]["Type"]
+
+interface Declared<E> {
+  readonly endpoint: E
+}
+
+export const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
+  defaultValue: () => ({ combining: alone })
+})
+
+export const endpoint = <E extends HttpApiEndpoint.Constraint>(
+  request: E & { readonly annotateMerge: (annotations: Context.Context<never>) => NoInfer<E> },
+  declaration: NoInfer<Declaration<AnswerOf<E>>>
+): Declared<E> => ({
+  endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
+})
+
+/** The paths of the endpoints begin with `prefix`. */
+export const group = <
+  const Id extends string,
+  const Endpoints extends NonEmptyReadonlyArray<HttpApiEndpoint.Constraint>
+>(
+  identifier: Id,
+  { prefix, ...about }: About & { readonly prefix: `/${string}` },
+  declared: { readonly [Index in keyof Endpoints]: Declared<Endpoints[Index]> }
+) => {
+  const endpoints = declared.map((one) => one.endpoint) as ReadonlyArray<HttpApiEndpoint.Constraint> as Endpoints
+  return { group: HttpApiGroup.make(identifier).add(...endpoints).prefix(prefix).annotateMerge(described(about)) }
+}
+
+const described = ({ description, summary }: About) => OpenApi.annotations({ summary, description })
+
+type Annotated = HttpApiEndpoint.Constraint & { readonly annotations: Context.Context<never> }
+
+export const declarationOf = <E extends Annotated>({ annotations }: E) =>
+  Context.get(annotations, Annotation) as Declaration<AnswerOf<E>>
+
+export const combiningOf = <E extends Annotated>(endpoint: E): Combining<AnswerOf<E>> =>
+  declarationOf(endpoint).combining
+
+/** Returns the roles that may always use the endpoint, regardless of the settings. */
+export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<CallerRole> => {
+  const { roles, showsPayloads } = declarationOf(endpoint)
+  return roles ?? (showsPayloads ? ["administrator"] : rolesOfMethod(endpoint.method))
+}

@@ -1,0 +1,51 @@
+// The type of the file handlers.ts of each resource, and the steps that many handlers take.
+// Invariant: each change has its own line in the log, which names its author. Its answer comes when it is on disk.
+import { Effect } from "effect"
+import type { HttpServerRequest } from "effect/http"
+import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import type { LogFields } from "../../metrics/EventLog.ts"
+import { awaitBatch } from "../../store/awaitBatch.ts"
+import { Author, Caller } from "../Caller.ts"
+import { NotFound, Refused } from "../faults.ts"
+import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
+
+type Services = Caller | HttpServerRequest.HttpServerRequest
+
+/** A `raw` handler reads the body of its request itself. */
+export type Handler<E extends HttpApiEndpoint.Constraint> =
+  | HttpApiEndpoint.Handler<E, never, Services>
+  | { readonly raw: HttpApiEndpoint.HandlerRaw<E, never, Services> }
+
+/** Makes a handler for each endpoint of a resource. */
+export type Handlers<Api extends { readonly group: HttpApiGroup.Constraint }> = (node: ManagedNode) => {
+  readonly [Name in keyof Api["group"]["endpoints"]]: Handler<Api["group"]["endpoints"][Name]>
+}
+
+/** Fails with 404 and this message if the value is undefined. */
+export const orNotFound = <A>(value: A | undefined, message: string): Effect.Effect<A, NotFound> =>
+  value === undefined ? new NotFound({ message }) : Effect.succeed(value)
+
+/** Fails with 404 and this message if the change returns false. */
+export const changedOrNotFound = <E>(
+  change: Effect.Effect<boolean, E>,
+  message: string
+): Effect.Effect<void, E | NotFound> =>
+  Effect.flatMap(change, (isFound) => isFound ? Effect.void : new NotFound({ message }))
+
+export const callerSeesPayloads = (node: ManagedNode): Effect.Effect<boolean, never, Caller> =>
+  Caller.useSync(({ role }) => showsPayloads(node, role))
+
+/** The limit of equal lines does not apply. */
+export const logChange = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
+  Author.useSync((by) => services.log.answer("info", message, { ...fields, by }))
+
+/** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
+export const awaitDisk = (
+  { services: { journal } }: ManagedNode,
+  batch = journal.barrier()
+): Effect.Effect<void, Refused> =>
+  Effect.mapError(
+    awaitBatch(journal, batch),
+    ({ message }) =>
+      new Refused({ message: `the change is in force but not on disk yet: ${message}`, code: "not_on_disk" })
+  )
