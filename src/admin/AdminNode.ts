@@ -19,7 +19,6 @@ import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./nodeA
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AdminBridges } from "./AdminBridges.ts"
 import type { AdminMessageRules } from "./AdminMessageRules.ts"
-import type { AdminPlugins } from "./AdminPlugins.ts"
 import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
 import type { ClientEvent } from "./eventsApi.ts"
@@ -239,7 +238,6 @@ export interface AdminNode {
   readonly webSocketTo: (listener: string) => TcpHandlers<unknown> | undefined
   readonly bridges: AdminBridges
   readonly messageRules: AdminMessageRules
-  readonly plugins: AdminPlugins
   readonly support: AdminSupport
   /** Runs the long work of a request without holding the event loop. */
   readonly inSlices: InSlices

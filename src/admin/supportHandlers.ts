@@ -5,7 +5,7 @@ import { HttpApiBuilder } from "effect/http-api"
 import type { AdminNode } from "./AdminNode.ts"
 import { Api } from "../manage/Api.ts"
 import { Caller } from "../manage/Caller.ts"
-import { lineWithoutPluginErrors } from "./withoutPluginErrors.ts"
+import { lineWithoutPluginErrors } from "../manage/plugins/handlers.ts"
 
 export const supportHandlers = ({ showsPayloads, support }: AdminNode) =>
   HttpApiBuilder.group(Api, "support", (handlers) =>

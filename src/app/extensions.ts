@@ -15,7 +15,7 @@ import type { Sys } from "../sys/Sys.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "./metrics/bridgeFamilies.ts"
 import { messageRuleFamilies } from "./metrics/messageRuleFamilies.ts"
-import { pluginFamilies } from "./metrics/pluginFamilies.ts"
+import { pluginFamilies } from "../manage/plugins/metrics.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
 /** If a reader of results or a connection to a peer crashes, it ends and its owner starts another one. */

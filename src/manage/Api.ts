@@ -17,7 +17,6 @@ import { MessagesApi } from "../admin/messagesApi.ts"
 import { MetricsApi } from "../admin/metricsApi.ts"
 import { ListenersApi, NodeApi } from "../admin/nodeApi.ts"
 import { OverviewApi } from "../admin/overviewApi.ts"
-import { PluginsApi } from "../admin/pluginsApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { SupportApi } from "../admin/supportApi.ts"
@@ -28,6 +27,7 @@ import { type Caller, Forbidden } from "./Caller.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
 import { Invalid } from "./faults.ts"
+import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 
 export const resource = <Group extends HttpApiGroup.Constraint>(
@@ -55,7 +55,7 @@ export const resources = [
   { group: ClusterApi, load: undefined },
   { group: BridgesApi, load: undefined },
   { group: MessageRulesApi, load: undefined },
-  { group: PluginsApi, load: undefined },
+  resource(PluginsApi, () => import("./plugins/handlers.ts")),
   { group: EventsApi, load: undefined },
   { group: TraceApi, load: undefined },
   { group: DashboardApi, load: undefined },

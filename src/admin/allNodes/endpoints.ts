@@ -3,13 +3,11 @@
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
 import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
-import type { PluginsList } from "../pluginsApi.ts"
 import type { ClusterStatus } from "../clusterApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
 import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
 import { bridgeWhereItRuns, combinedBridges } from "./bridges.ts"
 import { combinedCount, combinedMessageRules, combinedRule, combinedSetAside } from "./messageRules.ts"
-import { combinedPlugins } from "./plugins.ts"
 import {
   combinedCluster,
   combinedCounts,
@@ -123,9 +121,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
     (all) => combinedCount(answersOf(all)),
     false
   ),
-  "GET /api/v1/plugins": combined<PluginsList>("members", (all) => combinedPlugins(answersOf(all))),
-  "POST /api/v1/plugins/:name/load": everyone("workers"),
-  "POST /api/v1/plugins/:name/unload": everyone("workers"),
   "GET /api/v1/cluster": combined<ClusterStatus>("workers", (all) => combinedCluster(answersOf(all))),
   "POST /api/v1/cluster/join": everyone("workers"),
   "POST /api/v1/cluster/leave": notWithWorkers("emqttd ctl cluster leave")

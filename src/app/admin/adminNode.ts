@@ -17,7 +17,6 @@ import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminBridges } from "./adminBridges.ts"
 import { adminMessageRules } from "./adminMessageRules.ts"
-import { adminPlugins } from "./adminPlugins.ts"
 import { adminClients } from "./adminClients.ts"
 import { adminEvents } from "./adminEvents.ts"
 import { adminKeys } from "./adminKeys.ts"
@@ -149,7 +148,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       settings: () => broker.currentSettings,
       nodes: broker.cluster?.nodes
     }),
-    plugins: adminPlugins(broker.plugins, log),
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),

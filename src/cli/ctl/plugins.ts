@@ -1,8 +1,7 @@
 // Carries out `emqttd ctl plugins`: each function sends requests to the node and prints the answer. The lines are those
 // of the original emqttd, followed by the reason if a plugin does not run.
 import { Effect } from "effect"
-import { combinedPlugins } from "../../admin/allNodes/plugins.ts"
-import type { ListedPlugin, PluginsList } from "../../admin/pluginsApi.ts"
+import { combinedPlugins, type ListedPlugin, type PluginsList } from "../../manage/plugins/api.ts"
 import { askEach, type Target } from "./askNode.ts"
 import { gathered, print, type Told } from "./questions.ts"
 import { plain } from "./render.ts"

@@ -1,5 +1,5 @@
 // The plugins of the operator.
-import type { ListedPlugin, PluginsList } from "../../admin/pluginsApi.ts"
+import type { ListedPlugin, PluginsList } from "../../manage/plugins/api.ts"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"

@@ -2,7 +2,7 @@
 // without requests spends no start time and no memory on HTTP.
 import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
-import { HttpApiBuilder } from "effect/http-api"
+import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
 import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
@@ -16,7 +16,6 @@ import { messageRulesHandlers } from "../../admin/messageRulesHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { metricsHandlers } from "../../admin/metricsHandlers.ts"
 import { overviewHandlers } from "../../admin/overviewHandlers.ts"
-import { pluginsHandlers } from "../../admin/pluginsHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { supportHandlers } from "../../admin/supportHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
@@ -30,7 +29,6 @@ import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./chec
 import type { Handler } from "./Handlers.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 import { pageAnswer } from "./pageAnswer.ts"
-import type { HttpApi, HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 
 const defaultLimit = 1_000
 const maximumLimit = 10_000
@@ -135,7 +133,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(clusterHandlers(node)),
       later(bridgesHandlers(node)),
       later(messageRulesHandlers(node)),
-      later(pluginsHandlers(node)),
       later(eventsHandlers(node)),
       later(traceHandlers(node)),
       later(supportHandlers(node))

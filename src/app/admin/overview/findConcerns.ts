@@ -4,7 +4,6 @@ import { Effect } from "effect"
 import type { AdminNode } from "../../../admin/AdminNode.ts"
 import type { ListedMessageRule } from "../../../admin/messageRulesApi.ts"
 import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
-import { pluginWithoutErrors } from "../../../admin/withoutPluginErrors.ts"
 import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
@@ -12,10 +11,11 @@ import { expiriesOf, type MeasuredBroker } from "../../metrics/processMetrics.ts
 import { atMost } from "../../../manage/server/makePage.ts"
 import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
 import type { LostConnection, LostConnections } from "./LostConnections.ts"
+import { listPlugins } from "../../../manage/plugins/handlers.ts"
 
 export interface ConcernParts {
   readonly broker: MeasuredBroker & { readonly sessions: Sessions }
-  readonly node: Pick<AdminNode, "bridges" | "cluster" | "inSlices" | "messageRules" | "name" | "plugins">
+  readonly node: Pick<AdminNode, "bridges" | "cluster" | "inSlices" | "messageRules" | "name" | "broker">
   readonly load: LoadRecorder
   readonly lost: LostConnections
 }
@@ -85,7 +85,7 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   ].filter((trouble) => trouble !== false)
 }
 
-const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plugins }: ConcernParts["node"]) {
+const ofIntegrations = Effect.fnUntraced(function* ({ bridges, broker, messageRules }: ConcernParts["node"]) {
   const found: Array<Found> = []
   for (const { last_failure, name: subject, nearly_full, since, state } of yield* bridges.list) {
     if ((state === "waiting" || state === "connecting") && last_failure !== null) {
@@ -96,7 +96,7 @@ const ofIntegrations = Effect.fnUntraced(function* ({ bridges, messageRules, plu
     const message = troublesOf(rule).join(" ")
     if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }
-  for (const { name: subject, reason, state } of plugins.list().map(pluginWithoutErrors)) {
+  for (const { name: subject, reason, state } of listPlugins(broker, false)) {
     if (state === "off" || state === "faulty") found.push({ kind: "plugin", subject, message: reason })
   }
   return found

@@ -1,0 +1,85 @@
+// The endpoints for plugins.
+// Invariant: a request can name a plugin, but never contains plugin code.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, everyone, merged, missing, sumByName } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound, Refused } from "../faults.ts"
+
+export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
+
+export const ListedPlugin = Schema.Struct({
+  name: Schema.String,
+  version: Schema.String,
+  description: Schema.String,
+  /** "off" means that a hook pauses after too many failures. "faulty" means that its file cannot be loaded. */
+  state: Schema.Literals(pluginStates),
+  /** The reason for the state, in words. It may be empty. */
+  reason: Schema.String,
+  in_process: Schema.Boolean,
+  topics: Schema.Array(Schema.String),
+  hooks: Schema.Array(Schema.String),
+  /** The number of calls by result: passed, changed, dropped, refused, failed, late. */
+  results: Schema.Record(Schema.String, Schema.Int)
+})
+
+export const PluginsList = Schema.Struct({
+  /** The node that answers. */
+  node: Schema.String,
+  plugins: Schema.Array(ListedPlugin),
+  missing
+})
+
+export type ListedPlugin = typeof ListedPlugin.Type
+export type PluginsList = typeof PluginsList.Type
+
+const change = {
+  params: { name: Schema.String },
+  success: HttpApiSchema.NoContent,
+  error: [NotFound, Refused]
+} as const
+
+const trouble: { readonly [State in ListedPlugin["state"]]: number } = { running: 0, unloaded: 1, off: 2, faulty: 3 }
+
+/** Each node runs its own plugins. The calls are added up, and the node with the most trouble decides the state. */
+export const combinedPlugins = (all: All<PluginsList>): PluginsList => {
+  const byName = new Map<string, ListedPlugin>()
+  for (const { node, plugins } of all) {
+    for (const plugin of plugins) {
+      const reason = plugin.reason === "" || all.length === 1 ? plugin.reason : `${node}: ${plugin.reason}`
+      const before = byName.get(plugin.name)
+      const one = { ...plugin, reason }
+      byName.set(plugin.name, before === undefined ? one : joined(before, one))
+    }
+  }
+  return { node: all[0].node, plugins: [...byName.values()] }
+}
+
+const joined = (one: ListedPlugin, other: ListedPlugin): ListedPlugin => {
+  const worse = trouble[other.state] > trouble[one.state] || (one.reason === "" && other.state === one.state)
+    ? other
+    : one
+  return { ...worse, results: sumByName([one.results, other.results]) }
+}
+
+export const PluginsApi = group("plugins", {
+  prefix: "/api/v1/plugins",
+  summary: "Plugins",
+  description: "Code of the operator that changes or refuses messages."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { success: PluginsList }), {
+    summary: "List the plugins",
+    description: "Answers with state, topics and number of calls of each plugin.",
+    combining: merged("members", combinedPlugins)
+  }),
+  endpoint(HttpApiEndpoint.post("load", "/:name/load", change), {
+    summary: "Load a plugin",
+    description: "Reads its file in plugins.directory. A plugin that runs is replaced by the new version.",
+    combining: everyone("workers")
+  }),
+  endpoint(HttpApiEndpoint.post("unload", "/:name/unload", change), {
+    summary: "Unload a plugin",
+    description: "It stays unloaded until it is loaded by its name.",
+    combining: everyone("workers")
+  })
+])

@@ -1,0 +1,44 @@
+// Lists, loads and unloads plugins.
+// Invariant: only callers who may read payloads see the error of a plugin. It often quotes the message.
+import { Effect } from "effect"
+import { Refused } from "../faults.ts"
+import { callerSeesPayloads, changedOrNotFound, type Handlers, logChange } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { ListedPlugin, PluginsApi } from "./api.ts"
+
+export const handlers: Handlers<typeof PluginsApi> = (node) => ({
+  list: () =>
+    Effect.map(
+      callerSeesPayloads(node),
+      (withErrors) => ({ node: nodeName(node), plugins: listPlugins(node, withErrors) })
+    ),
+  load: Effect.fnUntraced(function* ({ params: { name } }) {
+    const loading = node.plugins.current?.load(name) ?? Effect.succeed(false)
+    yield* changedOrNotFound(Effect.mapError(loading, ({ message }) => new Refused({ message })), noPlugin(name))
+    yield* logChange(node, "plugin loaded by the administrator", { plugin: name })
+  }),
+  unload: Effect.fnUntraced(function* ({ params: { name } }) {
+    yield* changedOrNotFound(node.plugins.current?.unload(name) ?? Effect.succeed(false), noPlugin(name))
+    yield* logChange(node, "plugin unloaded by the administrator", { plugin: name })
+  })
+})
+
+const noPlugin = (name: string): string => `plugins.directory has no plugin ${name}`
+
+/** plugin/HookFailures.ts puts this before the text of an error. */
+const lastError = /, the last one: .*/s
+
+export const listPlugins = ({ plugins }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>
+  (plugins.current?.list() ?? []).map(({ inProcess, results, ...plugin }) => ({
+    ...plugin,
+    reason: withErrors ? plugin.reason : plugin.reason.replace(lastError, ""),
+    in_process: inProcess,
+    results: { ...results }
+  }))
+
+const hidden = "hidden, because it may quote a payload"
+
+export const lineWithoutPluginErrors = <A extends { readonly message: string; readonly fields: unknown }>(line: A): A =>
+  line.message === "plugin failed" || line.message === "plugin switched off"
+    ? { ...line, fields: Object.assign({}, line.fields, { reason: hidden }) }
+    : line
