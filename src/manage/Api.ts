@@ -6,7 +6,6 @@ import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi, UsersApi } from "../admin/accessApi.ts"
 import { BansApi } from "../admin/bansApi.ts"
-import { BridgesApi } from "../admin/bridgesApi.ts"
 import { ClientsApi } from "../admin/clientsApi.ts"
 import { ClusterApi } from "../admin/clusterApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
@@ -23,6 +22,7 @@ import { SupportApi } from "../admin/supportApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
 import { TopicTreeApi } from "../admin/topicTreeApi.ts"
 import { TraceApi } from "../admin/traceApi.ts"
+import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
@@ -53,7 +53,7 @@ export const resources = [
   { group: MetricsApi, load: undefined },
   { group: MessagesApi, load: undefined },
   { group: ClusterApi, load: undefined },
-  { group: BridgesApi, load: undefined },
+  resource(BridgesApi, () => import("./bridges/handlers.ts")),
   { group: MessageRulesApi, load: undefined },
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
   { group: EventsApi, load: undefined },

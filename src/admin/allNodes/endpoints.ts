@@ -2,11 +2,9 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import type { BridgesList, ListedBridge } from "../bridgesApi.ts"
 import type { ClusterStatus } from "../clusterApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
 import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
-import { bridgeWhereItRuns, combinedBridges } from "./bridges.ts"
 import { combinedCount, combinedMessageRules, combinedRule, combinedSetAside } from "./messageRules.ts"
 import {
   combinedCluster,
@@ -98,8 +96,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
   "POST /api/v1/rules/reload": everyone("workers"),
-  "GET /api/v1/bridges": combined<BridgesList>("members", (all) => combinedBridges(answersOf(all))),
-  "GET /api/v1/bridges/:name": combined<ListedBridge>("members", bridgeWhereItRuns, false),
   "GET /api/v1/message-rules": combined<MessageRulesList>("members", (all) => combinedMessageRules(answersOf(all))),
   "GET /api/v1/message-rules/:name": combined<ListedMessageRule>(
     "members",

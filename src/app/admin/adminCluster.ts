@@ -14,7 +14,6 @@ import { unixPath } from "../../platform/Tcp.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
-import { otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 
 /** `toSystemTime` converts times of the broker's own clock for people. */
 export const adminCluster = (
@@ -35,7 +34,7 @@ export const adminCluster = (
     })
 
   return {
-    nodes: otherNodes(clusteredNode, nodeSettings),
+    nodes: clusteredNode.otherNodes,
     status: () => ({
       cluster: settings.name,
       node: self,

@@ -15,7 +15,6 @@ import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { processMetrics } from "../metrics/processMetrics.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
-import { adminBridges } from "./adminBridges.ts"
 import { adminMessageRules } from "./adminMessageRules.ts"
 import { adminClients } from "./adminClients.ts"
 import { adminEvents } from "./adminEvents.ts"
@@ -139,15 +138,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
         (closed) => closed ? logChange(log, "listener stopped by the administrator", { listener: name }) : Effect.void
       ),
     messageRules: adminMessageRules({ messageRules: broker.messageRules, log }),
-    bridges: adminBridges({
-      bridges: broker.bridges,
-      register: broker.sessions.bridges,
-      clock: scheduler.clock,
-      journal: broker.services.journal,
-      log,
-      settings: () => broker.currentSettings,
-      nodes: broker.cluster?.nodes
-    }),
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),

@@ -19,6 +19,7 @@ import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
+import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
 
 export interface ClusteredNode {
   readonly cluster: Cluster
@@ -58,6 +59,8 @@ export interface ClusteredNode {
   readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
   /** Tells the other nodes the settings that should be the same on all nodes. `emqttd ctl cluster status` compares them. */
   readonly shareSettings: (settings: Settings) => void
+  /** The management API asks the other nodes through this. */
+  readonly otherNodes: OtherNodes
   readonly admin: AdminCluster
   /** Set once the store has been read. */
   readonly later: { takeover?: Takeover; reconciler?: ClusterReconciler; retained?: RetainedReplica }

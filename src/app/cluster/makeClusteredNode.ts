@@ -17,7 +17,7 @@ import { uniformSettings } from "../../config/uniformSettings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { adminCluster } from "../admin/adminCluster.ts"
-import { answerOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
+import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
@@ -107,7 +107,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       })
       if (!posted) resume(Effect.void)
     }).pipe(Effect.andThen(Effect.sleep(0)))
-  const clustered: Omit<ClusteredNode, "admin"> = {
+  const clustered: Omit<ClusteredNode, "admin" | "otherNodes"> = {
     cluster,
     links,
     membership,
@@ -182,7 +182,8 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
         })
       })
   }
-  return Object.assign(clustered, { admin: adminCluster(clustered, settings, scheduler.clock.toSystemTime) })
+  const linked = Object.assign(clustered, { otherNodes: otherNodes(clustered, settings) })
+  return Object.assign(linked, { admin: adminCluster(linked, settings, scheduler.clock.toSystemTime) })
 })
 
 const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>

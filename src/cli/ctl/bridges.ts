@@ -1,7 +1,12 @@
 // Carries out `emqttd ctl bridges`: each function sends requests to the node and prints the answer.
 import { Effect } from "effect"
-import { combinedBridges } from "../../admin/allNodes/bridges.ts"
-import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "../../admin/bridgesApi.ts"
+import {
+  type BridgeConnection,
+  type BridgesList,
+  combinedBridges,
+  type ListedBridge,
+  type NewBridge
+} from "../../manage/bridges/api.ts"
 import { addressOfNode, madeBridgeName } from "../../config/madeBridges.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { ask, type Target } from "./askNode.ts"

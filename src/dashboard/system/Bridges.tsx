@@ -1,5 +1,5 @@
 // The connections to other brokers.
-import type { BridgesList, ListedBridge } from "../../admin/bridgesApi.ts"
+import type { BridgesList, ListedBridge } from "../../manage/bridges/api.ts"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"

@@ -6,7 +6,6 @@ import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup }
 import { setImmediate as nextRound } from "node:timers/promises"
 import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { bridgesHandlers } from "../../admin/bridgesHandlers.ts"
 import { clientsHandlers } from "../../admin/clientsHandlers.ts"
 import { clusterHandlers } from "../../admin/clusterHandlers.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
@@ -131,7 +130,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
       later(clusterHandlers(node)),
-      later(bridgesHandlers(node)),
       later(messageRulesHandlers(node)),
       later(eventsHandlers(node)),
       later(traceHandlers(node)),

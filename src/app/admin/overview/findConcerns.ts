@@ -12,10 +12,11 @@ import { atMost } from "../../../manage/server/makePage.ts"
 import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
 import type { LostConnection, LostConnections } from "./LostConnections.ts"
 import { listPlugins } from "../../../manage/plugins/handlers.ts"
+import { listBridges } from "../../../manage/bridges/handlers.ts"
 
 export interface ConcernParts {
   readonly broker: MeasuredBroker & { readonly sessions: Sessions }
-  readonly node: Pick<AdminNode, "bridges" | "cluster" | "inSlices" | "messageRules" | "name" | "broker">
+  readonly node: Pick<AdminNode, "cluster" | "inSlices" | "messageRules" | "name" | "broker">
   readonly load: LoadRecorder
   readonly lost: LostConnections
 }
@@ -85,9 +86,9 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   ].filter((trouble) => trouble !== false)
 }
 
-const ofIntegrations = Effect.fnUntraced(function* ({ bridges, broker, messageRules }: ConcernParts["node"]) {
+const ofIntegrations = Effect.fnUntraced(function* ({ broker, messageRules }: ConcernParts["node"]) {
   const found: Array<Found> = []
-  for (const { last_failure, name: subject, nearly_full, since, state } of yield* bridges.list) {
+  for (const { last_failure, name: subject, nearly_full, since, state } of yield* listBridges(broker)) {
     if ((state === "waiting" || state === "connecting") && last_failure !== null) {
       found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
     } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })

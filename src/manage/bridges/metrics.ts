@@ -4,6 +4,7 @@ import { type BridgeDrop, bridgeDrops, type BridgeStatus } from "../../bridge/Br
 import { queueLimits } from "../../bridge/QueueAlarm.ts"
 import { histogramFamily } from "../../metrics/counterFamilies.ts"
 import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
+import { sum } from "../combining.ts"
 
 type Samples = ReadonlyArray<readonly [Labels, number]>
 
@@ -60,8 +61,6 @@ const isConnected = ({ lanes, node }: BridgeStatus): number | undefined => {
   const wanted = lanes.filter(({ state }) => state === "connected" || state === "connecting" || state === "waiting")
   return wanted.length === 0 ? undefined : wanted.every(({ state }) => state === "connected") ? 1 : 0
 }
-
-const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
 
 const queuedMessages = ({ lanes }: BridgeStatus): number => sum(lanes.map(({ queuedMessages }) => queuedMessages))
 

@@ -1,9 +1,9 @@
-// The part of the management API for bridges to other brokers. Api.ts includes it. This file has no server code.
+// The endpoints for bridges to other brokers.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
-import { about } from "./about.ts"
-import { missing } from "../manage/combining.ts"
-import { NotFound, Refused } from "../manage/faults.ts"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, alone, merged, missing, type NodeAnswer } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound, Refused } from "../faults.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
 
@@ -88,26 +88,62 @@ export type BridgesList = typeof BridgesList.Type
 const name = { params: { name: Schema.String } }
 const change = { ...name, success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 
-export class BridgesApi extends HttpApiGroup.make("bridges").add(
-  HttpApiEndpoint.get("list", "/", { success: BridgesList }).annotateMerge(
-    about("List the bridges", "Answers with state, address, rates, waiting and dropped messages of each bridge.")
-  ),
-  HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }).annotateMerge(
-    about("Show a bridge", "Answers with the same fields as the list.")
-  ),
-  HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }).annotateMerge(
-    about(
-      "Make a bridge for one topic",
-      "Sends the messages of a topic filter to another broker that asks for no password. The bridge lasts until it is removed. For everything else, write a table [bridges.<name>] in the settings."
-    )
-  ),
-  HttpApiEndpoint.delete("remove", "/:name", change).annotateMerge(
-    about("Remove a bridge that was made for one topic", "Bridges of the settings cannot be removed here.")
-  ),
-  HttpApiEndpoint.post("start", "/:name/start", change).annotateMerge(
-    about("Start a bridge", 'Also starts a bridge with the setting start = "manual".')
-  ),
-  HttpApiEndpoint.post("stop", "/:name/stop", change).annotateMerge(
-    about("Stop a bridge", "Its messages are kept. The bridge stays stopped until it is started again.")
-  )
-).prefix("/api/v1/bridges").annotateMerge(about("Bridges", "Connections from this broker to others.")) {}
+/**
+ * Each node lists all bridges of its settings, but only the node that runs a bridge knows its state. After a split of
+ * the cluster two nodes may run a bridge. Then the list has both.
+ */
+export const combinedBridges = (all: All<BridgesList>): BridgesList => {
+  const names = new Set(all.flatMap(({ bridges }) => bridges.map(({ name }) => name)))
+  return {
+    node: all[0].node,
+    bridges: [...names].flatMap((name) => {
+      const known = all.flatMap(({ bridges, node }) =>
+        bridges.filter((bridge) => bridge.name === name).map((bridge) => ({ bridge, runsIt: bridge.node === node }))
+      )
+      const running = known.filter(({ runsIt }) => runsIt)
+      return (running.length === 0 ? known.slice(0, 1) : running).map(({ bridge }) => bridge)
+    })
+  }
+}
+
+/** The answer of the node that runs the bridge. */
+export const bridgeWhereItRuns = (all: All<NodeAnswer<ListedBridge>>): ListedBridge =>
+  (all.find(({ answer, node }) => answer.node === node) ?? all[0]).answer
+
+export const BridgesApi = group("bridges", {
+  prefix: "/api/v1/bridges",
+  summary: "Bridges",
+  description: "Connections from this broker to others."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { success: BridgesList }), {
+    summary: "List the bridges",
+    description: "Answers with state, address, rates, waiting and dropped messages of each bridge.",
+    combining: merged("members", combinedBridges)
+  }),
+  endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }), {
+    summary: "Show a bridge",
+    description: "Answers with the same fields as the list.",
+    combining: merged<ListedBridge>("members", (_, byNode) => bridgeWhereItRuns(byNode), { addsMissing: false })
+  }),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }), {
+    summary: "Make a bridge for one topic",
+    description:
+      "Sends the messages of a topic filter to another broker that asks for no password. The bridge lasts until it is removed. For everything else, write a table [bridges.<name>] in the settings.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", change), {
+    summary: "Remove a bridge that was made for one topic",
+    description: "Bridges of the settings cannot be removed here.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("start", "/:name/start", change), {
+    summary: "Start a bridge",
+    description: 'Also starts a bridge with the setting start = "manual".',
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", change), {
+    summary: "Stop a bridge",
+    description: "Its messages are kept. The bridge stays stopped until it is started again.",
+    combining: alone
+  })
+])

@@ -1,0 +1,160 @@
+// Lists, makes, removes, starts and stops bridges. A change applies to the whole cluster.
+import { Effect } from "effect"
+import type { BridgeLane, BridgeState, BridgeStatus } from "../../bridge/BridgeStatus.ts"
+import { bridgeFaults } from "../../config/bridgeFaults.ts"
+import { addressOfNode, type MadeBridge, madeBridgeName, withMadeBridges } from "../../config/madeBridges.ts"
+import { bridgeDefaults, bridgeTopicDefaults } from "../../config/sections/bridges.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { hasWildcard } from "../../mqtt/Topic.ts"
+import { sum } from "../combining.ts"
+import { NotFound, Refused } from "../faults.ts"
+import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { BridgeConnection } from "./api.ts"
+import type { BridgesApi, ListedBridge, NewBridge } from "./api.ts"
+
+export const handlers: Handlers<typeof BridgesApi> = (node) => ({
+  list: () => Effect.map(listBridges(node), (bridges) => ({ node: nodeName(node), bridges })),
+  show: ({ params: { name } }) =>
+    Effect.flatMap(listBridges(node), (all) => orNotFound(all.find((one) => one.name === name), noBridge(name))),
+  add: ({ payload }) => addBridge(node, payload),
+  remove: Effect.fnUntraced(function* ({ params: { name } }) {
+    if (!node.sessions.bridges.unmake(name)) {
+      return yield* new NotFound({ message: `no bridge ${name} was made while the broker runs` })
+    }
+    yield* node.bridges.renew
+    yield* logChange(node, "bridge removed by the administrator", { bridge: name })
+    yield* awaitDisk(node)
+  }),
+  start: ({ params }) => order(node, params.name, "started"),
+  stop: ({ params }) => order(node, params.name, "stopped")
+})
+
+const noBridge = (name: string): string => `there is no bridge ${name}`
+
+export const listBridges = Effect.fnUntraced(function* ({ bridges, services }: ManagedNode) {
+  yield* bridges.current?.readWaiting ?? Effect.void
+  return (bridges.current?.list() ?? []).map((bridge) => rowOf(bridge, services.scheduler.clock.toSystemTime))
+})
+
+const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, ordered: "started" | "stopped") {
+  if (node.bridges.current?.order(name, ordered) !== true) return yield* new NotFound({ message: noBridge(name) })
+  yield* logChange(node, `bridge ${ordered} by the administrator`, { bridge: name })
+  yield* awaitDisk(node)
+})
+
+/** Makes a bridge in addition to those of the settings. Completes when the bridge receives messages. */
+const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBridge) {
+  const {
+    node: peer,
+    prefix = "",
+    qos = bridgeTopicDefaults.qos,
+    queue = bridgeDefaults.queueMessages,
+    suffix = "",
+    topic
+  } = wanted
+  const register = node.sessions.bridges
+  const refused = (message: string) => new Refused({ message })
+  if (isMember([nodeName(node), ...node.clusteredNode?.otherNodes.members() ?? []], peer)) {
+    return yield* refused(
+      `${peer} belongs to this broker or its cluster, so all messages reach its clients without a bridge`
+    )
+  }
+  const address = addressOfNode(peer)
+  if (address === undefined) {
+    return yield* refused(`${peer}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
+  }
+  if (queue < 1) return yield* refused("queue: at least 1 message")
+  if (hasWildcard(suffix)) return yield* refused("suffix: it cannot contain + or #")
+  const made: MadeBridge = { address, topic, qos, prefix, suffix, queue }
+  const name = madeBridgeName(made)
+  const fault = bridgeFaults(withMadeBridges(node.currentSettings, [...register.made, made]))
+    .find(({ paths }) => paths.some(([, table]) => table === name))
+  if (fault !== undefined) return yield* refused(fault.message)
+  register.make(made)
+  register.order(name, undefined)
+  yield* node.bridges.renew
+  yield* logChange(node, "bridge made by the administrator", {
+    bridge: name,
+    address: shownAddress(address),
+    topic_filter: topic
+  })
+  yield* awaitDisk(node)
+  return { name }
+})
+
+/** The name of a node with workers stands for all of them. */
+const isMember = (nodes: ReadonlyArray<string>, name: string): boolean =>
+  nodes.some((one) => one === name || nodeOfWorker(one) === name)
+
+/** The bridge shows the state of its worst connection. */
+const trouble: { readonly [State in BridgeState]: number } = {
+  waiting: 5,
+  connecting: 4,
+  stopped: 3,
+  elsewhere: 2,
+  idle: 1,
+  connected: 0
+}
+
+const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): ListedBridge => {
+  const { dropped, inPerSecond, lanes, messagesIn, messagesOut, name, nearlyFull, node, outPerSecond, reconnects } =
+    bridge
+  const connections = lanes.map((lane) => connectionOf(lane, toSystemTime))
+  const [first, ...others] = connections
+  if (first === undefined) throw new Error(`bridge ${name} has no connection`)
+  const worst = others.reduce((one, other) => trouble[other.state] > trouble[one.state] ? other : one, first)
+  const longest = (numbers: ReadonlyArray<number | null>): number | null =>
+    numbers.reduce((most, one) => one === null || (most !== null && most > one) ? most : one, null)
+  return {
+    name,
+    node: node ?? null,
+    ...worst,
+    client_id: bridge.clientId,
+    queued_messages: sum(connections.map(({ queued_messages }) => queued_messages)),
+    queued_bytes: sum(connections.map(({ queued_bytes }) => queued_bytes)),
+    oldest_seconds: longest(connections.map(({ oldest_seconds }) => oldest_seconds)),
+    round_trip_ms: longest(connections.map(({ round_trip_ms }) => round_trip_ms)),
+    messages_out: messagesOut,
+    messages_in: messagesIn,
+    out_per_second: rounded(outPerSecond),
+    in_per_second: rounded(inPerSecond),
+    reconnects,
+    dropped,
+    nearly_full: nearlyFull,
+    connections
+  }
+}
+
+const connectionOf = (lane: BridgeLane, toSystemTime: (at: number) => number): BridgeConnection => {
+  const {
+    address,
+    clientId,
+    failedAt,
+    failure,
+    oldestMillis,
+    reason,
+    retryAt,
+    roundTripMillis,
+    since,
+    state,
+    version
+  } = lane
+  return {
+    state,
+    reason,
+    since: toSystemTime(since),
+    retry_at: retryAt === undefined ? null : Math.round(toSystemTime(retryAt)),
+    address,
+    last_failure: failedAt === undefined ? null : { at: toSystemTime(failedAt), reason: failure },
+    client_id: clientId,
+    protocol: version === undefined ? null : version === 5 ? "5" : "3.1.1",
+    queued_messages: lane.queuedMessages,
+    queued_bytes: lane.queuedBytes,
+    oldest_seconds: oldestMillis === undefined ? null : oldestMillis / 1000,
+    round_trip_ms: roundTripMillis ?? null
+  }
+}
+
+const rounded = (rate: number): number => Math.round(rate * 10) / 10
