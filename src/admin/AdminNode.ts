@@ -17,7 +17,6 @@ import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./nodeApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
-import type { AdminMessageRules } from "./AdminMessageRules.ts"
 import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
 import type { ClientEvent } from "./eventsApi.ts"
@@ -235,7 +234,6 @@ export interface AdminNode {
   readonly testAccess: (question: AccessQuestion) => Effect.Effect<AccessAnswer, Invalid>
   /** Returns handlers that make a WebSocket a client of this listener. Undefined if it is not open. */
   readonly webSocketTo: (listener: string) => TcpHandlers<unknown> | undefined
-  readonly messageRules: AdminMessageRules
   readonly support: AdminSupport
   /** Runs the long work of a request without holding the event loop. */
   readonly inSlices: InSlices

@@ -14,7 +14,7 @@ import type { StoreFailure } from "../store/Engine.ts"
 import type { Sys } from "../sys/Sys.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
-import { messageRuleFamilies } from "./metrics/messageRuleFamilies.ts"
+import { messageRuleFamilies } from "../manage/messageRules/metrics.ts"
 import { pluginFamilies } from "../manage/plugins/metrics.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 

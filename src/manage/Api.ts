@@ -11,7 +11,6 @@ import { ClusterApi } from "../admin/clusterApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
-import { MessageRulesApi } from "../admin/messageRulesApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { MetricsApi } from "../admin/metricsApi.ts"
 import { ListenersApi, NodeApi } from "../admin/nodeApi.ts"
@@ -27,6 +26,7 @@ import { type Caller, Forbidden } from "./Caller.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
 import { Invalid } from "./faults.ts"
+import { MessageRulesApi } from "./messageRules/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 
@@ -54,7 +54,7 @@ export const resources = [
   { group: MessagesApi, load: undefined },
   { group: ClusterApi, load: undefined },
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
-  { group: MessageRulesApi, load: undefined },
+  resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
   { group: EventsApi, load: undefined },
   { group: TraceApi, load: undefined },

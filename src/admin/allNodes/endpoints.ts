@@ -4,8 +4,6 @@
 // Invariant: a change that the cluster copies to all nodes is made on one node.
 import type { ClusterStatus } from "../clusterApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
-import type { ListedMessageRule, MessageRulesList, SetAsideCount, SetAsideList } from "../messageRulesApi.ts"
-import { combinedCount, combinedMessageRules, combinedRule, combinedSetAside } from "./messageRules.ts"
 import {
   combinedCluster,
   combinedCounts,
@@ -96,27 +94,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
   "POST /api/v1/rules/reload": everyone("workers"),
-  "GET /api/v1/message-rules": combined<MessageRulesList>("members", (all) => combinedMessageRules(answersOf(all))),
-  "GET /api/v1/message-rules/:name": combined<ListedMessageRule>(
-    "members",
-    (all) => combinedRule(answersOf(all)),
-    false
-  ),
-  "GET /api/v1/message-rules/:name/set-aside": combined<SetAsideList>(
-    "members",
-    (all) => combinedSetAside(answersOf(all)),
-    false
-  ),
-  "POST /api/v1/message-rules/:name/set-aside/retry": combined<SetAsideCount>(
-    "members",
-    (all) => combinedCount(answersOf(all)),
-    false
-  ),
-  "DELETE /api/v1/message-rules/:name/set-aside": combined<SetAsideCount>(
-    "members",
-    (all) => combinedCount(answersOf(all)),
-    false
-  ),
   "GET /api/v1/cluster": combined<ClusterStatus>("workers", (all) => combinedCluster(answersOf(all))),
   "POST /api/v1/cluster/join": everyone("workers"),
   "POST /api/v1/cluster/leave": notWithWorkers("emqttd ctl cluster leave")

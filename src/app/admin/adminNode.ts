@@ -15,7 +15,6 @@ import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { processMetrics } from "../metrics/processMetrics.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
-import { adminMessageRules } from "./adminMessageRules.ts"
 import { adminClients } from "./adminClients.ts"
 import { adminEvents } from "./adminEvents.ts"
 import { adminKeys } from "./adminKeys.ts"
@@ -137,7 +136,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
         broker.listeners.stop(name),
         (closed) => closed ? logChange(log, "listener stopped by the administrator", { listener: name }) : Effect.void
       ),
-    messageRules: adminMessageRules({ messageRules: broker.messageRules, log }),
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),

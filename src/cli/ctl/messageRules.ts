@@ -1,7 +1,13 @@
 // Carries out `emqttd ctl message-rules`: each function sends requests to the node and prints the answer.
 import { Effect } from "effect"
-import { combinedCount, combinedMessageRules, combinedSetAside } from "../../admin/allNodes/messageRules.ts"
-import type { ListedMessageRule, MessageRulesList, SetAsideList } from "../../admin/messageRulesApi.ts"
+import {
+  combinedCount,
+  combinedMessageRules,
+  combinedSetAside,
+  type ListedMessageRule,
+  type MessageRulesList,
+  type SetAsideList
+} from "../../manage/messageRules/api.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { askEach, type Target } from "./askNode.ts"
 import { gathered, print, type Told } from "./questions.ts"

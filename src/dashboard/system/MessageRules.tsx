@@ -1,5 +1,5 @@
 // The message rules, and what their sinks have done with the results.
-import type { ListedMessageRule, MessageRulesList } from "../../admin/messageRulesApi.ts"
+import type { ListedMessageRule, MessageRulesList } from "../../manage/messageRules/api.ts"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"

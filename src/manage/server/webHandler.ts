@@ -11,7 +11,6 @@ import { clusterHandlers } from "../../admin/clusterHandlers.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
-import { messageRulesHandlers } from "../../admin/messageRulesHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { metricsHandlers } from "../../admin/metricsHandlers.ts"
 import { overviewHandlers } from "../../admin/overviewHandlers.ts"
@@ -130,7 +129,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
       later(clusterHandlers(node)),
-      later(messageRulesHandlers(node)),
       later(eventsHandlers(node)),
       later(traceHandlers(node)),
       later(supportHandlers(node))

@@ -2,7 +2,7 @@
 // Invariant: the answer has at most five concerns of each kind.
 import { Effect } from "effect"
 import type { AdminNode } from "../../../admin/AdminNode.ts"
-import type { ListedMessageRule } from "../../../admin/messageRulesApi.ts"
+import type { ListedMessageRule } from "../../../manage/messageRules/api.ts"
 import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
 import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
@@ -13,10 +13,11 @@ import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
 import type { LostConnection, LostConnections } from "./LostConnections.ts"
 import { listPlugins } from "../../../manage/plugins/handlers.ts"
 import { listBridges } from "../../../manage/bridges/handlers.ts"
+import { listMessageRules } from "../../../manage/messageRules/handlers.ts"
 
 export interface ConcernParts {
   readonly broker: MeasuredBroker & { readonly sessions: Sessions }
-  readonly node: Pick<AdminNode, "cluster" | "inSlices" | "messageRules" | "name" | "broker">
+  readonly node: Pick<AdminNode, "cluster" | "inSlices" | "name" | "broker">
   readonly load: LoadRecorder
   readonly lost: LostConnections
 }
@@ -86,14 +87,14 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   ].filter((trouble) => trouble !== false)
 }
 
-const ofIntegrations = Effect.fnUntraced(function* ({ broker, messageRules }: ConcernParts["node"]) {
+const ofIntegrations = Effect.fnUntraced(function* ({ broker }: ConcernParts["node"]) {
   const found: Array<Found> = []
   for (const { last_failure, name: subject, nearly_full, since, state } of yield* listBridges(broker)) {
     if ((state === "waiting" || state === "connecting") && last_failure !== null) {
       found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
     } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })
   }
-  for (const rule of yield* messageRules.list) {
+  for (const rule of yield* listMessageRules(broker)) {
     const message = troublesOf(rule).join(" ")
     if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }

@@ -1,0 +1,82 @@
+// Shows message rules and the results that their sinks have refused. It also tries these again or deletes them.
+import { Effect, Struct } from "effect"
+import type { UnreadableExample } from "../../messageRules/RuleNotices.ts"
+import type { RuleStatus } from "../../messageRules/RuleStatus.ts"
+import { forStringify, isOrdinary, writeJson } from "../../platform/json/writeJson.ts"
+import { callerSeesPayloads, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
+
+/** The answer must not become too long. */
+const mostListed = 1_000
+
+export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
+  const listed = Effect.gen(function* () {
+    const all = yield* listMessageRules(node)
+    return (yield* callerSeesPayloads(node)) ? all : all.map(withoutPayloads)
+  })
+  const changed = Effect.fnUntraced(function* (rule: string, count: number | undefined, how: string) {
+    const results = yield* orNotFound(count, noRule(rule))
+    yield* logChange(node, `refused results of a message rule ${how} by the administrator`, { rule, results })
+    return { results }
+  })
+  return {
+    list: () => Effect.map(listed, (rules) => ({ node: nodeName(node), rules })),
+    show: ({ params: { name } }) =>
+      Effect.flatMap(listed, (all) => orNotFound(all.find((one) => one.name === name), noRule(name))),
+    setAside: Effect.fnUntraced(function* ({ params: { name }, query }) {
+      const refused = yield* orNotFound(node.messageRules.current?.setAsideOf(name), noRule(name))
+      const skip = Math.max(0, query.skip ?? 0)
+      return {
+        total: refused.length,
+        results: refused.slice(skip, skip + mostListed).map(({ at, reason, result }) => ({
+          id: result.id,
+          at,
+          reason,
+          topic: result.topic,
+          client_id: result.clientId,
+          result: forStringify(result.fields),
+          ...(isOrdinary(result.fields) ? {} : { result_json: writeJson(result.fields) })
+        }))
+      }
+    }),
+    retry: ({ params: { name } }) => changed(name, node.messageRules.current?.retry(name), "tried again"),
+    discard: ({ params: { name } }) => changed(name, node.messageRules.current?.discard(name), "deleted")
+  }
+}
+
+const noRule = (name: string): string => `the settings have no message rule ${name}`
+
+export const listMessageRules = Effect.fnUntraced(function* ({ messageRules }: ManagedNode) {
+  yield* messageRules.current?.readWaiting ?? Effect.void
+  return (messageRules.current?.list() ?? []).map(rowOf)
+})
+
+const withoutPayloads = (rule: ListedMessageRule): ListedMessageRule => {
+  const { last_unreadable: last } = rule
+  const shown = Struct.omit(rule, ["sink_answer"])
+  return last === undefined ? shown : { ...shown, last_unreadable: Struct.omit(last, ["excerpt"]) }
+}
+
+const exampleOf = ({ clientId, ...example }: UnreadableExample) => ({ ...example, client_id: clientId })
+
+const rowOf = (rule: RuleStatus): ListedMessageRule => ({
+  name: rule.name,
+  state: rule.state,
+  reason: rule.reason,
+  ...(rule.sinkAnswer === undefined ? {} : { sink_answer: rule.sinkAnswer }),
+  warnings: rule.warnings,
+  sink: rule.sink,
+  matched: rule.matched,
+  written: rule.written,
+  retried: rule.retried,
+  set_aside: rule.setAside,
+  without_result: rule.withoutResult,
+  left_out: rule.leftOut,
+  unreadable: rule.unreadable,
+  ...(rule.lastUnreadable === undefined ? {} : { last_unreadable: exampleOf(rule.lastUnreadable) }),
+  dropped: rule.dropped,
+  stored: rule.stored,
+  stored_bytes: rule.storedBytes,
+  oldest_seconds: rule.oldestMillis === undefined ? null : rule.oldestMillis / 1000
+})
