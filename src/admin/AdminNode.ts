@@ -13,7 +13,6 @@ import type {
   RuleAdded,
   UsersPage
 } from "./accessApi.ts"
-import type { ClusterJoined, ClusterStatus } from "./clusterApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./nodeApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
@@ -24,7 +23,6 @@ import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { ProcessMetrics } from "./metricsApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
-import type { OtherNodes } from "../manage/server/OtherNodes.ts"
 import type { InSlices } from "../manage/server/pageAnswer.ts"
 import type { Page, PageRequest } from "../manage/pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
@@ -159,18 +157,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-/** The part for nodes in a cluster. */
-export interface AdminCluster {
-  readonly status: () => ClusterStatus
-  /** Completes when the link is up. Fails with the reason if no link can be made. */
-  readonly join: (address: string) => Effect.Effect<ClusterJoined, Refused>
-  /** `notTo` names members that leave at the same time, so no session moves to them. */
-  readonly leave: (notTo: ReadonlyArray<string>) => Effect.Effect<void, Refused>
-  readonly remove: (name: string) => Effect.Effect<void, Refused>
-  /** Passes requests on to the other nodes. */
-  readonly nodes: OtherNodes
-}
-
 export interface AdminClients {
   /** Lists connected clients. */
   readonly list: (query: ClientsQuery) => Effect.Effect<Page<Client>, Invalid>
@@ -280,6 +266,4 @@ export interface AdminNode {
   /** Returns the metrics of this process. */
   readonly metrics: () => Promise<ProcessMetrics>
   readonly messages: AdminMessages
-  /** Undefined if the node is in no cluster. */
-  readonly cluster: AdminCluster | undefined
 }

@@ -3,7 +3,6 @@
 // other parts are not disturbed.
 import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
-import type { AdminCluster } from "../admin/AdminNode.ts"
 import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
 import type { Reloaded } from "../admin/nodeApi.ts"
 import type { LoginLink } from "../admin/dashboardApi.ts"
@@ -92,7 +91,6 @@ export class Broker {
   readonly overload: Overload
   /** The users and access rules in the node's own store. */
   readonly builtIn: BuiltInAccess
-  readonly cluster: AdminCluster | undefined
   readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if nothing survives a restart. */
   readonly engine: Engine | undefined
@@ -138,7 +136,6 @@ export class Broker {
     this.messageRules = extensions.messageRules
     this.bridges = extensions.bridges
     this.builtIn = access.builtIn
-    this.cluster = clusteredNode?.admin
     this.clusteredNode = clusteredNode
     this.engine = engine
     this.http = http

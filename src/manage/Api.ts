@@ -7,7 +7,6 @@ import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } f
 import { RulesApi, UsersApi } from "../admin/accessApi.ts"
 import { BansApi } from "../admin/bansApi.ts"
 import { ClientsApi } from "../admin/clientsApi.ts"
-import { ClusterApi } from "../admin/clusterApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
@@ -23,6 +22,7 @@ import { TopicTreeApi } from "../admin/topicTreeApi.ts"
 import { TraceApi } from "../admin/traceApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
+import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
 import { Invalid } from "./faults.ts"
@@ -52,7 +52,7 @@ export const resources = [
   { group: KeysApi, load: undefined },
   { group: MetricsApi, load: undefined },
   { group: MessagesApi, load: undefined },
-  { group: ClusterApi, load: undefined },
+  resource(ClusterApi, () => import("./cluster/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),

@@ -16,7 +16,7 @@ describe("askWorkers", { timeout: 120_000 }, () => {
       return { ...settings, node: { ...settings.node, name, worker, workers: worker === 0 ? 1 : 3 } }
     })
     const [a, b] = [await cluster.startOne("a"), await cluster.startOne("b"), await cluster.startOne("c")]
-    const nodes = a.broker.cluster?.nodes
+    const nodes = a.broker.clusteredNode?.otherNodes
     await until("links", () => a.broker.clusteredNode?.links.peers.size === 2)
     await b.connect(5)
     const found = await askWorkers<Counts>(nodes, "/api/v1/counters")
@@ -36,7 +36,10 @@ describe("askWorkers", { timeout: 120_000 }, () => {
   it("asks nobody on a node without workers", async () => {
     cluster = new BrokerCluster()
     const [a] = await cluster.start("a", "b")
-    assert.deepStrictEqual(a?.broker.cluster?.nodes.members(), ["b"])
-    assert.deepStrictEqual(await askWorkers(a?.broker.cluster?.nodes, "/api/v1/counters"), { answers: [], missing: [] })
+    assert.deepStrictEqual(a?.broker.clusteredNode?.otherNodes.members(), ["b"])
+    assert.deepStrictEqual(await askWorkers(a?.broker.clusteredNode?.otherNodes, "/api/v1/counters"), {
+      answers: [],
+      missing: []
+    })
   })
 })

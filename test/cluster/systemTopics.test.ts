@@ -3,6 +3,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
+import { removeMember } from "../../src/manage/cluster/handlers.ts"
 
 let cluster: BrokerCluster
 beforeEach(() => {
@@ -40,7 +41,7 @@ describe("$SYS in a cluster", () => {
     await until("the death of c", () => retained(a, "$SYS/brokers")[0] === "$SYS/brokers a,b")
     // It may come back.
     assert.lengthOf(retained(a, "$SYS/brokers/+/version"), 3)
-    await Effect.runPromise(a.broker.cluster?.remove("c") ?? Effect.void)
+    await Effect.runPromise(removeMember(a.broker.clusteredNode!, "c"))
     for (const node of [a, b]) {
       await until("c is gone", () => retained(node, "$SYS/brokers/c/#").length === 0)
       assert.lengthOf(retained(node, "$SYS/brokers/+/version"), 2)
@@ -51,7 +52,7 @@ describe("$SYS in a cluster", () => {
     const [a, b] = await cluster.start("a", "b")
     if (a === undefined || b === undefined) throw new Error("no node")
     for (const node of [a, b]) await until("the versions", () => retained(node, "$SYS/brokers/+/version").length === 2)
-    await Effect.runPromise(b.broker.cluster?.leave([]) ?? Effect.void)
+    await Effect.runPromise(b.broker.clusteredNode?.leave([]) ?? Effect.void)
     await until("a is alone", () => retained(a, "$SYS/brokers/#").length === 3)
     assert.strictEqual(retained(a, "$SYS/brokers")[0], "$SYS/brokers a")
     await until("b is alone", () => retained(b, "$SYS/brokers")[0] === "$SYS/brokers b")

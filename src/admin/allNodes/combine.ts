@@ -1,7 +1,6 @@
 // Combines the answers of several nodes, or of the workers of one node, into one answer. Plain functions without I/O.
 // Invariant: the figures of the single nodes are added up. A value that is the same on all nodes comes from the first
 // answer.
-import type { ClusterMember, ClusterStatus } from "../clusterApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
 import { type All, sum } from "../../manage/combining.ts"
 
@@ -57,39 +56,3 @@ export const combinedTree = (all: ReadonlyArray<readonly [worker: number | strin
   restarts: 0,
   children: all.map(([worker, tree]) => ({ ...tree, name: `worker ${worker}` }))
 })
-
-/** The link to a member is up if every worker has a link to that member. A worker needs no link to itself. */
-const combinedMember = (all: All<ClusterMember>): ClusterMember => {
-  const down = all.find(({ link }) => link === "down")
-  return {
-    ...all[0],
-    ...(down === undefined
-      ? all.some(({ link }) => link === "self") ? { link: "self" as const, link_since: null } : {}
-      : { link: "down" as const, link_since: down.link_since, link_fault: down.link_fault }),
-    owed_messages: sum(all.map(({ owed_messages }) => owed_messages)),
-    owed_bytes: sum(all.map(({ owed_bytes }) => owed_bytes)),
-    queued_bytes: sum(all.map(({ queued_bytes }) => queued_bytes))
-  }
-}
-
-export const combinedCluster = (all: All<ClusterStatus>): ClusterStatus => {
-  const members = new Map<string, Array<ClusterMember>>()
-  for (const member of all.flatMap(({ members }) => members)) {
-    members.set(member.name, [...members.get(member.name) ?? [], member])
-  }
-  const unreachable = new Map(all.flatMap(({ unreachable }) => unreachable.map((one) => [one.address, one])))
-  return {
-    ...all[0],
-    state: all.find(({ state }) => state !== "member")?.state ?? "member",
-    majority: all.every(({ majority }) => majority),
-    members: [...members.values()].flatMap(([first, ...rest]) =>
-      first === undefined ? [] : combinedMember([first, ...rest])
-    ),
-    sessions: {
-      held: sum(all.map(({ sessions }) => sessions.held)),
-      known: sum(all.map(({ sessions }) => sessions.known)),
-      moving: sum(all.map(({ sessions }) => sessions.moving))
-    },
-    unreachable: [...unreachable.values()]
-  }
-}

@@ -2,16 +2,8 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import type { ClusterStatus } from "../clusterApi.ts"
 import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
-import {
-  combinedCluster,
-  combinedCounts,
-  combinedListeners,
-  combinedReloads,
-  combinedStatus,
-  combinedTree
-} from "./combine.ts"
+import { combinedCounts, combinedListeners, combinedReloads, combinedStatus, combinedTree } from "./combine.ts"
 import {
   type All,
   type Among,
@@ -21,8 +13,7 @@ import {
   holder,
   mergedPages,
   mergedStreams,
-  type NodeAnswer,
-  notWithWorkers
+  type NodeAnswer
 } from "../../manage/combining.ts"
 import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
@@ -93,10 +84,7 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   // Each node disconnects its own clients of the user.
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
-  "POST /api/v1/rules/reload": everyone("workers"),
-  "GET /api/v1/cluster": combined<ClusterStatus>("workers", (all) => combinedCluster(answersOf(all))),
-  "POST /api/v1/cluster/join": everyone("workers"),
-  "POST /api/v1/cluster/leave": notWithWorkers("emqttd ctl cluster leave")
+  "POST /api/v1/rules/reload": everyone("workers")
 }
 
 const answersOf = <A>([first, ...rest]: All<NodeAnswer<A>>): All<A> => [

@@ -1,13 +1,12 @@
 // Answers the management API from the parts of the broker. It changes a part only by messages, as all other parts do.
 import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
-import type { AdminCluster, AdminNode } from "../../admin/AdminNode.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ListenerStatus } from "../../admin/nodeApi.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { Connection } from "../../connection/Connection.ts"
 import { ClientEvents } from "../../metrics/ClientEvents.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
@@ -38,7 +37,6 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
-  readonly cluster: AdminCluster | undefined
   readonly loginLink: Effect.Effect<LoginLink, Refused>
 }
 
@@ -77,7 +75,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
 
   const node: AdminNode = {
     broker,
-    cluster: broker.cluster === undefined ? undefined : withAuthors(broker.cluster, log),
     status: () => {
       const reasons = healthProblems()
       return {
@@ -170,15 +167,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   }
   return node
 }
-
-/** Logs each change of the cluster that an administrator asks for. */
-const withAuthors = (cluster: AdminCluster, log: EventLog): AdminCluster => ({
-  ...cluster,
-  join: (address) => Effect.andThen(logChange(log, "cluster: asked to join", { address }), cluster.join(address)),
-  leave: (notTo) => Effect.andThen(logChange(log, "cluster: asked to leave", {}), cluster.leave(notTo)),
-  remove: (name) =>
-    Effect.andThen(logChange(log, "cluster: asked to remove a member", { node: name }), cluster.remove(name))
-})
 
 /** Returns how many clients were disconnected. */
 const disconnectClients = (broker: AdministeredBroker, concerns: (connection: Connection) => boolean): number => {

@@ -9,6 +9,7 @@ import type { KeptLine } from "../../metrics/LastLines.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { settingWithoutNames, withoutNames } from "./withoutNames.ts"
+import { clusterStatus } from "../../manage/cluster/handlers.ts"
 
 const contains = [
   "version and runtime",
@@ -33,7 +34,7 @@ const jsonOf = (value: unknown): Schema.Json => {
   return isJson(json) ? json : null
 }
 
-type Node = Pick<AdminNode, "cluster" | "counters" | "status" | "tree"> & Pick<AdminNode["support"], "settings">
+type Node = Pick<AdminNode, "broker" | "counters" | "status" | "tree"> & Pick<AdminNode["support"], "settings">
 
 export const diagnostics = (
   node: Node,
@@ -67,7 +68,9 @@ export const diagnostics = (
       status: shown(status),
       counters: jsonOf(node.counters()),
       tree: shown(node.tree(0)),
-      cluster: node.cluster === undefined ? null : clusterOf(jsonOf(node.cluster.status()), withNames),
+      cluster: node.broker.clusteredNode === undefined
+        ? null
+        : clusterOf(jsonOf(clusterStatus(node.broker, node.broker.clusteredNode)), withNames),
       settings: withNames ? node.settings() : node.settings().map(settingWithoutNames),
       log: lines.map(({ at, fields, level, message }) => ({
         at: toSystemTime(at),

@@ -1,7 +1,6 @@
 // The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
 // where there is a cluster.
 import type { Effect } from "effect"
-import type { AdminCluster } from "../../admin/AdminNode.ts"
 import type { BridgePlaces } from "../../cluster/bridges/BridgePlaces.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
@@ -61,7 +60,6 @@ export interface ClusteredNode {
   readonly shareSettings: (settings: Settings) => void
   /** The management API asks the other nodes through this. */
   readonly otherNodes: OtherNodes
-  readonly admin: AdminCluster
   /** Set once the store has been read. */
   readonly later: { takeover?: Takeover; reconciler?: ClusterReconciler; retained?: RetainedReplica }
 }

@@ -16,7 +16,6 @@ import type { ClusterSettings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
-import { adminCluster } from "../admin/adminCluster.ts"
 import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
@@ -107,7 +106,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
       })
       if (!posted) resume(Effect.void)
     }).pipe(Effect.andThen(Effect.sleep(0)))
-  const clustered: Omit<ClusteredNode, "admin" | "otherNodes"> = {
+  const clustered: Omit<ClusteredNode, "otherNodes"> = {
     cluster,
     links,
     membership,
@@ -182,8 +181,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
         })
       })
   }
-  const linked = Object.assign(clustered, { otherNodes: otherNodes(clustered, settings) })
-  return Object.assign(linked, { admin: adminCluster(linked, settings, scheduler.clock.toSystemTime) })
+  return Object.assign(clustered, { otherNodes: otherNodes(clustered, settings) })
 })
 
 const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>

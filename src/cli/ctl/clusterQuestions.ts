@@ -1,9 +1,8 @@
 // Carries out `emqttd ctl cluster`: each function sends requests to the node and prints the answer, as text or JSON.
 import { Effect } from "effect"
-import type { ClusterStatus } from "../../admin/clusterApi.ts"
+import { type ClusterStatus, combinedCluster } from "../../manage/cluster/api.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { combinedCluster } from "../../admin/allNodes/combine.ts"
 import { print, tellMissing, type Told } from "./questions.ts"
 import { aligned, plain, timeText } from "./render.ts"
 import { ask, askEach, askThere, type Target } from "./askNode.ts"

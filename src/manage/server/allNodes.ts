@@ -18,11 +18,11 @@ import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` answers for this node alone. */
 export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
-  const nodes = node.cluster?.nodes ?? { ...nobodyElse, self: nodeName(node.broker) }
+  const nodes = node.broker.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node.broker) }
   return async (request, caller) => {
     const url = new URL(request.url)
     const name = url.searchParams.get("node")
-    if (name === null && (node.cluster === undefined || !isPassedOn(caller))) return own(request, caller)
+    if (name === null && (node.broker.clusteredNode === undefined || !isPassedOn(caller))) return own(request, caller)
     const combining = notMoved(request.method, url.pathname) ?? combiningAt(request.method, url.pathname)
     if (name === null && combining._tag === "Alone") return own(request, caller)
     if (!isPassedOn(caller)) return responseOf(forbidden)

@@ -7,7 +7,6 @@ import { setImmediate as nextRound } from "node:timers/promises"
 import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { clientsHandlers } from "../../admin/clientsHandlers.ts"
-import { clusterHandlers } from "../../admin/clusterHandlers.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
@@ -128,7 +127,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(metricsHandlers(node)),
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
-      later(clusterHandlers(node)),
       later(eventsHandlers(node)),
       later(traceHandlers(node)),
       later(supportHandlers(node))

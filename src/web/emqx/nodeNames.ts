@@ -5,8 +5,8 @@ import { nodeOfWorker } from "../../config/workerSettings.ts"
 /** Returns the node name for the name of a cluster member. Workers of other nodes keep their own names. */
 export type NodeNames = (name: string) => string
 
-export const nodeNames = ({ cluster, name: self }: Pick<AdminNode, "cluster" | "name">): NodeNames => {
-  const others = cluster?.nodes.workers ?? []
-  const workers = new Set(others.length === 0 ? [] : [self, ...others])
+export const nodeNames = (node: AdminNode): NodeNames => {
+  const others = node.broker.clusteredNode?.otherNodes.workers ?? []
+  const workers = new Set(others.length === 0 ? [] : [node.name, ...others])
   return (name) => (workers.has(name) ? nodeOfWorker(name) : undefined) ?? name
 }

@@ -11,7 +11,7 @@ export const clusterMetrics = async (
   node: AdminNode,
   own: ReadonlyArray<Family>
 ): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
-  const nodes = node.cluster?.nodes
+  const nodes = node.broker.clusteredNode?.otherNodes
   const others = nodes?.members().filter((name) => !nodes.workers.includes(name) && !nodes.isDead(name)) ?? []
   const { answers } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
   const byNode = new Map([[nodeNames(node)(node.name), own]])

@@ -40,7 +40,7 @@ export const metricsPart = (node: AdminNode, settings: () => Settings): SitePart
       return form(families, { highest: values, isWholeCluster, listeners: settings().listeners })
     }
     const own = await metrics()
-    const nodes = node.cluster?.nodes
+    const nodes = node.broker.clusteredNode?.otherNodes
     const isAlone = nodes?.members().every((name) => nodes.workers.includes(name)) ?? true
     if (mode === "node") return shown(own, mode, isAlone)
     const all = await clusterMetrics(node, own)

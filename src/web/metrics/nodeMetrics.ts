@@ -9,8 +9,9 @@ import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
 
 export type NodeMetrics = () => Promise<ReadonlyArray<Family>>
 
-export const nodeMetrics = ({ cluster, metrics }: AdminNode): NodeMetrics => {
-  const nodes = cluster?.nodes
+export const nodeMetrics = (node: AdminNode): NodeMetrics => {
+  const { metrics } = node
+  const nodes = node.broker.clusteredNode?.otherNodes
   const others = nodes?.workers ?? []
   if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]
   let totals: WorkerTotals | undefined

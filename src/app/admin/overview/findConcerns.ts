@@ -7,17 +7,19 @@ import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
 import { shownId } from "../../../config/sessionIds.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
-import { expiriesOf, type MeasuredBroker } from "../../metrics/processMetrics.ts"
+import { expiriesOf } from "../../metrics/processMetrics.ts"
 import { atMost } from "../../../manage/server/makePage.ts"
 import type { DropCounter, LoadRecorder } from "./LoadRecorder.ts"
 import type { LostConnection, LostConnections } from "./LostConnections.ts"
 import { listPlugins } from "../../../manage/plugins/handlers.ts"
 import { listBridges } from "../../../manage/bridges/handlers.ts"
 import { listMessageRules } from "../../../manage/messageRules/handlers.ts"
+import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import { clusterStatus } from "../../../manage/cluster/handlers.ts"
 
 export interface ConcernParts {
-  readonly broker: MeasuredBroker & { readonly sessions: Sessions }
-  readonly node: Pick<AdminNode, "cluster" | "inSlices" | "name" | "broker">
+  readonly broker: ManagedNode
+  readonly node: Pick<AdminNode, "inSlices" | "name" | "broker">
   readonly load: LoadRecorder
   readonly lost: LostConnections
 }
@@ -60,7 +62,8 @@ function* ofNode({ broker, node }: ConcernParts): Iterable<Found> {
     const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
     yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
   }
-  for (const { link, link_fault, link_since, name, since, status } of node.cluster?.status().members ?? []) {
+  const members = broker.clusteredNode === undefined ? [] : clusterStatus(broker, broker.clusteredNode).members
+  for (const { link, link_fault, link_since, name, since, status } of members) {
     if (link !== "down" || status === "left") continue
     yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
   }

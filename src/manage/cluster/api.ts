@@ -1,0 +1,163 @@
+// The endpoints for the members of a cluster.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, alone, everyone, merged, notWithWorkers, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Refused } from "../faults.ts"
+
+export const ClusterMember = Schema.Struct({
+  name: Schema.String,
+  status: Schema.Literals(["alive", "suspect", "dead", "left"]),
+  /** The host:port at which other nodes reach this member. Empty until the member has sent it. */
+  address: Schema.String,
+  /** The time at which this node noticed the status, in milliseconds since 1970. */
+  since: Schema.Finite,
+  /** The start of the member, in milliseconds since 1970 by its own clock. */
+  started: Schema.Finite,
+  /** "self" marks the node that answers. */
+  link: Schema.Literals(["self", "up", "down"]),
+  /** The time at which the link went up or down. Null if there was no link yet, and for "self". */
+  link_since: Schema.NullOr(Schema.Finite),
+  /** The reason why the link is down. Empty if it is up. */
+  link_fault: Schema.String,
+  /** The versions of the member's program and of the protocol on the link. Empty and 0 without a link. */
+  program: Schema.String,
+  protocol: Schema.Int,
+  /** QoS 1 and 2 messages that the member has not acknowledged to this node, including those in the outbox. */
+  owed_messages: Schema.Int,
+  owed_bytes: Schema.Int,
+  /** Bytes that wait to be sent on the link. */
+  queued_bytes: Schema.Int,
+  /**
+   * The number and the digest of the member's topic filters, as this node knows them. Nodes that agree have the same
+   * digest. Empty if unknown.
+   */
+  routes: Schema.Int,
+  routes_digest: Schema.String
+})
+
+export const ClusterStatus = Schema.Struct({
+  cluster: Schema.String,
+  node: Schema.String,
+  address: Schema.String,
+  /** "left" means that an administrator made the node leave. It stays out of the cluster until it is told to join. */
+  state: Schema.Literals(["member", "leaving", "left"]),
+  /** The version of the program, and the versions of the cluster protocol that it supports. */
+  program: Schema.String,
+  protocol: Schema.Struct({ lowest: Schema.Int, highest: Schema.Int }),
+  /** The number of valid secrets: 0 without a secret, 2 during a change of the secret. */
+  secrets: Schema.Int,
+  /** True if the node sees more than half of the members. */
+  majority: Schema.Boolean,
+  /** Says how the node behaves without a majority. "refuse" means that it accepts no new clients. */
+  minority: Schema.Literals(["serve", "refuse"]),
+  members: Schema.Array(ClusterMember),
+  /**
+   * Numbers of client ids: `held` have their session on this node, `known` are in its part of the directory, `moving`
+   * are being moved.
+   */
+  sessions: Schema.Struct({ held: Schema.Int, known: Schema.Int, moving: Schema.Int }),
+  /** The digest of the cluster's retained messages. Nodes that agree have the same digest. */
+  retained_digest: Schema.String,
+  /** Settings that differ between the living members although they should be equal. Each value lists its members. */
+  different_settings: Schema.optionalKey(Schema.Array(Schema.Struct({
+    key: Schema.String,
+    values: Schema.Array(Schema.Struct({ value: Schema.String, nodes: Schema.Array(Schema.String) }))
+  }))),
+  /** Addresses that the node was told to connect to and cannot reach, with the reason. */
+  unreachable: Schema.Array(Schema.Struct({ address: Schema.String, reason: Schema.String }))
+})
+
+export const ClusterJoined = Schema.Struct({ node: Schema.String })
+
+export type ClusterMember = typeof ClusterMember.Type
+export type ClusterStatus = typeof ClusterStatus.Type
+export type ClusterJoined = typeof ClusterJoined.Type
+
+/** The link to a member is up if every worker has a link to that member. A worker needs no link to itself. */
+const combinedMember = (all: All<ClusterMember>): ClusterMember => {
+  const down = all.find(({ link }) => link === "down")
+  return {
+    ...all[0],
+    ...(down === undefined
+      ? all.some(({ link }) => link === "self") ? { link: "self" as const, link_since: null } : {}
+      : { link: "down" as const, link_since: down.link_since, link_fault: down.link_fault }),
+    owed_messages: sum(all.map(({ owed_messages }) => owed_messages)),
+    owed_bytes: sum(all.map(({ owed_bytes }) => owed_bytes)),
+    queued_bytes: sum(all.map(({ queued_bytes }) => queued_bytes))
+  }
+}
+
+export const combinedCluster = (all: All<ClusterStatus>): ClusterStatus => {
+  const members = new Map<string, Array<ClusterMember>>()
+  for (const member of all.flatMap(({ members }) => members)) {
+    members.set(member.name, [...members.get(member.name) ?? [], member])
+  }
+  const unreachable = new Map(all.flatMap(({ unreachable }) => unreachable.map((one) => [one.address, one])))
+  return {
+    ...all[0],
+    state: all.find(({ state }) => state !== "member")?.state ?? "member",
+    majority: all.every(({ majority }) => majority),
+    members: [...members.values()].flatMap(([first, ...rest]) =>
+      first === undefined ? [] : combinedMember([first, ...rest])
+    ),
+    sessions: {
+      held: sum(all.map(({ sessions }) => sessions.held)),
+      known: sum(all.map(({ sessions }) => sessions.known)),
+      moving: sum(all.map(({ sessions }) => sessions.moving))
+    },
+    unreachable: [...unreachable.values()]
+  }
+}
+
+export const ClusterApi = group("cluster", {
+  prefix: "/api/v1/cluster",
+  summary: "Cluster",
+  description: "The nodes that work together."
+}, [
+  endpoint(HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }), {
+    summary: "Show the members of the cluster",
+    description: "Answers with the state of each member as this node sees it.",
+    combining: merged("workers", combinedCluster)
+  }),
+  endpoint(
+    HttpApiEndpoint.post("join", "/join", {
+      payload: Schema.Struct({ address: Schema.String }),
+      success: ClusterJoined,
+      error: Refused
+    }),
+    {
+      summary: "Join a cluster",
+      description: "address is the host:port of any member. The answer comes when the link is up.",
+      combining: everyone("workers")
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("leave", "/leave", {
+      /**
+       * Names of members that leave at the same time, such as other workers of the same node. No session moves to them.
+       */
+      payload: Schema.Struct({ not_to: Schema.Array(Schema.String) }),
+      success: HttpApiSchema.NoContent,
+      error: Refused
+    }),
+    {
+      summary: "Leave the cluster",
+      description:
+        "The node moves its sessions to the other members. not_to names members that get none, because they leave too.",
+      combining: notWithWorkers("emqttd ctl cluster leave")
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/members/:name", {
+      params: { name: Schema.String },
+      success: HttpApiSchema.NoContent,
+      error: Refused
+    }),
+    {
+      summary: "Forget a dead member",
+      description: "The member must not be alive.",
+      combining: alone
+    }
+  )
+])

@@ -1,0 +1,174 @@
+// Shows the members of the cluster, and makes this node join or leave. A node without a cluster refuses the requests.
+// Invariant: a change runs in the turn of the cluster's actor.
+import { Effect, Fiber } from "effect"
+import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
+import { keyOf } from "../../cluster/links/Dialer.ts"
+import type { Links } from "../../cluster/links/Links.ts"
+import type { Member } from "../../cluster/membership/MemberTable.ts"
+import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
+import { clusterListensOn } from "../../config/nodeAddresses.ts"
+import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { differentSettings } from "../../config/uniformSettings.ts"
+import { unixPath } from "../../platform/Tcp.ts"
+import { Refused } from "../faults.ts"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { ClusterApi, ClusterMember, ClusterStatus } from "./api.ts"
+
+const patienceMillis = 50
+/** `emqttd ctl` waits at most ten seconds for an answer. */
+const longestMillis = 8_000
+
+export const handlers: Handlers<typeof ClusterApi> = (node) => {
+  const clustered = node.clusteredNode === undefined ? Effect.fail(noCluster) : Effect.succeed(node.clusteredNode)
+  return {
+    status: () => Effect.map(clustered, (clusteredNode) => clusterStatus(node, clusteredNode)),
+    join: Effect.fnUntraced(function* ({ payload: { address } }) {
+      const clusteredNode = yield* clustered
+      yield* logChange(node, "cluster: asked to join", { address })
+      return yield* join(clusteredNode, node.services.settings.cluster, address)
+    }),
+    leave: Effect.fnUntraced(function* ({ payload }) {
+      const clusteredNode = yield* clustered
+      yield* logChange(node, "cluster: asked to leave")
+      const leaving = yield* Effect.forkDetach(clusteredNode.leave(payload.not_to))
+      const done = yield* Effect.timeoutOption(Fiber.join(leaving), longestMillis)
+      if (done._tag === "Some") return
+      return yield* new Refused({
+        message: "the node is leaving: sessions are still being handed over (emqttd ctl cluster status)"
+      })
+    }),
+    remove: Effect.fnUntraced(function* ({ params: { name } }) {
+      const clusteredNode = yield* clustered
+      yield* logChange(node, "cluster: asked to remove a member", { node: name })
+      yield* removeMember(clusteredNode, name)
+    })
+  }
+}
+
+const noCluster = new Refused({
+  message: "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]."
+})
+
+/** Runs `act` in the turn of the cluster's actor and returns its result. */
+const inClusterTurn = <A>({ cluster }: ClusteredNode, act: () => A): Effect.Effect<A, Refused> =>
+  Effect.callback((resume) => {
+    if (!cluster.post(() => resume(Effect.succeed(act())))) {
+      resume(Effect.fail(new Refused({ message: "the cluster is not running at present" })))
+    }
+  })
+
+/** Completes when the link is up. Fails with the reason if no link can be made. */
+const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, settings: Settings["cluster"], text: string) {
+  const { links, membership: { self } } = clusteredNode
+  const address = nodeAddressOf(text)
+  if (address === undefined) {
+    return yield* new Refused({ message: `${text}: expected host:port, as in 10.0.0.1:4370` })
+  }
+  if (unixPath(clusterListensOn(settings).host) !== undefined && unixPath(address.host) === undefined) {
+    return yield* new Refused({
+      message: "this node listens for others on a socket file alone: a cluster on the network needs cluster.listen"
+    })
+  }
+  const target = yield* inClusterTurn(clusteredNode, () => clusteredNode.join(address))
+  for (let left = Math.min(settings.connectTimeoutMillis, longestMillis); left > 0; left -= patienceMillis) {
+    if (target.name === self) return yield* new Refused({ message: `${text}: that is this node itself` })
+    if (target.name !== undefined && links.peers.has(target.name)) return { node: target.name }
+    if (target.failures > 0) return yield* new Refused({ message: `${text}: ${target.lastReason}` })
+    yield* Effect.sleep(patienceMillis)
+  }
+  return yield* new Refused({ message: `${text}: no answer in time, the node keeps trying` })
+})
+
+export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
+  const fault = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
+  if (fault !== undefined) return yield* new Refused({ message: `${name}: ${fault}` })
+})
+
+export const clusterStatus = ({ services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {
+  const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
+  const { introductions, later, links, membership, routes } = clusteredNode
+  const { self, table } = membership
+  return {
+    cluster: settings.name,
+    node: self,
+    address: table.get(self)?.address ?? "",
+    state: clusteredNode.state,
+    program: links.identity.program,
+    protocol: links.identity.versions,
+    secrets: links.secrets.filter((secret) => secret !== "").length,
+    majority: membership.seesMajority,
+    minority: settings.minority,
+    members: [...table.members.values()]
+      .filter(({ name, status }) => status !== "left" || name === self)
+      .sort((one, other) => one.name < other.name ? -1 : 1)
+      .map((member) => memberOf(member, links, self, routes, toSystemTime)),
+    sessions: {
+      held: later.takeover?.directory.heldCount ?? 0,
+      known: later.takeover?.directory.table.size ?? 0,
+      moving: later.takeover?.moving ?? 0
+    },
+    retained_digest: later.retained === undefined ? "" : folded(later.retained.stamps.digest),
+    different_settings: differentSettings(
+      new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
+    ),
+    unreachable: [...links.dialer.targets].flatMap(({ address, isMember, lastReason }) =>
+      lastReason === "" || isMember ? [] : [{ address: keyOf(address), reason: lastReason }]
+    )
+  }
+}
+
+const folded = (sums: Uint32Array): string => {
+  let one = 0x811c9dc5
+  let two = 0x9747b28c
+  for (const sum of sums) {
+    one = Math.imul(one ^ sum, 0x01000193)
+    two = Math.imul(two ^ sum, 0x85ebca6b)
+  }
+  return hex(one) + hex(two)
+}
+
+const hex = (number: number): string => (number >>> 0).toString(16).padStart(8, "0")
+
+const memberOf = (
+  { address, epoch, name, since, status }: Member,
+  links: Links,
+  self: string,
+  { forwarder, routes }: ClusterRoutes,
+  toSystemTime: (at: number) => number
+): ClusterMember => {
+  const link = links.links.get(name)
+  const target = links.dialer.ofMember(name)
+  const { program, versions } = links.identity
+  const known = routes.digestOf(name)
+  return {
+    name,
+    status,
+    address,
+    since: toSystemTime(since),
+    started: epoch,
+    ...(name === self
+      ? { link: "self", link_since: null, link_fault: "", program, protocol: versions.highest }
+      : link === undefined
+      ? {
+        link: "down",
+        link_since: target?.lostAt ? toSystemTime(target.lostAt) : null,
+        link_fault: (target?.lastReason || target?.lostBecause) ?? "",
+        program: "",
+        protocol: 0
+      }
+      : {
+        link: "up",
+        link_since: toSystemTime(link.upAt),
+        link_fault: "",
+        program: link.theirs?.program ?? "",
+        protocol: link.peer?.version ?? 0
+      }),
+    owed_messages: forwarder.owedTo(name).messages,
+    owed_bytes: forwarder.owedTo(name).bytes,
+    queued_bytes: link?.queue.bytes ?? 0,
+    routes: known?.rows ?? 0,
+    routes_digest: known === undefined ? "" : hex(known.a) + hex(known.b)
+  }
+}
