@@ -2,7 +2,6 @@
 // it.
 // Invariant: a request that only reads never waits for an actor, and no actor waits for such a request.
 import type { Effect } from "effect"
-import type { ListenerFailed } from "../listener/transport.ts"
 import type {
   AccessAnswer,
   AccessQuestion,
@@ -14,7 +13,7 @@ import type {
   UsersPage
 } from "./accessApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "./nodeApi.ts"
+import type { Counts, Reloaded, Status, TreePart } from "./nodeApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
@@ -231,10 +230,6 @@ export interface AdminNode {
   readonly counters: () => Counts
   /** Reads the settings again from the same sources. */
   readonly reload: Effect.Effect<Reloaded, Refused>
-  readonly listeners: () => ReadonlyArray<ListenerStatus>
-  /** Returns false if the listener is already open. `stopListener` returns false if it is already closed. */
-  readonly startListener: (name: string) => Effect.Effect<boolean, ListenerFailed>
-  readonly stopListener: (name: string) => Effect.Effect<boolean, ListenerFailed>
   readonly clients: AdminClients
   readonly sessions: AdminSessions
   readonly subscriptions: AdminSubscriptions

@@ -5,19 +5,9 @@
 import { about } from "./about.ts"
 import { missing } from "../manage/combining.ts"
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
-import { NotFound, Refused } from "../manage/faults.ts"
-
-export const ListenerStatus = Schema.Struct({
-  name: Schema.String,
-  type: Schema.String,
-  address: Schema.String,
-  /** The port in use, even if the setting is 0 and the system chose the port. */
-  port: Schema.Int,
-  state: Schema.Literals(["running", "stopped"]),
-  connections: Schema.Int,
-  max_connections: Schema.Int
-})
+import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import { Refused } from "../manage/faults.ts"
+import { ListenerStatus } from "../manage/listeners/api.ts"
 
 /** A limit that is reached. The node refuses new clients because of it. */
 export const ReachedLimit = Schema.Struct({
@@ -77,15 +67,12 @@ export const TreePart: Schema.Codec<TreePart> = Schema.Struct({
 
 export const Counts = Schema.Record(Schema.String, Schema.Finite)
 
-export type ListenerStatus = typeof ListenerStatus.Type
 export type ReachedLimit = typeof ReachedLimit.Type
 export type Status = typeof Status.Type
 export type JointStatus = typeof JointStatus.Type
 export type Counts = typeof Counts.Type
 
 const limit = Schema.optional(Schema.FiniteFromString)
-
-const change = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 
 /** The result of a reload. */
 export const Reloaded = Schema.Struct({
@@ -122,18 +109,3 @@ export class NodeApi extends HttpApiGroup.make("node").add(
     )
   )
 ).prefix("/api/v1").annotateMerge(about("Node", "The state of the node and its settings.")) {}
-
-export class ListenersApi extends HttpApiGroup.make("listeners").add(
-  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }).annotateMerge(
-    about("List the MQTT listeners", "Answers with address, state and number of clients of each listener.")
-  ),
-  HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }).annotateMerge(
-    about("Open a listener", "Also opens a listener that the settings disable.")
-  ),
-  HttpApiEndpoint.post("stop", "/:name/stop", { params: { name: Schema.String }, ...change }).annotateMerge(
-    about(
-      "Close a listener",
-      "Disconnects its clients. The listener stays closed until it is opened again or the node restarts."
-    )
-  )
-).prefix("/api/v1/listeners").annotateMerge(about("Listeners", "The addresses on which MQTT clients connect.")) {}

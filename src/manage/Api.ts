@@ -12,7 +12,7 @@ import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { MetricsApi } from "../admin/metricsApi.ts"
-import { ListenersApi, NodeApi } from "../admin/nodeApi.ts"
+import { NodeApi } from "../admin/nodeApi.ts"
 import { OverviewApi } from "../admin/overviewApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
@@ -26,6 +26,7 @@ import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
 import { Invalid } from "./faults.ts"
+import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
@@ -39,7 +40,7 @@ export const resource = <Group extends HttpApiGroup.Constraint>(
 export const resources = [
   { group: NodeApi, load: undefined },
   { group: OverviewApi, load: undefined },
-  { group: ListenersApi, load: undefined },
+  resource(ListenersApi, () => import("./listeners/handlers.ts")),
   { group: ClientsApi, load: undefined },
   { group: SessionsApi, load: undefined },
   { group: SubscriptionsApi, load: undefined },

@@ -1,19 +1,9 @@
 // Combines the answers of several nodes, or of the workers of one node, into one answer. Plain functions without I/O.
 // Invariant: the figures of the single nodes are added up. A value that is the same on all nodes comes from the first
 // answer.
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
+import type { Counts, Reloaded, Status, TreePart } from "../nodeApi.ts"
+import { combinedListeners } from "../../manage/listeners/api.ts"
 import { type All, sum } from "../../manage/combining.ts"
-
-export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): ReadonlyArray<ListenerStatus> =>
-  all[0].map((first) => {
-    const same = all.flatMap((listeners) => listeners.filter(({ name }) => name === first.name))
-    return {
-      ...first,
-      state: same.every(({ state }) => state === "running") ? "running" : first.state,
-      connections: sum(same.map(({ connections }) => connections)),
-      max_connections: sum(same.map(({ max_connections }) => max_connections))
-    }
-  })
 
 export const combinedStatus = (all: All<Status>): Status => ({
   ...all[0],

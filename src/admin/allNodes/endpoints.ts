@@ -2,8 +2,8 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import type { Counts, ListenerStatus, Reloaded, Status, TreePart } from "../nodeApi.ts"
-import { combinedCounts, combinedListeners, combinedReloads, combinedStatus, combinedTree } from "./combine.ts"
+import type { Counts, Reloaded, Status, TreePart } from "../nodeApi.ts"
+import { combinedCounts, combinedReloads, combinedStatus, combinedTree } from "./combine.ts"
 import {
   type All,
   type Among,
@@ -53,13 +53,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
     false
   ),
   "POST /api/v1/reload": combined<Reloaded>("workers", (all) => combinedReloads(answersOf(all))),
-  "GET /api/v1/listeners": combined<ReadonlyArray<ListenerStatus>>(
-    "workers",
-    (all) => combinedListeners(answersOf(all)),
-    false
-  ),
-  "POST /api/v1/listeners/:name/start": everyone("workers"),
-  "POST /api/v1/listeners/:name/stop": everyone("workers"),
   "GET /api/v1/clients": mergedPages,
   "GET /api/v1/clients/:id": holder,
   "DELETE /api/v1/clients/:id": holder,

@@ -2,7 +2,6 @@
 import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { ListenerStatus } from "../../admin/nodeApi.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { Connection } from "../../connection/Connection.ts"
@@ -34,6 +33,7 @@ import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { listListeners } from "../../manage/listeners/handlers.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
@@ -57,13 +57,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       traced.follower?.onEvent(clientId, address, facts)
     }
   }
-
-  const listeners = (): ReadonlyArray<ListenerStatus> =>
-    broker.listeners.list().map(({ maxConnections, status, ...rest }) => ({
-      ...rest,
-      state: status,
-      max_connections: maxConnections
-    }))
 
   /** Returns the reasons why a load balancer or process supervisor should not count on this node. */
   const healthProblems = (): ReadonlyArray<string> => [
@@ -99,7 +92,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
           failure: broker.services.journal.failing?.message ?? "",
           pending_bytes: broker.services.journal.pendingBytes
         },
-        listeners: listeners()
+        listeners: listListeners(broker)
       }
     },
     users: adminUsers({
@@ -122,17 +115,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     reload: Effect.suspend(() =>
       Effect.andThen(logChange(log, "reload of the settings requested", {}), broker.reloadSettings)
     ),
-    listeners,
-    startListener: (name) =>
-      Effect.tap(
-        broker.listeners.start(name),
-        (opened) => opened ? logChange(log, "listener started by the administrator", { listener: name }) : Effect.void
-      ),
-    stopListener: (name) =>
-      Effect.tap(
-        broker.listeners.stop(name),
-        (closed) => closed ? logChange(log, "listener stopped by the administrator", { listener: name }) : Effect.void
-      ),
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),

@@ -18,10 +18,9 @@ import { supportHandlers } from "../../admin/supportHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
 import { topicTreeHandlers } from "../../admin/topicTreeHandlers.ts"
 import { traceHandlers } from "../../admin/traceHandlers.ts"
-import type { ListenerFailed } from "../../listener/transport.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
-import { NotFound, Refused } from "../faults.ts"
+import { NotFound } from "../faults.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
 import type { Handler } from "./Handlers.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
@@ -73,24 +72,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       counters: () => Effect.sync(node.counters),
       reload: () => node.reload
     })))
-  const change = (
-    name: string,
-    make: (name: string) => Effect.Effect<boolean, ListenerFailed>,
-    already: string
-  ): Effect.Effect<void, NotFound | Refused> =>
-    Effect.gen(function* () {
-      if (!node.listeners().some((one) => one.name === name)) {
-        return yield* new NotFound({ message: `there is no listener ${name}` })
-      }
-      const changed = yield* Effect.mapError(make(name), ({ message }) => new Refused({ message }))
-      if (!changed) return yield* new Refused({ message: `listener ${name} ${already}` })
-    })
-  const listeners = HttpApiBuilder.group(Api, "listeners", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      list: () => Effect.sync(node.listeners),
-      start: ({ params }) => change(params.name, node.startListener, "is running already"),
-      stop: ({ params }) => change(params.name, node.stopListener, "is not running")
-    })))
   const bans = HttpApiBuilder.group(Api, "bans", (handlers) =>
     Effect.succeed(handlers.handleAll({
       list: ({ query }) => Effect.flatMap(node.bansPage(query), (page) => pageAnswer(node.inSlices, "bans", page)),
@@ -112,7 +93,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
       later(nodeGroup),
-      later(listeners),
       later(clientsHandlers(node)),
       later(sessionsHandlers(node)),
       later(subscriptionsHandlers(node)),

@@ -1,0 +1,53 @@
+// The endpoints for the MQTT listeners.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, everyone, merged, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound, Refused } from "../faults.ts"
+
+export const ListenerStatus = Schema.Struct({
+  name: Schema.String,
+  type: Schema.String,
+  address: Schema.String,
+  /** The port in use, even if the setting is 0 and the system chose the port. */
+  port: Schema.Int,
+  state: Schema.Literals(["running", "stopped"]),
+  connections: Schema.Int,
+  max_connections: Schema.Int
+})
+export type ListenerStatus = typeof ListenerStatus.Type
+
+const change = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
+
+export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): ReadonlyArray<ListenerStatus> =>
+  all[0].map((first) => {
+    const same = all.flatMap((listeners) => listeners.filter(({ name }) => name === first.name))
+    return {
+      ...first,
+      state: same.every(({ state }) => state === "running") ? "running" : first.state,
+      connections: sum(same.map(({ connections }) => connections)),
+      max_connections: sum(same.map(({ max_connections }) => max_connections))
+    }
+  })
+
+export const ListenersApi = group("listeners", {
+  prefix: "/api/v1/listeners",
+  summary: "Listeners",
+  description: "The addresses on which MQTT clients connect."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }), {
+    summary: "List the MQTT listeners",
+    description: "Answers with address, state and number of clients of each listener.",
+    combining: merged("workers", combinedListeners, { addsMissing: false })
+  }),
+  endpoint(HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }), {
+    summary: "Open a listener",
+    description: "Also opens a listener that the settings disable.",
+    combining: everyone("workers")
+  }),
+  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", { params: { name: Schema.String }, ...change }), {
+    summary: "Close a listener",
+    description: "Disconnects its clients. The listener stays closed until it is opened again or the node restarts.",
+    combining: everyone("workers")
+  })
+])

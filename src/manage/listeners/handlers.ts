@@ -1,0 +1,32 @@
+// Lists, opens and closes the MQTT listeners.
+import { Effect } from "effect"
+import { Refused } from "../faults.ts"
+import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { ListenersApi, ListenerStatus } from "./api.ts"
+
+export const handlers: Handlers<typeof ListenersApi> = (node) => {
+  const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {
+    yield* orNotFound(node.listeners.list().find((one) => one.name === name), `there is no listener ${name}`)
+    const isChanged = yield* Effect.mapError(node.listeners[action](name), ({ message }) => new Refused({ message }))
+    if (!isChanged) return yield* new Refused({ message: `listener ${name} ${words[action].unchanged}` })
+    yield* logChange(node, `listener ${words[action].done} by the administrator`, { listener: name })
+  })
+  return {
+    list: () => Effect.succeed(listListeners(node)),
+    start: ({ params }) => change(params.name, "start"),
+    stop: ({ params }) => change(params.name, "stop")
+  }
+}
+
+const words = {
+  start: { done: "started", unchanged: "is running already" },
+  stop: { done: "stopped", unchanged: "is not running" }
+}
+
+export const listListeners = ({ listeners }: ManagedNode): ReadonlyArray<ListenerStatus> =>
+  listeners.list().map(({ maxConnections, status, ...rest }) => ({
+    ...rest,
+    state: status,
+    max_connections: maxConnections
+  }))
