@@ -19,7 +19,6 @@ import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
 import type { ClientEvent } from "./eventsApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
-import type { ProcessMetrics } from "./metricsApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
 import type { InSlices } from "../manage/server/pageAnswer.ts"
@@ -258,7 +257,5 @@ export interface AdminNode {
   readonly users: AdminUsers
   readonly rules: AdminRules
   readonly keys: AdminKeys
-  /** Returns the metrics of this process. */
-  readonly metrics: () => Promise<ProcessMetrics>
   readonly messages: AdminMessages
 }

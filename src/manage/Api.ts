@@ -11,7 +11,6 @@ import { DashboardApi } from "../admin/dashboardApi.ts"
 import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
-import { MetricsApi } from "../admin/metricsApi.ts"
 import { NodeApi } from "../admin/nodeApi.ts"
 import { OverviewApi } from "../admin/overviewApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
@@ -28,6 +27,7 @@ import { combiningOf } from "./endpoint.ts"
 import { Invalid } from "./faults.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
+import { MetricsApi } from "./metrics/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 
@@ -51,7 +51,7 @@ export const resources = [
   { group: UsersApi, load: undefined },
   { group: RulesApi, load: undefined },
   { group: KeysApi, load: undefined },
-  { group: MetricsApi, load: undefined },
+  resource(MetricsApi, () => import("./metrics/handlers.ts")),
   { group: MessagesApi, load: undefined },
   resource(ClusterApi, () => import("./cluster/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),

@@ -5,12 +5,10 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { Connection } from "../../connection/Connection.ts"
-import { ClientEvents } from "../../metrics/ClientEvents.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import { processMetrics } from "../metrics/processMetrics.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminClients } from "./adminClients.ts"
@@ -27,13 +25,12 @@ import { adminUsers } from "./adminUsers.ts"
 import { adminTopicTree } from "./adminTopicTree.ts"
 import { logChange } from "./logChange.ts"
 import { findConcerns } from "./overview/findConcerns.ts"
-import { LoadRecorder } from "./overview/LoadRecorder.ts"
-import { LostConnections } from "./overview/LostConnections.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { listListeners } from "../../manage/listeners/handlers.ts"
+import { recordersOf } from "../../manage/server/recorders.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
@@ -42,21 +39,11 @@ export interface AdministeredBroker extends ManagedNode {
 
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const { bans, counters, log, retainer, router, scheduler, settings } = broker.services
-  const startedAt = scheduler.refresh()
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   const events = adminEvents(broker.services)
   const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
-  const load = new LoadRecorder(broker.services)
-  const lost = new LostConnections()
-  // A history can have only one follower. So traces follow a second history, which keeps no events.
-  const traced = new ClientEvents({ ...settings.history, clients: 0 }, scheduler.clock.now)
-  log.history.follower = {
-    onEvent: (clientId, address, facts) => {
-      lost.add(clientId, address, facts, scheduler.now)
-      traced.follower?.onEvent(clientId, address, facts)
-    }
-  }
+  const { load, lost, startedAt, traced } = recordersOf(broker)
 
   /** Returns the reasons why a load balancer or process supervisor should not count on this node. */
   const healthProblems = (): ReadonlyArray<string> => [
@@ -111,7 +98,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     messages: adminMessages(broker),
     tree: (limit) => broker.tree(limit),
     counters: () => ({ ...counters.snapshot() }),
-    metrics: processMetrics(broker).read,
     reload: Effect.suspend(() =>
       Effect.andThen(logChange(log, "reload of the settings requested", {}), broker.reloadSettings)
     ),

@@ -7,14 +7,15 @@ import { FetchHttpClient } from "effect/http"
 import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import { fetchTrusting } from "../../platform/fetchAuthority.ts"
-import { type MeasuredBroker, processMetrics } from "../metrics/processMetrics.ts"
+import { processMetrics } from "../../manage/metrics/processMetrics.ts"
 import { collectorFetch } from "./collectorFetch.ts"
 import { LiveRegistry } from "./LiveRegistry.ts"
 import { MessageTracer } from "./MessageTracer.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** Exports until the scope ends. Then it sends the remaining data. */
 export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
-  broker: MeasuredBroker,
+  broker: ManagedNode,
   settings: OpenTelemetrySettings
 ): Effect.fn.Return<void, never, Scope.Scope> {
   const { counters, log, settings: { node } } = broker.services

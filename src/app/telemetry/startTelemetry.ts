@@ -1,10 +1,10 @@
 // Starts the export to a collector of OpenTelemetry if the environment names one. Otherwise it loads nothing.
 import { Effect, type Scope } from "effect"
 import { openTelemetrySettings } from "../../config/openTelemetry.ts"
-import type { MeasuredBroker } from "../metrics/processMetrics.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** A fault in the variables or in the exporter never keeps the broker from starting. */
-export const startTelemetry = (broker: MeasuredBroker): Effect.Effect<void, never, Scope.Scope> =>
+export const startTelemetry = (broker: ManagedNode): Effect.Effect<void, never, Scope.Scope> =>
   Effect.suspend(() => {
     const settings = openTelemetrySettings()
     if (settings === undefined) return Effect.void

@@ -11,7 +11,6 @@ import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
-import { metricsHandlers } from "../../admin/metricsHandlers.ts"
 import { overviewHandlers } from "../../admin/overviewHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { supportHandlers } from "../../admin/supportHandlers.ts"
@@ -104,7 +103,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(usersHandlers(node, (asked) => within(asked, defaultLimit))),
       later(rulesHandlers(node)),
       later(keysHandlers(node)),
-      later(metricsHandlers(node)),
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
       later(eventsHandlers(node)),

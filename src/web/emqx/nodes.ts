@@ -9,6 +9,7 @@ import { notFound } from "./EmqxFault.ts"
 import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
 import { MessageRates } from "./MessageRates.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
+import { recordersOf } from "../../manage/server/recorders.ts"
 
 export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
@@ -35,7 +36,7 @@ export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRou
       // Only valid node names get here. Any other name has already caused an error.
       let known = rates.get(name)
       if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))
-      const { families } = yield* Effect.promise(() => node.metrics())
+      const { families } = yield* Effect.promise(recordersOf(node.broker).metrics.read)
       const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
       return Response.json({
         connections: status.sessions,

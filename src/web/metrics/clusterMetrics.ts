@@ -1,6 +1,6 @@
 // Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names.
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { ProcessMetrics } from "../../admin/metricsApi.ts"
+import type { ProcessMetrics } from "../../manage/metrics/api.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies } from "../../metrics/combineFamilies.ts"
 import type { Family } from "../../metrics/Family.ts"

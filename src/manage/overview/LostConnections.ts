@@ -1,7 +1,7 @@
 // The last connections that were refused or have ended without DISCONNECT. They show who keeps reconnecting, and which
 // addresses are not let in.
 // Invariant: the ring has a fixed size and stores no long client id.
-import type { EventFacts } from "../../../metrics/ClientEvents.ts"
+import type { EventFacts } from "../../metrics/ClientEvents.ts"
 
 export interface LostConnection {
   readonly at: number

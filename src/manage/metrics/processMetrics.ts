@@ -1,40 +1,17 @@
 // Collects the metrics of this process: the counters and histograms, and what the parts of the broker hold at present.
 // Invariant: the cost does not depend on the number of clients, because every value is a number that some part keeps.
-import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
-import type { ProcessMetrics } from "../../admin/metricsApi.ts"
-import type { ClusterTransport } from "../cluster/makeClusterTransport.ts"
-import type { Membership } from "../../cluster/membership/Membership.ts"
-import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import type { LazyExtension } from "../../extension/Extension.ts"
+import packageJson from "../../../package.json" with { type: "json" }
+import { ownMemory, retainWithin } from "../../app/memoryGuard.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
-import { nodeLimits, type Overload } from "../../listener/Overload.ts"
+import { nodeLimits } from "../../listener/Overload.ts"
 import { counterFamilies, timeFamilies } from "../../metrics/counterFamilies.ts"
 import { type Family, gauge, type Labels } from "../../metrics/Family.ts"
 import { openFileCount } from "../../platform/openFileCount.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import type { Engine } from "../../store/Engine.ts"
-import { ownMemory, retainWithin } from "../memoryGuard.ts"
-
-export interface MeasuredBroker {
-  readonly services: ConnectionServices
-  readonly sessions: Pick<Sessions, "clientCount">
-  readonly listeners: Listeners
-  readonly overload: Overload
-  /** Undefined if nothing survives a restart. */
-  readonly engine: Pick<Engine, "usedBytes"> | undefined
-  /** Undefined if the node is in no cluster. */
-  readonly clusteredNode: {
-    readonly membership: Pick<Membership, "table">
-    readonly transport: Pick<ClusterTransport, "expiries">
-  } | undefined
-  /** The expiry of the certificates and revocation lists of the HTTP listeners. */
-  readonly httpExpiries: ReadonlyArray<TableExpiry>
-  readonly extensions: ReadonlyArray<LazyExtension>
-}
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { ProcessMetrics } from "./api.ts"
 
 export interface MetricsReader {
   readonly read: () => Promise<ProcessMetrics>
@@ -42,7 +19,7 @@ export interface MetricsReader {
   readonly readNow: () => ProcessMetrics
 }
 
-export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
+export const processMetrics = (broker: ManagedNode): MetricsReader => {
   const startedAt = Date.now()
   const fileLimit = openFileLimit()
   const memoryMark = memoryWatermarkOf(broker)
@@ -84,14 +61,14 @@ export const processMetrics = (broker: MeasuredBroker): MetricsReader => {
 }
 
 /** The value of node.memory_high_watermark in bytes; Infinity if it is off. */
-const memoryWatermarkOf = ({ services: { settings: { node } } }: MeasuredBroker): number =>
+const memoryWatermarkOf = ({ services: { settings: { node } } }: ManagedNode): number =>
   node.memoryHighWatermark === 0 ? Infinity : Math.floor(ownMemory(node) * node.memoryHighWatermark)
 
 /** A limit that does not exist has no sample. */
 const finite = (value: number): number | ReadonlyArray<readonly [Labels, number]> => Number.isFinite(value) ? value : []
 
 const clientGauges = (
-  { listeners, overload, services: { counters, settings } }: MeasuredBroker
+  { listeners, overload, services: { counters, settings } }: ManagedNode
 ): ReadonlyArray<Family> => {
   const list = listeners.list().filter(({ status }) => status === "running")
   const reached = new Set(overload.reachedLimits.map(({ setting }) => setting))
@@ -122,12 +99,12 @@ const clientGauges = (
 }
 
 /** All certificates and revocation lists of this process. */
-export const expiriesOf = ({ clusteredNode, httpExpiries, listeners }: MeasuredBroker): ReadonlyArray<TableExpiry> => {
+export const expiriesOf = ({ clusteredNode, httpExpiries, listeners }: ManagedNode): ReadonlyArray<TableExpiry> => {
   const ofCluster = clusteredNode?.transport.expiries().map((one) => ({ ...one, table: "cluster" })) ?? []
   return [...listeners.expiries, ...httpExpiries, ...ofCluster]
 }
 
-const expiryGauge = (broker: MeasuredBroker): Family => {
+const expiryGauge = (broker: ManagedNode): Family => {
   const first = new Map<string, readonly [Labels, number]>()
   for (const { at, of, setting, table } of expiriesOf(broker)) {
     const key = `${table}.${setting} ${of}`
@@ -141,7 +118,7 @@ const expiryGauge = (broker: MeasuredBroker): Family => {
 }
 
 const messageGauges = (
-  { services: { memory, mostSubscriptions, retainer, router, settings }, sessions }: MeasuredBroker
+  { services: { memory, mostSubscriptions, retainer, router, settings }, sessions }: ManagedNode
 ): ReadonlyArray<Family> => {
   const retain = retainWithin(settings)
   return [
@@ -158,7 +135,7 @@ const messageGauges = (
   ]
 }
 
-const clusterGauge = ({ clusteredNode }: MeasuredBroker): Family => {
+const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
   const members = [...clusteredNode?.membership.table.members.values() ?? []]
   const stopped = members.filter(({ status }) => status === "dead").length
   const running = members.filter(({ status }) => status === "alive" || status === "suspect").length
@@ -170,7 +147,7 @@ const clusterGauge = ({ clusteredNode }: MeasuredBroker): Family => {
   )
 }
 
-const storeGauges = ({ engine, services: { journal, settings } }: MeasuredBroker): ReadonlyArray<Family> => [
+const storeGauges = ({ engine, services: { journal, settings } }: ManagedNode): ReadonlyArray<Family> => [
   gauge("store_used_bytes", "Size of the store at its last commit.", engine?.usedBytes ?? []),
   gauge("store_limit_bytes", "Limit for the size of the store.", finite(settings.store.maxBytes || Infinity)),
   gauge("store_pending_bytes", "Changes that the store has not got yet.", journal.pendingBytes),

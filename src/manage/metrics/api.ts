@@ -1,8 +1,9 @@
-// The part of the management API for the metrics of one process. The first worker of a node uses it to get the metrics
-// of the other workers. Prometheus reads /metrics instead (web/metrics/). Api.ts includes this file.
+// The endpoint for the metrics of one process. The first worker of a node uses it to get the metrics of the other
+// workers. Prometheus reads /metrics instead (web/metrics/).
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
-import { about } from "./about.ts"
+import { HttpApiEndpoint } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
 
 const Family = Schema.Struct({
   name: Schema.String,
@@ -26,11 +27,14 @@ export const ProcessMetrics = Schema.Struct({
 })
 export type ProcessMetrics = typeof ProcessMetrics.Type
 
-export class MetricsApi extends HttpApiGroup.make("metrics").add(
-  HttpApiEndpoint.get("metrics", "/", { success: ProcessMetrics }).annotateMerge(
-    about(
-      "Read the metrics as JSON",
-      "Has the metrics of one process. Prometheus reads /metrics, which adds up all workers of the node."
-    )
-  )
-).prefix("/api/v1/metrics").annotateMerge(about("Metrics", "Counters, times and limits of the node.")) {}
+export const MetricsApi = group("metrics", {
+  prefix: "/api/v1/metrics",
+  summary: "Metrics",
+  description: "Counters, times and limits of the node."
+}, [
+  endpoint(HttpApiEndpoint.get("metrics", "/", { success: ProcessMetrics }), {
+    summary: "Read the metrics as JSON",
+    description: "Has the metrics of one process. Prometheus reads /metrics, which adds up all workers of the node.",
+    combining: alone
+  })
+])
