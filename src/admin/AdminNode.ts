@@ -13,7 +13,6 @@ import type {
   UsersPage
 } from "./accessApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
-import type { Counts, Reloaded, Status, TreePart } from "./nodeApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
@@ -223,12 +222,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly status: () => Status
-  /** Shows at most `limit` children of each supervisor, and the number of the omitted ones. */
-  readonly tree: (limit: number) => TreePart
-  readonly counters: () => Counts
-  /** Reads the settings again from the same sources. */
-  readonly reload: Effect.Effect<Reloaded, Refused>
   readonly clients: AdminClients
   readonly sessions: AdminSessions
   readonly subscriptions: AdminSubscriptions

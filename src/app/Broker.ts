@@ -4,7 +4,7 @@
 import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
-import type { Reloaded } from "../admin/nodeApi.ts"
+import type { Reloaded } from "../manage/node/api.ts"
 import type { LoginLink } from "../admin/dashboardApi.ts"
 import { Refused } from "../manage/faults.ts"
 import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"

@@ -1,7 +1,7 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
 // Invariant: no failure, not even a crash in this code, stops the broker or prevents the next reload.
 import { Cause, Effect, Queue, Semaphore } from "effect"
-import type { Reloaded } from "../admin/nodeApi.ts"
+import type { Reloaded } from "../manage/node/api.ts"
 import { type LoadedSettings, lostSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { onSignals } from "../platform/Signals.ts"

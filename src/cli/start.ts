@@ -3,7 +3,7 @@
 // Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
 // node.shutdown_timeout. A second SIGINT ends the process at once.
 import { Console, Effect, type Scope } from "effect"
-import type { Reloaded } from "../admin/nodeApi.ts"
+import type { Reloaded } from "../manage/node/api.ts"
 import type { Refused } from "../manage/faults.ts"
 import type { HostProgram } from "../manage/server/HostProgram.ts"
 import { serviceEnvironment } from "../config/environment.ts"

@@ -11,7 +11,6 @@ import { DashboardApi } from "../admin/dashboardApi.ts"
 import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
-import { NodeApi } from "../admin/nodeApi.ts"
 import { OverviewApi } from "../admin/overviewApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
@@ -28,6 +27,7 @@ import { Invalid } from "./faults.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
 import { MetricsApi } from "./metrics/api.ts"
+import { NodeApi } from "./node/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 
@@ -38,7 +38,7 @@ export const resource = <Group extends HttpApiGroup.Constraint>(
 
 /** /docs shows the resources in this order. */
 export const resources = [
-  { group: NodeApi, load: undefined },
+  resource(NodeApi, () => import("./node/handlers.ts")),
   { group: OverviewApi, load: undefined },
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
   { group: ClientsApi, load: undefined },

@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { adminNode } from "../../src/app/admin/adminNode.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { publishBytes } from "../support/packets.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
+import { nodeStatus } from "../../src/manage/node/handlers.ts"
 
 let full = false
 let broker: DurableBroker
@@ -153,13 +153,13 @@ describe("while the store is full", () => {
     publisher.send(publishBytes(5, 0x32, "q", { messageId: 1, payload: "attempt" }))
     await publisher.receive("puback", { reasonCode: 0x97 })
     // An alarm, and no reason to be restarted.
-    const status = adminNode(broker.broker).status()
+    const status = nodeStatus(broker.broker)
     expect([status.health.ok, status.store.failure]).toEqual([true, "no space left"])
     full = false
     // The CONNACK of a durable session waits for the batch that had failed.
     const { journal } = broker.broker.services
     while (journal.failing !== null) await publisher.ping()
-    expect(adminNode(broker.broker).status().store.failure).toBe("")
+    expect(nodeStatus(broker.broker).store.failure).toBe("")
     await publisher.publish("q", "after", { qos: 1 })
     const again = await broker.durable(5, "s")
     await again.acknowledge(await again.receive("publish", { payload: "after" }))

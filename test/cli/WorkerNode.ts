@@ -2,7 +2,7 @@
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import type { Status } from "../../src/admin/nodeApi.ts"
+import type { Status } from "../../src/manage/node/api.ts"
 import { freePort } from "../support/freePort.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, type Ended, run } from "./EmqttdProcess.ts"

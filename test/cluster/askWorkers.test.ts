@@ -1,7 +1,7 @@
 // One worker sends requests to the other workers of its node. The brokers run in this process.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { askWorkers } from "../../src/manage/server/OtherNodes.ts"
-import type { Counts } from "../../src/admin/nodeApi.ts"
+import type { Counts } from "../../src/manage/node/api.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
 
 const workers: { readonly [name: string]: number } = { a: 1, b: 2 }

@@ -2,8 +2,6 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import type { Counts, Reloaded, Status, TreePart } from "../nodeApi.ts"
-import { combinedCounts, combinedReloads, combinedStatus, combinedTree } from "./combine.ts"
 import {
   type All,
   type Among,
@@ -32,10 +30,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/status": combined<Status>("members", (all) => ({
-    ...combinedStatus(answersOf(all)),
-    nodes: answersOf(all)
-  })),
   "GET /api/v1/load": combined<CurrentLoad>("members", (all) => combinedLoad(answersOf(all))),
   "GET /api/v1/load/history": combined<LoadHistory>("members", (all) => combinedHistory(answersOf(all))),
   "GET /api/v1/attention": combined<Attention>("members", (all) => combinedAttention(answersOf(all))),
@@ -43,16 +37,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
   "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),
   "GET /api/v1/topics/payload": holder,
-  "GET /api/v1/counters": combined<Counts>("members", (all) => combinedCounts(answersOf(all)), false),
-  "GET /api/v1/tree": combined<TreePart>(
-    "workers",
-    ([first, ...rest]) =>
-      rest.length === 0
-        ? first.answer
-        : combinedTree([first, ...rest].map(({ answer, node }) => [node, answer] as const)),
-    false
-  ),
-  "POST /api/v1/reload": combined<Reloaded>("workers", (all) => combinedReloads(answersOf(all))),
   "GET /api/v1/clients": mergedPages,
   "GET /api/v1/clients/:id": holder,
   "DELETE /api/v1/clients/:id": holder,

@@ -1,13 +1,10 @@
 // Answers the management API from the parts of the broker. It changes a part only by messages, as all other parts do.
-import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { Connection } from "../../connection/Connection.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { memoryLimit } from "../../platform/memoryLimit.ts"
-import { runtimeName } from "../../platform/runtimeName.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
@@ -29,7 +26,6 @@ import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { listListeners } from "../../manage/listeners/handlers.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
 
 /** The part of the broker that an administrator sees. */
@@ -38,50 +34,15 @@ export interface AdministeredBroker extends ManagedNode {
 }
 
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
-  const { bans, counters, log, retainer, router, scheduler, settings } = broker.services
+  const { bans, log, scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   const events = adminEvents(broker.services)
   const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
-  const { load, lost, startedAt, traced } = recordersOf(broker)
-
-  /** Returns the reasons why a load balancer or process supervisor should not count on this node. */
-  const healthProblems = (): ReadonlyArray<string> => [
-    ...(broker.isClosing ? ["the node is shutting down"] : []),
-    ...broker.tree(0).children
-      .filter(({ restart, status }) => restart === "permanent" && status !== "running")
-      .map(({ name, status }) => `${name} is ${status}`)
-  ]
+  const { load, lost, traced } = recordersOf(broker)
 
   const node: AdminNode = {
     broker,
-    status: () => {
-      const reasons = healthProblems()
-      return {
-        version: packageJson.version,
-        node: settings.node.name,
-        runtime: runtimeName,
-        process: process.pid,
-        uptime_seconds: Math.max(0, Math.floor((scheduler.refresh() - startedAt) / 1000)),
-        health: { ok: reasons.length === 0, reasons },
-        connections: broker.listeners.connections,
-        sessions: broker.sessions.clientCount,
-        subscriptions: router.clientSubscriptionCount,
-        retained: { messages: retainer.count, bytes: retainer.payloadBytes },
-        memory: { resident_bytes: process.memoryUsage.rss(), limit_bytes: memoryLimit() },
-        handshakes: broker.overload.handshakes.size,
-        event_loop_lag_ms: Math.round(broker.overload.eventLoopLagMillis),
-        overload: broker.overload.reachedLimits.map((mark) => ({
-          ...mark,
-          since: scheduler.clock.toSystemTime(mark.since)
-        })),
-        store: {
-          failure: broker.services.journal.failing?.message ?? "",
-          pending_bytes: broker.services.journal.pendingBytes
-        },
-        listeners: listListeners(broker)
-      }
-    },
     users: adminUsers({
       users: broker.builtIn.users,
       scram: () => broker.builtIn.scram.settings,
@@ -96,11 +57,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       url: () => localUrl(broker.httpAddresses, broker.currentSettings.http)
     }),
     messages: adminMessages(broker),
-    tree: (limit) => broker.tree(limit),
-    counters: () => ({ ...counters.snapshot() }),
-    reload: Effect.suspend(() =>
-      Effect.andThen(logChange(log, "reload of the settings requested", {}), broker.reloadSettings)
-    ),
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),

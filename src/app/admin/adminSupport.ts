@@ -17,7 +17,7 @@ export interface SupportedBroker {
   readonly program: HostProgram
 }
 
-type Shown = Pick<AdminNode, "broker" | "counters" | "status" | "tree">
+type Shown = Pick<AdminNode, "broker">
 
 /** `node` answers the other requests, whose answers are part of the diagnostics. */
 export const adminSupport = (broker: SupportedBroker, node: () => Shown): AdminSupport => {

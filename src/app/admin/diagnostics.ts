@@ -10,6 +10,7 @@ import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { settingWithoutNames, withoutNames } from "./withoutNames.ts"
 import { clusterStatus } from "../../manage/cluster/handlers.ts"
+import { nodeStatus } from "../../manage/node/handlers.ts"
 
 const contains = [
   "version and runtime",
@@ -34,7 +35,7 @@ const jsonOf = (value: unknown): Schema.Json => {
   return isJson(json) ? json : null
 }
 
-type Node = Pick<AdminNode, "broker" | "counters" | "status" | "tree"> & Pick<AdminNode["support"], "settings">
+type Node = Pick<AdminNode, "broker"> & Pick<AdminNode["support"], "settings">
 
 export const diagnostics = (
   node: Node,
@@ -45,7 +46,7 @@ export const diagnostics = (
   const shown = (value: unknown): Schema.Json => withNames ? jsonOf(value) : withoutNames(jsonOf(value))
   const [processor] = cpus()
   const files = openFileLimit()
-  const { runtime, version, ...status } = node.status()
+  const { runtime, version, ...status } = nodeStatus(node.broker)
   return {
     contains,
     left_out: withNames ? leftOut.slice(0, -1) : leftOut,
@@ -66,8 +67,8 @@ export const diagnostics = (
         open_files_limit: Number.isFinite(files) ? files : null
       }),
       status: shown(status),
-      counters: jsonOf(node.counters()),
-      tree: shown(node.tree(0)),
+      counters: jsonOf(node.broker.services.counters.snapshot()),
+      tree: shown(node.broker.tree(0)),
       cluster: node.broker.clusteredNode === undefined
         ? null
         : clusterOf(jsonOf(clusterStatus(node.broker, node.broker.clusteredNode)), withNames),

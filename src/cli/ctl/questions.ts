@@ -3,7 +3,7 @@
 import { Console, Effect } from "effect"
 import { NotFound } from "../../manage/faults.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { combinedCounts, combinedReloads, combinedStatus, combinedTree } from "../../admin/allNodes/combine.ts"
+import { combinedCounts, combinedReloads, combinedStatus, combinedTree } from "../../manage/node/api.ts"
 import { combinedListeners } from "../../manage/listeners/api.ts"
 import { counterLines, listenerLines, nodeLines, plain, statusLines, treeLines, workerLines } from "./render.ts"
 import { askEach, askThere, type Missing, type NodeClient, type Target } from "./askNode.ts"

@@ -1,6 +1,6 @@
 // Leads an administrator through the change of settings that lets the built-in users log in. The broker never makes
 // this change by itself, because it opens the listeners to other machines.
-import type { Reloaded } from "../../admin/nodeApi.ts"
+import type { Reloaded } from "../../manage/node/api.ts"
 import { loadLogin, login, mayChange } from "../state/api.ts"
 import { change } from "../state/live.ts"
 import { useShared } from "../state/Shared.ts"

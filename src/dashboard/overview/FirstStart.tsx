@@ -1,6 +1,6 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useState } from "preact/hooks"
-import type { JointStatus } from "../../admin/nodeApi.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { CurrentLoad } from "../../admin/overviewApi.ts"
 import { commandText } from "../format/names.ts"

@@ -1,6 +1,6 @@
 // The first line of the page. It names the broker and says in words whether it works.
 import { useEffect } from "preact/hooks"
-import type { JointStatus } from "../../admin/nodeApi.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
 import type { Attention } from "../../admin/overviewApi.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"

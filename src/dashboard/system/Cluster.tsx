@@ -1,5 +1,5 @@
 // The nodes of the broker, and its listeners. A broker without a cluster has one node.
-import type { JointStatus } from "../../admin/nodeApi.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
 import type { ClusterStatus } from "../../manage/cluster/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
 import { useLive } from "../state/live.ts"

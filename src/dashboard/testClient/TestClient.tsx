@@ -1,7 +1,7 @@
 // A real MQTT client in the page. It has the rights of the MQTT user that it logs in with, not those of the
 // administrator.
 import { useMemo } from "preact/hooks"
-import type { JointStatus } from "../../admin/nodeApi.ts"
+import type { JointStatus } from "../../manage/node/api.ts"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { useShared } from "../state/Shared.ts"

@@ -3,7 +3,7 @@
 // Invariant: a request that only reads takes plain values and never waits for an actor. A change is a message.
 import type { Effect } from "effect"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import type { Reloaded } from "../../admin/nodeApi.ts"
+import type { Reloaded } from "../node/api.ts"
 import type { BuiltInAccess } from "../../app/access/loadBuiltInAccess.ts"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import type { Extensions } from "../../app/extensions.ts"

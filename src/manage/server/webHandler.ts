@@ -27,8 +27,6 @@ import { pageAnswer } from "./pageAnswer.ts"
 
 const defaultLimit = 1_000
 const maximumLimit = 10_000
-const defaultTreeLimit = 10
-
 const within = (asked: number | undefined, otherwise: number): number =>
   Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
 
@@ -64,13 +62,6 @@ const served = (
   ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
 
 export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
-  const nodeGroup = HttpApiBuilder.group(Api, "node", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      status: () => Effect.sync(node.status),
-      tree: ({ query }) => Effect.sync(() => node.tree(within(query.limit, defaultTreeLimit))),
-      counters: () => Effect.sync(node.counters),
-      reload: () => node.reload
-    })))
   const bans = HttpApiBuilder.group(Api, "bans", (handlers) =>
     Effect.succeed(handlers.handleAll({
       list: ({ query }) => Effect.flatMap(node.bansPage(query), (page) => pageAnswer(node.inSlices, "bans", page)),
@@ -91,7 +82,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(nodeGroup),
       later(clientsHandlers(node)),
       later(sessionsHandlers(node)),
       later(subscriptionsHandlers(node)),

@@ -14,6 +14,7 @@ import { liveAnswers } from "./liveAnswers.ts"
 import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
 import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
+import { nodeStatus } from "../../manage/node/handlers.ts"
 
 export interface DashboardParts {
   readonly api: ApiHandler
@@ -44,7 +45,7 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
   const page: Answering = async (asked) => {
     const caller = await asked.caller()
     const mayRead = !(caller instanceof Response) && readers.includes(caller.role)
-    return startPage(mayRead ? parts.node.status() : undefined, parts.settings().http.frameAncestors)
+    return startPage(mayRead ? nodeStatus(parts.node.broker) : undefined, parts.settings().http.frameAncestors)
   }
   // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into a
   // request to delete the user ann. So the page names the path of a change in the query, which proxies do not change.

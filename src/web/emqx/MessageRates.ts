@@ -1,5 +1,5 @@
 // Makes rates of messages from counters, each time somebody asks. There is no timer, so it costs nothing when unused.
-import type { Counts } from "../../admin/nodeApi.ts"
+import type { Counts } from "../../manage/node/api.ts"
 
 interface Sample {
   readonly at: number

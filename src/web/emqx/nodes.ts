@@ -1,9 +1,8 @@
 // EMQX's endpoints for the nodes of the cluster and for the present load, which exporters and dashboards read.
 import { Effect } from "effect"
 import { loadavg } from "node:os"
-import { combinedStatus } from "../../admin/allNodes/combine.ts"
+import { combinedStatus, type Counts, type JointStatus, type Status } from "../../manage/node/api.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { Counts, JointStatus, Status } from "../../admin/nodeApi.ts"
 import type { AskApi } from "./askApi.ts"
 import { notFound } from "./EmqxFault.ts"
 import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"

@@ -1,0 +1,161 @@
+// The endpoints for the state of the node and its settings.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { type All, merged, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Refused } from "../faults.ts"
+import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
+
+/** A limit that is reached. The node refuses new clients because of it. */
+export const ReachedLimit = Schema.Struct({
+  /** The key of the setting. */
+  setting: Schema.String,
+  since: Schema.Finite,
+  refused: Schema.Int
+})
+
+export const Status = Schema.Struct({
+  version: Schema.String,
+  node: Schema.String,
+  runtime: Schema.String,
+  process: Schema.Int,
+  uptime_seconds: Schema.Finite,
+  health: Schema.Struct({ ok: Schema.Boolean, reasons: Schema.Array(Schema.String) }),
+  connections: Schema.Int,
+  sessions: Schema.Int,
+  subscriptions: Schema.Int,
+  retained: Schema.Struct({ messages: Schema.Int, bytes: Schema.Finite }),
+  memory: Schema.Struct({ resident_bytes: Schema.Finite, limit_bytes: Schema.Finite }),
+  /** Connections that have no CONNACK yet. */
+  handshakes: Schema.Int,
+  event_loop_lag_ms: Schema.Int,
+  overload: Schema.Array(ReachedLimit),
+  /**
+   * `failure` says why the store cannot write, and is empty if it can. `pending_bytes` wait to be written. Neither
+   * makes `health.ok` false, because a restart would not help.
+   */
+  store: Schema.Struct({ failure: Schema.String, pending_bytes: Schema.Finite }),
+  listeners: Schema.Array(ListenerStatus)
+})
+
+/** Over HTTP, in a cluster or with workers, the figures are those of all nodes together. `nodes` has each of them. */
+export const JointStatus = Schema.Struct({ ...Status.fields, nodes: Schema.optional(Schema.Array(Status)), missing })
+
+export interface TreePart {
+  readonly name: string
+  readonly kind: "worker" | "supervisor"
+  readonly restart: "permanent" | "transient" | "temporary"
+  readonly status: "running" | "restarting" | "stopping" | "ended"
+  readonly restarts: number
+  readonly children: ReadonlyArray<TreePart>
+  /** The number of children that the limit leaves out. */
+  readonly omitted?: number | undefined
+}
+
+export const TreePart: Schema.Codec<TreePart> = Schema.Struct({
+  name: Schema.String,
+  kind: Schema.Literals(["worker", "supervisor"]),
+  restart: Schema.Literals(["permanent", "transient", "temporary"]),
+  status: Schema.Literals(["running", "restarting", "stopping", "ended"]),
+  restarts: Schema.Int,
+  children: Schema.Array(Schema.suspend((): Schema.Codec<TreePart> => TreePart)),
+  omitted: Schema.optional(Schema.Int)
+}).annotate({ identifier: "TreePart" })
+
+export const Counts = Schema.Record(Schema.String, Schema.Finite)
+
+export type ReachedLimit = typeof ReachedLimit.Type
+export type Status = typeof Status.Type
+export type JointStatus = typeof JointStatus.Type
+export type Counts = typeof Counts.Type
+
+const limit = Schema.optional(Schema.FiniteFromString)
+
+/** The result of a reload. */
+export const Reloaded = Schema.Struct({
+  /**
+   * One line for each fault. A part with a fault keeps its former settings. If the settings themselves have a fault,
+   * nothing changes.
+   */
+  faults: Schema.Array(Schema.String),
+  /** Changed settings that need a restart. */
+  need_restart: Schema.Array(Schema.String)
+})
+export type Reloaded = typeof Reloaded.Type
+
+/** The figures are added up. A value that is the same on all nodes comes from the first answer. */
+export const combinedStatus = (all: All<Status>): Status => ({
+  ...all[0],
+  health: {
+    ok: all.every(({ health }) => health.ok),
+    reasons: all.flatMap(({ health, node }) => health.reasons.map((reason) => `${node}: ${reason}`))
+  },
+  connections: sum(all.map(({ connections }) => connections)),
+  sessions: sum(all.map(({ sessions }) => sessions)),
+  subscriptions: sum(all.map(({ subscriptions }) => subscriptions)),
+  memory: {
+    resident_bytes: sum(all.map(({ memory }) => memory.resident_bytes)),
+    limit_bytes: all[0].memory.limit_bytes
+  },
+  handshakes: sum(all.map(({ handshakes }) => handshakes)),
+  event_loop_lag_ms: Math.max(...all.map(({ event_loop_lag_ms }) => event_loop_lag_ms)),
+  overload: all.flatMap(({ overload }) => overload),
+  store: {
+    failure: all.map(({ store }) => store.failure).find((failure) => failure !== "") ?? "",
+    pending_bytes: sum(all.map(({ store }) => store.pending_bytes))
+  },
+  listeners: combinedListeners([all[0].listeners, ...all.slice(1).map(({ listeners }) => listeners)])
+})
+
+export const combinedCounts = (all: All<Counts>): Counts =>
+  Object.fromEntries(Object.keys(all[0]).map((name) => [name, sum(all.map((counts) => counts[name] ?? 0))]))
+
+/** All workers read the same files, so equal faults count once. */
+export const combinedReloads = (all: All<Reloaded>): Reloaded => ({
+  faults: [...new Set(all.flatMap(({ faults }) => faults))],
+  need_restart: [...new Set(all.flatMap(({ need_restart }) => need_restart))]
+})
+
+/** Each worker becomes a branch with its number or name. */
+export const combinedTree = (all: ReadonlyArray<readonly [worker: number | string, tree: TreePart]>): TreePart => ({
+  name: "workers",
+  kind: "supervisor",
+  restart: "permanent",
+  status: "running",
+  restarts: 0,
+  children: all.map(([worker, tree]) => ({ ...tree, name: `worker ${worker}` }))
+})
+
+export const NodeApi = group("node", {
+  prefix: "/api/v1",
+  summary: "Node",
+  description: "The state of the node and its settings."
+}, [
+  endpoint(HttpApiEndpoint.get("status", "/status", { success: JointStatus }), {
+    summary: "Show the state of the node",
+    description:
+      "Answers with version, health, clients, sessions, memory, reached limits and listeners. The status is 200 even if health.ok is false.",
+    combining: merged<JointStatus>("members", (nodes) => ({ ...combinedStatus(nodes), nodes }))
+  }),
+  endpoint(HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }), {
+    summary: "Show the running parts of the node",
+    description:
+      "Answers with the supervision tree and the number of restarts of each part. limit is the number of children of each part, 10 by default.",
+    combining: merged<TreePart>(
+      "workers",
+      (all, byNode) => all.length === 1 ? all[0] : combinedTree(byNode.map(({ answer, node }) => [node, answer])),
+      { addsMissing: false }
+    )
+  }),
+  endpoint(HttpApiEndpoint.get("counters", "/counters", { success: Counts }), {
+    summary: "Show all counters",
+    description: "The counters start at 0 when the node starts.",
+    combining: merged("members", combinedCounts, { addsMissing: false })
+  }),
+  endpoint(HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused }), {
+    summary: "Read the settings again",
+    description:
+      "Reads settings, access rules and certificates from their files, like SIGHUP. A part with a fault keeps its former settings.",
+    combining: merged("workers", combinedReloads)
+  })
+])
