@@ -25,7 +25,6 @@ import type { Page, PageRequest } from "../manage/pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
 import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
-import type { Concern, CurrentLoad, LoadHistory } from "./overviewApi.ts"
 import type { Branches, BranchesQuery, TopicValues } from "./topicTreeApi.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
@@ -202,15 +201,8 @@ export interface AdminTopicTree {
   readonly payload: (topic: string, id: string) => Uint8Array | undefined
 }
 
-export interface AdminOverview {
-  readonly load: () => CurrentLoad
-  readonly history: () => LoadHistory
-  readonly concerns: Effect.Effect<ReadonlyArray<Concern>>
-}
-
 export interface AdminNode {
   readonly broker: ManagedNode
-  readonly overview: AdminOverview
   readonly topicTree: AdminTopicTree
   /** True if this role may read the payloads of all topics. */
   readonly showsPayloads: (role: CallerRole) => boolean

@@ -11,7 +11,6 @@ import { DashboardApi } from "../admin/dashboardApi.ts"
 import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
-import { OverviewApi } from "../admin/overviewApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { SupportApi } from "../admin/supportApi.ts"
@@ -28,6 +27,7 @@ import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
 import { MetricsApi } from "./metrics/api.ts"
 import { NodeApi } from "./node/api.ts"
+import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 
@@ -39,7 +39,7 @@ export const resource = <Group extends HttpApiGroup.Constraint>(
 /** /docs shows the resources in this order. */
 export const resources = [
   resource(NodeApi, () => import("./node/handlers.ts")),
-  { group: OverviewApi, load: undefined },
+  resource(OverviewApi, () => import("./overview/handlers.ts")),
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
   { group: ClientsApi, load: undefined },
   { group: SessionsApi, load: undefined },

@@ -16,9 +16,8 @@ import {
 import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
 import type { Diagnostics, LogLines } from "../supportApi.ts"
-import type { Attention, CurrentLoad, LoadHistory } from "../overviewApi.ts"
 import type { Branches, TopicValues } from "../topicTreeApi.ts"
-import { combinedAttention, combinedHistory, combinedLoad, combinedLog } from "./overview.ts"
+import { combinedLog } from "./overview.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
 import { combinedEvents } from "./combinedEvents.ts"
 
@@ -30,9 +29,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/load": combined<CurrentLoad>("members", (all) => combinedLoad(answersOf(all))),
-  "GET /api/v1/load/history": combined<LoadHistory>("members", (all) => combinedHistory(answersOf(all))),
-  "GET /api/v1/attention": combined<Attention>("members", (all) => combinedAttention(answersOf(all))),
   "GET /api/v1/log": combined<LogLines>("members", (all) => combinedLog(answersOf(all))),
   "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
   "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),

@@ -21,7 +21,6 @@ import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { adminTopicTree } from "./adminTopicTree.ts"
 import { logChange } from "./logChange.ts"
-import { findConcerns } from "./overview/findConcerns.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
@@ -39,7 +38,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const events = adminEvents(broker.services)
   const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
-  const { load, lost, traced } = recordersOf(broker)
+  const { traced } = recordersOf(broker)
 
   const node: AdminNode = {
     broker,
@@ -60,11 +59,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     inSlices: slices,
     clients: adminClients(parts, watch),
     topicTree: adminTopicTree(broker.services, watch, slices),
-    overview: {
-      load: () => load.current,
-      history: () => load.history,
-      concerns: Effect.suspend(() => findConcerns({ broker, node, load, lost }))
-    },
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
     testAccess: (question) => testAccess(broker.services.rules, broker.builtIn, question),

@@ -1,6 +1,6 @@
 // Lists what needs attention. Each line links to a row with the details. The list is hidden if it is empty.
 import { useState } from "preact/hooks"
-import type { Attention as Answer, Concern } from "../../admin/overviewApi.ts"
+import type { Attention as Answer, Concern } from "../../manage/overview/api.ts"
 import { useLive } from "../state/live.ts"
 import { go, type PartName } from "../state/route.ts"
 import { texts } from "../texts.ts"

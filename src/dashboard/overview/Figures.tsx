@@ -1,6 +1,6 @@
 // Shows the four numbers with their curves of the last hour. A table has the same data.
 import { useState } from "preact/hooks"
-import type { CurrentLoad, LoadHistory } from "../../admin/overviewApi.ts"
+import type { CurrentLoad, LoadHistory } from "../../manage/overview/api.ts"
 import { numberText, spanText, timeText } from "../format/numbers.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

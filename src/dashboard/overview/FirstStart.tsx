@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks"
 import type { JointStatus } from "../../manage/node/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
-import type { CurrentLoad } from "../../admin/overviewApi.ts"
+import type { CurrentLoad } from "../../manage/overview/api.ts"
 import { commandText } from "../format/names.ts"
 import { login } from "../state/api.ts"
 import { useAnswers, useLive } from "../state/live.ts"

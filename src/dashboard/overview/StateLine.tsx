@@ -1,7 +1,7 @@
 // The first line of the page. It names the broker and says in words whether it works.
 import { useEffect } from "preact/hooks"
 import type { JointStatus } from "../../manage/node/api.ts"
-import type { Attention } from "../../admin/overviewApi.ts"
+import type { Attention } from "../../manage/overview/api.ts"
 import { withMarks } from "../format/names.ts"
 import { spanText } from "../format/numbers.ts"
 import { login, logOut } from "../state/api.ts"

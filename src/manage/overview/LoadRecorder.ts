@@ -1,6 +1,6 @@
 // Reads the counters once a second, and keeps the load of the last hour and the reasons of dropped messages.
 // Invariant: time and memory do not depend on the number of clients or messages.
-import type { CurrentLoad, Load, LoadHistory } from "../../admin/overviewApi.ts"
+import type { CurrentLoad, Load, LoadHistory } from "./api.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 

@@ -11,7 +11,6 @@ import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
-import { overviewHandlers } from "../../admin/overviewHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { supportHandlers } from "../../admin/supportHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
@@ -87,7 +86,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(subscriptionsHandlers(node)),
       later(topicsHandlers(node)),
       later(topicTreeHandlers(node)),
-      later(overviewHandlers(node)),
       later(retainedHandlers(node)),
       later(bans),
       later(usersHandlers(node, (asked) => within(asked, defaultLimit))),

@@ -1,28 +1,21 @@
 // Finds what needs the attention of an operator on this node, and says it in sentences.
 // Invariant: the answer has at most five concerns of each kind.
 import { Effect } from "effect"
-import type { AdminNode } from "../../../admin/AdminNode.ts"
-import type { ListedMessageRule } from "../../../manage/messageRules/api.ts"
-import { type Concern, concernKinds } from "../../../admin/overviewApi.ts"
-import { shownId } from "../../../config/sessionIds.ts"
-import type { Work } from "../../../otp/inSlices.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
-import { expiriesOf } from "../../../manage/metrics/processMetrics.ts"
-import { atMost } from "../../../manage/server/makePage.ts"
-import type { DropCounter, LoadRecorder } from "../../../manage/overview/LoadRecorder.ts"
-import type { LostConnection, LostConnections } from "../../../manage/overview/LostConnections.ts"
-import { listPlugins } from "../../../manage/plugins/handlers.ts"
-import { listBridges } from "../../../manage/bridges/handlers.ts"
-import { listMessageRules } from "../../../manage/messageRules/handlers.ts"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
-import { clusterStatus } from "../../../manage/cluster/handlers.ts"
-
-export interface ConcernParts {
-  readonly broker: ManagedNode
-  readonly node: Pick<AdminNode, "inSlices" | "name" | "broker">
-  readonly load: LoadRecorder
-  readonly lost: LostConnections
-}
+import { shownId } from "../../config/sessionIds.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import { listBridges } from "../bridges/handlers.ts"
+import { clusterStatus } from "../cluster/handlers.ts"
+import type { ListedMessageRule } from "../messageRules/api.ts"
+import { listMessageRules } from "../messageRules/handlers.ts"
+import { expiriesOf } from "../metrics/processMetrics.ts"
+import { listPlugins } from "../plugins/handlers.ts"
+import { atMost } from "../server/makePage.ts"
+import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
+import { recordersOf } from "../server/recorders.ts"
+import { type Concern, concernKinds } from "./api.ts"
+import type { DropCounter } from "./LoadRecorder.ts"
+import type { LostConnection } from "./LostConnections.ts"
 
 type Found = Omit<Concern, "node" | "since"> & { readonly since?: number }
 
@@ -34,40 +27,39 @@ const manyReconnects = 3
 const longQueue = 500
 const nearlyFull = 0.9
 
-export const findConcerns = Effect.fnUntraced(function* (parts: ConcernParts) {
-  const { broker, node } = parts
+export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<Found> = [
-    ...ofNode(parts),
-    ...yield* ofIntegrations(node),
-    ...ofDrops(parts),
-    ...ofRemoved(parts),
-    ...yield* node.inSlices(() => ofQueues(broker.sessions)),
-    ...ofConnections(parts)
+    ...ofNode(node),
+    ...yield* ofExtensions(node),
+    ...ofDrops(node),
+    ...ofRemoved(node),
+    ...yield* runInSlices(node, () => ofQueues(node.sessions)),
+    ...ofConnections(node)
   ]
   return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
-    .map(({ since, ...one }): Concern => ({ ...one, node: node.name, since: since ? Math.round(since) : null }))
+    .map(({ since, ...one }): Concern => ({ ...one, node: nodeName(node), since: since ? Math.round(since) : null }))
 })
 
 const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? "" : "s"}`
 
-function* ofNode({ broker, node }: ConcernParts): Iterable<Found> {
-  const { journal, scheduler: { clock }, settings } = broker.services
-  const used = (broker.engine?.usedBytes ?? 0) / (settings.store.maxBytes || Infinity)
+function* ofNode(node: ManagedNode): Iterable<Found> {
+  const { journal, scheduler: { clock }, settings } = node.services
+  const used = (node.engine?.usedBytes ?? 0) / (settings.store.maxBytes || Infinity)
   if (journal.failing !== null) {
-    yield { kind: "store", subject: node.name, message: `The store cannot write: ${journal.failing.message}` }
+    yield { kind: "store", subject: nodeName(node), message: `The store cannot write: ${journal.failing.message}` }
   } else if (used >= nearlyFull) {
-    yield { kind: "store", subject: node.name, message: `The store is ${Math.round(used * 100)} % full.` }
+    yield { kind: "store", subject: nodeName(node), message: `The store is ${Math.round(used * 100)} % full.` }
   }
-  for (const { refused, setting, since } of broker.overload.reachedLimits) {
+  for (const { refused, setting, since } of node.overload.reachedLimits) {
     const message = `The broker has refused ${counted(refused, "client")} because of this limit.`
     yield { kind: "limit", subject: setting, message, since: clock.toSystemTime(since) }
   }
-  const members = broker.clusteredNode === undefined ? [] : clusterStatus(broker, broker.clusteredNode).members
+  const members = node.clusteredNode === undefined ? [] : clusterStatus(node, node.clusteredNode).members
   for (const { link, link_fault, link_since, name, since, status } of members) {
     if (link !== "down" || status === "left") continue
     yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
   }
-  for (const { at, of, setting, table } of expiriesOf(broker)) {
+  for (const { at, of, setting, table } of expiriesOf(node)) {
     const days = Math.ceil((at - Date.now()) / dayMillis)
     if (days > certificateDays) continue
     const message = days > 0 ? `It expires within ${counted(days, "day")}.` : "It has expired."
@@ -90,18 +82,18 @@ const troublesOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
   ].filter((trouble) => trouble !== false)
 }
 
-const ofIntegrations = Effect.fnUntraced(function* ({ broker }: ConcernParts["node"]) {
+const ofExtensions = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: Array<Found> = []
-  for (const { last_failure, name: subject, nearly_full, since, state } of yield* listBridges(broker)) {
+  for (const { last_failure, name: subject, nearly_full, since, state } of yield* listBridges(node)) {
     if ((state === "waiting" || state === "connecting") && last_failure !== null) {
       found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
     } else if (nearly_full.length > 0) found.push({ kind: "bridge", subject, message: "Its queue is nearly full." })
   }
-  for (const rule of yield* listMessageRules(broker)) {
+  for (const rule of yield* listMessageRules(node)) {
     const message = troublesOf(rule).join(" ")
     if (message !== "") found.push({ kind: "message_rule", subject: rule.name, message })
   }
-  for (const { name: subject, reason, state } of listPlugins(broker, false)) {
+  for (const { name: subject, reason, state } of listPlugins(node, false)) {
     if (state === "off" || state === "faulty") found.push({ kind: "plugin", subject, message: reason })
   }
   return found
@@ -119,23 +111,23 @@ const dropReasons: Partial<Record<DropCounter, string>> = {
   forward_dropped_too_long_total: "the link to another node takes only smaller ones"
 }
 
-function* ofDrops({ broker, load }: ConcernParts): Iterable<Found> {
-  for (const [counter, { count, since }] of load.drops) {
+function* ofDrops(node: ManagedNode): Iterable<Found> {
+  for (const [counter, { count, since }] of recordersOf(node).load.drops) {
     const reason = dropReasons[counter]
     if (reason === undefined) continue
     yield {
       kind: "dropped",
       subject: counter.replace(/^deliveries_|dropped_|_total$/g, ""),
       message: `The broker has dropped ${counted(count, "message")}, because ${reason}.`,
-      since: broker.services.scheduler.clock.toSystemTime(since)
+      since: node.services.scheduler.clock.toSystemTime(since)
     }
   }
 }
 
 /** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
-function* ofRemoved({ broker }: ConcernParts): Iterable<Found> {
-  const { now } = broker.services.scheduler
-  for (const { clientId, expiresAt, kind, owed } of broker.sessions.ofBridgesAndRules()) {
+function* ofRemoved(node: ManagedNode): Iterable<Found> {
+  const { now } = node.services.scheduler
+  for (const { clientId, expiresAt, kind, owed } of node.sessions.ofBridgesAndRules()) {
     if (owed === 0 || expiresAt === Infinity) continue
     const days = counted(Math.ceil((expiresAt - now) / dayMillis), "day")
     yield {
@@ -167,9 +159,9 @@ function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
 const addressOf = ({ address, facts: { peer = "" } }: LostConnection): string =>
   address || peer.slice(0, peer.lastIndexOf(":"))
 
-function* ofConnections({ broker, lost }: ConcernParts): Iterable<Found> {
-  const { clock, now } = broker.services.scheduler
-  const recent = lost.since(now - recentMillis)
+function* ofConnections(node: ManagedNode): Iterable<Found> {
+  const { clock, now } = node.services.scheduler
+  const recent = recordersOf(node).lost.since(now - recentMillis)
   const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>
     [...Map.groupBy(recent.filter(({ facts }) => facts.event === event), subjectOf)]
       .sort(([, one], [, other]) => other.length - one.length).slice(0, mostOfKind)

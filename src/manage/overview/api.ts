@@ -1,0 +1,120 @@
+// The endpoints that say how the broker is doing: its load, and what needs attention.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { type All, merged, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+
+export const Load = Schema.Struct({
+  clients: Schema.Finite,
+  in_per_second: Schema.Finite,
+  out_per_second: Schema.Finite,
+  /** A message counts once for each subscriber or node that did not get it. */
+  dropped_per_second: Schema.Finite
+})
+
+/** `connects` is the number of accepted connections since the start. */
+export const CurrentLoad = Schema.Struct({ ...Load.fields, connects: Schema.Finite, missing })
+
+const Series = Schema.Array(Schema.Finite)
+
+/** Each list has one value for each step. The last one is for the step that has ended at `until`. */
+export const LoadHistory = Schema.Struct({
+  until: Schema.Finite,
+  step_seconds: Schema.Int,
+  clients: Series,
+  in_per_second: Series,
+  out_per_second: Series,
+  dropped_per_second: Series,
+  missing
+})
+
+/** The most urgent kind comes first. */
+export const concernKinds = [
+  "store",
+  "limit",
+  "member",
+  "bridge",
+  "message_rule",
+  "plugin",
+  "certificate",
+  "dropped",
+  "queue",
+  "reconnecting",
+  "refused"
+] as const
+
+export const Concern = Schema.Struct({
+  node: Schema.String,
+  kind: Schema.Literals(concernKinds),
+  /** The name of the affected part, such as a setting, a bridge, a client id or an address. */
+  subject: Schema.String,
+  /** The problem, in words. */
+  message: Schema.String,
+  /** Null if the node does not know when it began. */
+  since: Schema.NullOr(Schema.Finite),
+  /** The events of this client have the details. */
+  client_id: Schema.optional(Schema.String)
+})
+
+export const Attention = Schema.Struct({ concerns: Schema.Array(Concern), missing })
+
+export type Load = typeof Load.Type
+export type CurrentLoad = typeof CurrentLoad.Type
+export type LoadHistory = typeof LoadHistory.Type
+export type Concern = typeof Concern.Type
+export type Attention = typeof Attention.Type
+
+const mostRows = 200
+
+const eachFigure = <A>(of: (name: keyof Load) => A): Record<keyof Load, A> => ({
+  clients: of("clients"),
+  in_per_second: of("in_per_second"),
+  out_per_second: of("out_per_second"),
+  dropped_per_second: of("dropped_per_second")
+})
+
+export const combinedLoad = (all: All<CurrentLoad>): CurrentLoad => ({
+  ...eachFigure((name) => sum(all.map((load) => load[name]))),
+  connects: sum(all.map(({ connects }) => connects))
+})
+
+/** The lists are aligned at their last values and then added up. So the clocks of the nodes need not agree. */
+export const combinedHistory = (all: All<LoadHistory>): LoadHistory => {
+  const length = Math.max(...all.map(({ clients }) => clients.length))
+  return {
+    ...all[0],
+    ...eachFigure((name) => Array.from({ length }, (_, at) => sum(all.map((one) => one[name].at(at - length) ?? 0))))
+  }
+}
+
+/** If several nodes report the same subject, the first report counts. */
+export const combinedAttention = (all: All<Attention>): Attention => {
+  const reports = Map.groupBy(all.flatMap(({ concerns }) => concerns), ({ kind, subject }) => `${kind} ${subject}`)
+  return {
+    concerns: [...reports.values()].flatMap((same) => same.slice(0, 1))
+      .sort((one, other) => concernKinds.indexOf(one.kind) - concernKinds.indexOf(other.kind)).slice(0, mostRows)
+  }
+}
+
+export const OverviewApi = group("overview", {
+  prefix: "/api/v1",
+  summary: "Overview",
+  description: "The load of the broker, and what needs attention."
+}, [
+  endpoint(HttpApiEndpoint.get("load", "/load", { success: CurrentLoad }), {
+    summary: "Show the load",
+    description: "Answers with the number of clients, and the rates of messages in the last five seconds.",
+    combining: merged("members", combinedLoad)
+  }),
+  endpoint(HttpApiEndpoint.get("history", "/load/history", { success: LoadHistory }), {
+    summary: "Show the load of the last hour",
+    description: "Answers with a value for every ten seconds, the oldest first.",
+    combining: merged("members", combinedHistory)
+  }),
+  endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
+    summary: "List what needs attention",
+    description:
+      "Answers with reached limits, faults of the store, members, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
+    combining: merged("members", combinedAttention)
+  })
+])
