@@ -65,7 +65,7 @@ const readsOwnJson = [
   // Answers of the management API.
   "manage/server/OtherNodes.ts",
   "manage/server/mergePages.ts",
-  "app/admin/diagnostics.ts",
+  "manage/support/diagnostics.ts",
   "cli/ctl/remoteNode.ts",
   "cli/ctl/trace.ts",
   "web/emqx/askApi.ts",

@@ -14,7 +14,6 @@ import type {
 } from "./accessApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
-import type { AdminSupport } from "./AdminSupport.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
 import type { ClientEvent } from "./eventsApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
@@ -209,7 +208,6 @@ export interface AdminNode {
   readonly testAccess: (question: AccessQuestion) => Effect.Effect<AccessAnswer, Invalid>
   /** Returns handlers that make a WebSocket a client of this listener. Undefined if it is not open. */
   readonly webSocketTo: (listener: string) => TcpHandlers<unknown> | undefined
-  readonly support: AdminSupport
   /** Runs the long work of a request without holding the event loop. */
   readonly inSlices: InSlices
   /** The name of the node. */

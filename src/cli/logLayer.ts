@@ -3,7 +3,7 @@
 // Invariant: an event takes one line, with its time, level, message and fields. Only a crash takes more lines, and only
 // in the text for terminals.
 import { Cause, Layer, Logger, LogLevel, Predicate, References } from "effect"
-import { LogTail } from "../admin/LogTail.ts"
+import { LogTail } from "../manage/support/LogTail.ts"
 import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"

@@ -13,7 +13,6 @@ import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
-import { SupportApi } from "../admin/supportApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
 import { TopicTreeApi } from "../admin/topicTreeApi.ts"
 import { TraceApi } from "../admin/traceApi.ts"
@@ -30,6 +29,7 @@ import { NodeApi } from "./node/api.ts"
 import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
+import { SupportApi } from "./support/api.ts"
 
 export const resource = <Group extends HttpApiGroup.Constraint>(
   { group }: { readonly group: Group },
@@ -60,7 +60,7 @@ export const resources = [
   { group: EventsApi, load: undefined },
   { group: TraceApi, load: undefined },
   { group: DashboardApi, load: undefined },
-  { group: SupportApi, load: undefined }
+  resource(SupportApi, () => import("./support/handlers.ts"))
 ] as const
 
 /** Checks path, query and body before each endpoint. server/checkRequest.ts implements it. */

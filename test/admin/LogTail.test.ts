@@ -1,6 +1,6 @@
 // The end of the log, as the dashboard shows it.
 import { assert, it } from "@effect/vitest"
-import { LogTail } from "../../src/admin/LogTail.ts"
+import { LogTail } from "../../src/manage/support/LogTail.ts"
 
 it("keeps a warning through a flood of info lines, cuts long texts and leaves out debug lines", () => {
   const tail = new LogTail()

@@ -15,9 +15,7 @@ import {
 } from "../../manage/combining.ts"
 import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
-import type { Diagnostics, LogLines } from "../supportApi.ts"
 import type { Branches, TopicValues } from "../topicTreeApi.ts"
-import { combinedLog } from "./overview.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
 import { combinedEvents } from "./combinedEvents.ts"
 
@@ -29,7 +27,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/log": combined<LogLines>("members", (all) => combinedLog(answersOf(all))),
   "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
   "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),
   "GET /api/v1/topics/payload": holder,
@@ -41,11 +38,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/trace": mergedStreams(({ node, reason }) =>
     aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
   ),
-  "PUT /api/v1/log/level": everyone("workers"),
-  "GET /api/v1/diagnostics": combined<Diagnostics>("workers", ([first, ...rest]) => ({
-    ...first.answer,
-    nodes: [first, ...rest].flatMap(({ answer }) => answer.nodes)
-  })),
   "GET /api/v1/sessions": mergedPages,
   "GET /api/v1/sessions/:id": holder,
   "DELETE /api/v1/sessions/:id": holder,

@@ -15,7 +15,6 @@ import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
 import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
-import { adminSupport } from "./adminSupport.ts"
 import { adminTrace } from "./adminTrace.ts"
 import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
 import { adminUsers } from "./adminUsers.ts"
@@ -74,7 +73,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
     trace: adminTrace(broker.services, traced),
     ...events,
-    support: adminSupport(broker, () => node),
     ...adminBans(bans, broker.services.journal, slices, Date.now),
     kick: (clientId) =>
       Effect.suspend(() => {

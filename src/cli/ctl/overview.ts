@@ -1,7 +1,7 @@
 // Carries out the commands of overviewCommands.ts: asks all workers, combines their answers and prints them.
 import { Effect } from "effect"
 import type { All } from "../../manage/combining.ts"
-import { combinedLog } from "../../admin/allNodes/overview.ts"
+import { combinedLog } from "../../manage/support/api.ts"
 import { combinedAttention, combinedLoad } from "../../manage/overview/api.ts"
 import { combinedBranches } from "../../admin/allNodes/topicTree.ts"
 import type { BranchesQuery } from "../../admin/topicTreeApi.ts"

@@ -1,7 +1,7 @@
 // Carries out `emqttd ctl log`, `settings` and `diagnostics`: asks the node and prints the answer.
 import { Console, Effect } from "effect"
 import { writeFile } from "node:fs/promises"
-import type { ListedSetting } from "../../admin/supportApi.ts"
+import type { ListedSetting } from "../../manage/support/api.ts"
 import type { LogLevel } from "../../config/Settings.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"

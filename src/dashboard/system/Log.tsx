@@ -1,6 +1,6 @@
 // The end of the log, the latest line first.
 import { useState } from "preact/hooks"
-import type { LogLine, LogLines } from "../../admin/supportApi.ts"
+import type { LogLine, LogLines } from "../../manage/support/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"

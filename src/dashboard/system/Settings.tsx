@@ -1,6 +1,6 @@
 // The settings in force, and where each is set. They rarely change, so the page asks once.
 import { useEffect, useState } from "preact/hooks"
-import type { ListedSetting } from "../../admin/supportApi.ts"
+import type { ListedSetting } from "../../manage/support/api.ts"
 import { ask, messageOf } from "../state/api.ts"
 import type { Answer } from "../state/live.ts"
 import { route } from "../state/route.ts"

@@ -12,7 +12,6 @@ import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
-import { supportHandlers } from "../../admin/supportHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
 import { topicTreeHandlers } from "../../admin/topicTreeHandlers.ts"
 import { traceHandlers } from "../../admin/traceHandlers.ts"
@@ -94,8 +93,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
       later(eventsHandlers(node)),
-      later(traceHandlers(node)),
-      later(supportHandlers(node))
+      later(traceHandlers(node))
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),

@@ -87,7 +87,7 @@ export const describeLogin = (
     asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
     asks_rules: node.rules.isAsked(),
     authenticators: links,
-    settings_file: node.support.settingsFile() ?? null,
+    settings_file: node.broker.program.loaded()[0]?.file ?? null,
     anonymous: links.includes("anonymous") ? access.anonymous : null,
     paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
   }

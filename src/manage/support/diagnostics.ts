@@ -3,14 +3,14 @@
 // contains and what was left out.
 import { Schema } from "effect"
 import { arch, cpus, freemem, loadavg, platform, release, totalmem } from "node:os"
-import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { Diagnostics } from "../../admin/supportApi.ts"
-import type { KeptLine } from "../../metrics/LastLines.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
+import { clusterStatus } from "../cluster/handlers.ts"
+import { nodeStatus } from "../node/handlers.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { Diagnostics } from "./api.ts"
 import { settingWithoutNames, withoutNames } from "./withoutNames.ts"
-import { clusterStatus } from "../../manage/cluster/handlers.ts"
-import { nodeStatus } from "../../manage/node/handlers.ts"
+import type { ListedSetting } from "./api.ts"
 
 const contains = [
   "version and runtime",
@@ -35,18 +35,16 @@ const jsonOf = (value: unknown): Schema.Json => {
   return isJson(json) ? json : null
 }
 
-type Node = Pick<AdminNode, "broker"> & Pick<AdminNode["support"], "settings">
-
 export const diagnostics = (
-  node: Node,
-  lines: ReadonlyArray<KeptLine>,
-  toSystemTime: (at: number) => number,
+  node: ManagedNode,
+  settings: ReadonlyArray<ListedSetting>,
   withNames: boolean
 ): Diagnostics => {
+  const { counters, log, scheduler: { clock } } = node.services
   const shown = (value: unknown): Schema.Json => withNames ? jsonOf(value) : withoutNames(jsonOf(value))
   const [processor] = cpus()
   const files = openFileLimit()
-  const { runtime, version, ...status } = nodeStatus(node.broker)
+  const { runtime, version, ...status } = nodeStatus(node)
   return {
     contains,
     left_out: withNames ? leftOut.slice(0, -1) : leftOut,
@@ -67,14 +65,14 @@ export const diagnostics = (
         open_files_limit: Number.isFinite(files) ? files : null
       }),
       status: shown(status),
-      counters: jsonOf(node.broker.services.counters.snapshot()),
-      tree: shown(node.broker.tree(0)),
-      cluster: node.broker.clusteredNode === undefined
+      counters: jsonOf(counters.snapshot()),
+      tree: shown(node.tree(0)),
+      cluster: node.clusteredNode === undefined
         ? null
-        : clusterOf(jsonOf(clusterStatus(node.broker, node.broker.clusteredNode)), withNames),
-      settings: withNames ? node.settings() : node.settings().map(settingWithoutNames),
-      log: lines.map(({ at, fields, level, message }) => ({
-        at: toSystemTime(at),
+        : clusterOf(jsonOf(clusterStatus(node, node.clusteredNode)), withNames),
+      settings: withNames ? settings : settings.map(settingWithoutNames),
+      log: log.lastLines.all.map(({ at, fields, level, message }) => ({
+        at: clock.toSystemTime(at),
         level,
         message,
         fields: shown(fields)

@@ -4,7 +4,7 @@
 import type { Schema } from "effect"
 import { authenticatorTypes } from "../../config/sections/authentication.ts"
 import { isChoice } from "../../config/settingCodecs.ts"
-import type { ListedSetting } from "../../admin/supportApi.ts"
+import type { ListedSetting } from "./api.ts"
 
 export const hidden = "(hidden)"
 

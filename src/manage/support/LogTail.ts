@@ -1,9 +1,13 @@
 // Keeps the end of the process's log for the dashboard and `emqttd ctl log show`. cli/logLayer.ts adds each line.
 // Invariant: the number of lines and the length of their texts are limited. Info lines never displace a warning.
-import type { LogRecord } from "../metrics/logLines.ts"
-import type { LogLine } from "./supportApi.ts"
+import type { LogRecord } from "../../metrics/logLines.ts"
 
-type Line = Omit<LogLine, "node">
+interface Line {
+  readonly at: number
+  readonly level: string
+  readonly message: string
+  readonly fields: Readonly<Record<string, string>>
+}
 
 const linesOfKind = 200
 const longestText = 2_000

@@ -1,0 +1,109 @@
+// The endpoints for finding faults: the log, the settings in force, and the diagnostics for bug reports.
+// Invariant: no answer contains a secret.
+import { Schema } from "effect"
+import { HttpApiEndpoint } from "effect/http-api"
+import { logLevels } from "../../config/sections/log.ts"
+import { type All, alone, everyone, merged, missing } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { lastOfEachKind } from "./LogTail.ts"
+
+export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
+
+export const ListedSetting = Schema.Struct({
+  key: Schema.String,
+  /** Durations and sizes are texts, as in the file. A secret is "********". */
+  value: Schema.Json,
+  /** "emqttd.toml:12", "EMQTTD_NODE__NAME", "--port" or "default". */
+  origin: Schema.String
+})
+export type ListedSetting = typeof ListedSetting.Type
+
+export const LogLine = Schema.Struct({
+  node: Schema.String,
+  at: Schema.Finite,
+  level: Schema.String,
+  message: Schema.String,
+  fields: Schema.Record(Schema.String, Schema.String)
+})
+export type LogLine = typeof LogLine.Type
+
+export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
+export type LogLines = typeof LogLines.Type
+
+/** The facts for a bug report. */
+export const Diagnostics = Schema.Struct({
+  contains: Schema.Array(Schema.String),
+  left_out: Schema.Array(Schema.String),
+  /** Each worker is a node. */
+  nodes: Schema.Array(Schema.Struct({
+    at: Schema.Finite,
+    version: Schema.String,
+    runtime: Schema.String,
+    system: Schema.Json,
+    status: Schema.Json,
+    counters: Schema.Json,
+    tree: Schema.Json,
+    /** Null outside of a cluster. */
+    cluster: Schema.Json,
+    settings: Schema.Array(ListedSetting),
+    log: Schema.Array(Schema.Struct({
+      at: Schema.Finite,
+      level: Schema.String,
+      message: Schema.String,
+      fields: Schema.Json
+    }))
+  }))
+})
+export type Diagnostics = typeof Diagnostics.Type
+
+export const combinedLog = (all: All<LogLines>): LogLines => ({
+  lines: lastOfEachKind(all.flatMap(({ lines }) => lines).sort((one, other) => one.at - other.at))
+})
+
+export const combinedDiagnostics = (all: All<Diagnostics>): Diagnostics => ({
+  ...all[0],
+  nodes: all.flatMap(({ nodes }) => nodes)
+})
+
+export const SupportApi = group("support", {
+  prefix: "/api/v1",
+  summary: "Support",
+  description: "Log level, settings and diagnostics."
+}, [
+  endpoint(HttpApiEndpoint.get("log", "/log", { success: LogLines }), {
+    summary: "Show the end of the log",
+    description: "Answers with the last 200 warnings and errors and the last 200 info lines, the oldest first.",
+    combining: merged("members", combinedLog)
+  }),
+  endpoint(HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }), {
+    summary: "Show the log level",
+    description: "The least important level that the node writes into its log.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.put("changeLogLevel", "/log/level", { payload: LogLevelSetting, success: LogLevelSetting }),
+    {
+      summary: "Change the log level",
+      description: "Takes effect at once, until the node restarts or reads its settings again.",
+      combining: everyone("workers")
+    }
+  ),
+  endpoint(HttpApiEndpoint.get("settings", "/settings", { success: Schema.Array(ListedSetting) }), {
+    summary: "List the settings in force",
+    description:
+      "Answers with every setting of the running node, and where it is set: file and line, environment variable, flag or default. Secrets are hidden.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.get("diagnostics", "/diagnostics", {
+      query: { names: Schema.optional(Schema.Literals(["true", "false"])) },
+      success: Diagnostics
+    }),
+    {
+      summary: "Collect what a bug report needs",
+      description:
+        "Answers with version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true.",
+      combining: merged("workers", combinedDiagnostics)
+    }
+  )
+])

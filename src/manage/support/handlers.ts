@@ -1,0 +1,38 @@
+// Shows the log, the settings in force and the diagnostics, and changes the log level.
+import { Effect } from "effect"
+import { HttpServerResponse } from "effect/http"
+import { listSettings } from "../../config/listSettings.ts"
+import { lineWithoutPluginErrors } from "../plugins/handlers.ts"
+import { callerSeesPayloads, type Handlers, logChange } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { ListedSetting, SupportApi } from "./api.ts"
+import { diagnostics } from "./diagnostics.ts"
+
+export const handlers: Handlers<typeof SupportApi> = (node) => ({
+  log: Effect.fnUntraced(function* () {
+    const all = node.program.logTail.all.map((line) => ({ node: nodeName(node), ...line }))
+    const lines = (yield* callerSeesPayloads(node)) ? all : all.map(lineWithoutPluginErrors)
+    return HttpServerResponse.jsonUnsafe({ lines })
+  }),
+  logLevel: () => Effect.succeed({ level: node.services.log.level }),
+  changeLogLevel: Effect.fnUntraced(function* ({ payload: { level } }) {
+    const { log } = node.services
+    yield* logChange(node, "log level changed", { from: log.level, to: level })
+    log.changeLevel(level)
+    node.program.changeLogLevel(level)
+    return { level }
+  }),
+  settings: () => Effect.succeed(settingsInForce(node)),
+  diagnostics: Effect.fnUntraced(function* ({ query }) {
+    const report = diagnostics(node, settingsInForce(node), query.names === "true")
+    if (yield* callerSeesPayloads(node)) return report
+    return { ...report, nodes: report.nodes.map((one) => ({ ...one, log: one.log.map(lineWithoutPluginErrors) })) }
+  })
+})
+
+const settingsInForce = ({ currentSettings, program, services: { log } }: ManagedNode): ReadonlyArray<ListedSetting> =>
+  listSettings(currentSettings, program.loaded()).map((setting) =>
+    setting.key === "log.level" && setting.value !== log.level
+      ? { ...setting, value: log.level, origin: "changed while the node runs" }
+      : setting
+  )
