@@ -15,7 +15,6 @@ import type {
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { TraceWishes } from "../trace/Tracer.ts"
-import type { ClientEvent } from "./eventsApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
@@ -229,10 +228,6 @@ export interface AdminNode {
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
   /** Disconnects the client. Returns false if no such client is connected. */
   readonly kick: (clientId: string) => Effect.Effect<boolean>
-  /** The latest events of a client, oldest first. The client may be offline, or the broker may have refused it. */
-  readonly events: (clientId: string) => ReadonlyArray<ClientEvent>
-  /** The latest events of connections from this address that had no client id yet. */
-  readonly addressEvents: (address: string) => ReadonlyArray<ClientEvent>
   /** Returns an event stream of what clients send and get. It ends when its reader cancels it. */
   readonly trace: (wishes: TraceWishes) => Effect.Effect<ReadableStream<Uint8Array>, Refused>
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */

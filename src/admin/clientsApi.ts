@@ -4,7 +4,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { ClientEvent } from "./eventsApi.ts"
+import { ClientEvent } from "../manage/events/api.ts"
 import { Invalid, NotFound } from "../manage/faults.ts"
 import { pageFields, pageQuery, paging } from "../manage/pages.ts"
 

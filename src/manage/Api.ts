@@ -8,7 +8,6 @@ import { RulesApi, UsersApi } from "../admin/accessApi.ts"
 import { BansApi } from "../admin/bansApi.ts"
 import { ClientsApi } from "../admin/clientsApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
-import { EventsApi } from "../admin/eventsApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
@@ -21,6 +20,7 @@ import { type Caller, Forbidden } from "./Caller.ts"
 import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
+import { EventsApi } from "./events/api.ts"
 import { Invalid } from "./faults.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
@@ -57,7 +57,7 @@ export const resources = [
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
-  { group: EventsApi, load: undefined },
+  resource(EventsApi, () => import("./events/handlers.ts")),
   { group: TraceApi, load: undefined },
   { group: DashboardApi, load: undefined },
   resource(SupportApi, () => import("./support/handlers.ts"))

@@ -1,9 +1,9 @@
 // What an administrator reads about one client after something happened to it.
 import { afterEach, describe, expect, it } from "vitest"
-import { adminEvents } from "../../src/app/admin/adminEvents.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"
+import { addressEvents, clientEvents } from "../../src/manage/events/handlers.ts"
 
 let broker: InnerBroker
 afterEach(() => broker.stop())
@@ -12,7 +12,7 @@ const start = async (change: (settings: Settings) => Settings = (same) => same) 
   broker = await startInnerBroker(change)
 }
 
-const eventsOf = (clientId: string) => adminEvents(broker.broker.services).events(clientId)
+const eventsOf = (clientId: string) => clientEvents(broker.broker, clientId)
 const messages = (clientId: string) =>
   eventsOf(clientId).map(({ message }) => message.replaceAll(/127\.0\.0\.1:\d+/g, "PEER"))
 
@@ -75,7 +75,8 @@ describe("the events of a client", () => {
     const client = await broker.open(4)
     client.send(Buffer.from("GET / HTTP/1.1\r\n\r\n"))
     await client.expectClosed()
-    const { addressEvents } = adminEvents(broker.broker.services)
-    expect(addressEvents("127.0.0.1").map(({ reason }) => reason)).toEqual([expect.stringContaining("HTTP")])
+    expect(addressEvents(broker.broker, "127.0.0.1").map(({ reason }) => reason)).toEqual([
+      expect.stringContaining("HTTP")
+    ])
   })
 })

@@ -1,8 +1,7 @@
 // The end of a connection is reported before the start of the client's next one: under `$SYS`, in the results of rules
 // and in the client's events, on one node and in a cluster.
 import { describe, expect, it } from "vitest"
-import { combinedEvents } from "../../src/admin/allNodes/combinedEvents.ts"
-import type { ClientEvent } from "../../src/admin/eventsApi.ts"
+import { type ClientEvent, combinedEvents } from "../../src/manage/events/api.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"

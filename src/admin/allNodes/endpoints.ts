@@ -13,11 +13,9 @@ import {
   mergedStreams,
   type NodeAnswer
 } from "../../manage/combining.ts"
-import type { Events } from "../eventsApi.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
 import type { Branches, TopicValues } from "../topicTreeApi.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
-import { combinedEvents } from "./combinedEvents.ts"
 
 const combined = <A>(
   among: Among,
@@ -33,8 +31,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/clients": mergedPages,
   "GET /api/v1/clients/:id": holder,
   "DELETE /api/v1/clients/:id": holder,
-  "GET /api/v1/clients/:id/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
-  "GET /api/v1/addresses/:address/events": combined<Events>("members", (all) => combinedEvents(answersOf(all))),
   "GET /api/v1/trace": mergedStreams(({ node, reason }) =>
     aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
   ),

@@ -13,7 +13,7 @@ import type {
   ClientWill,
   WaitingMessage
 } from "../../admin/clientsApi.ts"
-import type { ClientEvent } from "../../admin/eventsApi.ts"
+import type { ClientEvent } from "../../manage/events/api.ts"
 import { Invalid } from "../../manage/faults.ts"
 import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import { shownId } from "../../config/sessionIds.ts"

@@ -9,7 +9,6 @@ import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminClients } from "./adminClients.ts"
-import { adminEvents } from "./adminEvents.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
@@ -25,6 +24,7 @@ import { testClientHandlers } from "./testClientHandlers.ts"
 import { TrafficWatch } from "./traffic/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
+import { clientEvents } from "../../manage/events/handlers.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
@@ -34,8 +34,8 @@ export interface AdministeredBroker extends ManagedNode {
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const { bans, log, scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
-  const events = adminEvents(broker.services)
-  const parts = { ...broker.services, ...events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
+  const events = (clientId: string) => clientEvents(broker, clientId)
+  const parts = { ...broker.services, events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
   const { traced } = recordersOf(broker)
 
@@ -72,7 +72,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
     trace: adminTrace(broker.services, traced),
-    ...events,
     ...adminBans(bans, broker.services.journal, slices, Date.now),
     kick: (clientId) =>
       Effect.suspend(() => {

@@ -1,6 +1,6 @@
 // Carries out `emqttd ctl events`: asks the node what happened to a client or an address, and prints it.
 import { Effect } from "effect"
-import type { ClientEvent, Events } from "../../admin/eventsApi.ts"
+import type { ClientEvent, Events } from "../../manage/events/api.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { askThere, type NodeClient, type Target } from "./askNode.ts"
 import { print, tellMissing, type Told } from "./questions.ts"

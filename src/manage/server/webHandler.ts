@@ -8,7 +8,6 @@ import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { clientsHandlers } from "../../admin/clientsHandlers.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
-import { eventsHandlers } from "../../admin/eventsHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
@@ -92,7 +91,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(keysHandlers(node)),
       later(messagesHandlers(node)),
       later(dashboardHandlers(node)),
-      later(eventsHandlers(node)),
       later(traceHandlers(node))
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),

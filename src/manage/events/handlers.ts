@@ -1,0 +1,41 @@
+// Reads the latest events of clients, oldest first, with sentences for people and times of the system clock.
+import { Effect } from "effect"
+import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
+import { describeEvent } from "../../metrics/describeEvent.ts"
+import type { SteadyClock } from "../../otp/SteadyClock.ts"
+import type { Handlers } from "../server/Handlers.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import type { ClientEvent, EventsApi } from "./api.ts"
+
+export const handlers: Handlers<typeof EventsApi> = (node) => ({
+  ofClient: ({ params }) => Effect.succeed({ node: nodeName(node), events: clientEvents(node, params.clientId) }),
+  ofAddress: ({ params }) => Effect.succeed({ node: nodeName(node), events: addressEvents(node, params.address) })
+})
+
+/** The client may be offline, or the broker may have refused it. */
+export const clientEvents = (
+  { services: { log, scheduler } }: ManagedNode,
+  clientId: string
+): ReadonlyArray<ClientEvent> => log.history.ofClient(clientId).map((recorded) => rowOf(recorded, scheduler.clock))
+
+/** Returns the events of connections that had no client id yet. */
+export const addressEvents = (
+  { services: { log, scheduler } }: ManagedNode,
+  address: string
+): ReadonlyArray<ClientEvent> => log.history.ofAddress(address).map((recorded) => rowOf(recorded, scheduler.clock))
+
+const rowOf = ({ at, facts, times, until }: RecordedEvent, clock: SteadyClock): ClientEvent => {
+  const { by, event, peer, reason, reasonCode, topic } = facts
+  return {
+    at: clock.toSystemTime(at),
+    until: clock.toSystemTime(until),
+    times,
+    event,
+    message: describeEvent(facts, times),
+    ...(peer === undefined ? {} : { peer }),
+    ...(reason === undefined ? {} : { reason }),
+    ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),
+    ...(topic === undefined ? {} : { topic }),
+    ...(by === undefined ? {} : { by })
+  }
+}
