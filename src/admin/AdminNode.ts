@@ -14,7 +14,6 @@ import type {
 } from "./accessApi.ts"
 import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
-import type { TraceWishes } from "../trace/Tracer.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
@@ -228,8 +227,6 @@ export interface AdminNode {
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
   /** Disconnects the client. Returns false if no such client is connected. */
   readonly kick: (clientId: string) => Effect.Effect<boolean>
-  /** Returns an event stream of what clients send and get. It ends when its reader cancels it. */
-  readonly trace: (wishes: TraceWishes) => Effect.Effect<ReadableStream<Uint8Array>, Refused>
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
   readonly users: AdminUsers

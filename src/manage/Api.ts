@@ -14,7 +14,6 @@ import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
 import { TopicTreeApi } from "../admin/topicTreeApi.ts"
-import { TraceApi } from "../admin/traceApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { ClusterApi } from "./cluster/api.ts"
@@ -30,6 +29,7 @@ import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SupportApi } from "./support/api.ts"
+import { TraceApi } from "./trace/api.ts"
 
 export const resource = <Group extends HttpApiGroup.Constraint>(
   { group }: { readonly group: Group },
@@ -58,7 +58,7 @@ export const resources = [
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
   resource(EventsApi, () => import("./events/handlers.ts")),
-  { group: TraceApi, load: undefined },
+  resource(TraceApi, () => import("./trace/handlers.ts")),
   { group: DashboardApi, load: undefined },
   resource(SupportApi, () => import("./support/handlers.ts"))
 ] as const

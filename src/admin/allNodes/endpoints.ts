@@ -10,10 +10,8 @@ import {
   everyone,
   holder,
   mergedPages,
-  mergedStreams,
   type NodeAnswer
 } from "../../manage/combining.ts"
-import { aboutTrace } from "../../trace/TraceQueue.ts"
 import type { Branches, TopicValues } from "../topicTreeApi.ts"
 import { combinedBranches, combinedValues } from "./topicTree.ts"
 
@@ -31,9 +29,6 @@ const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/clients": mergedPages,
   "GET /api/v1/clients/:id": holder,
   "DELETE /api/v1/clients/:id": holder,
-  "GET /api/v1/trace": mergedStreams(({ node, reason }) =>
-    aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
-  ),
   "GET /api/v1/sessions": mergedPages,
   "GET /api/v1/sessions/:id": holder,
   "DELETE /api/v1/sessions/:id": holder,

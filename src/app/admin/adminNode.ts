@@ -14,7 +14,6 @@ import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
 import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
-import { adminTrace } from "./adminTrace.ts"
 import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { adminTopicTree } from "./adminTopicTree.ts"
@@ -37,7 +36,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const events = (clientId: string) => clientEvents(broker, clientId)
   const parts = { ...broker.services, events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
-  const { traced } = recordersOf(broker)
+  recordersOf(broker)
 
   const node: AdminNode = {
     broker,
@@ -71,7 +70,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     retained: adminRetained(broker.services, slices),
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
-    trace: adminTrace(broker.services, traced),
     ...adminBans(bans, broker.services.journal, slices, Date.now),
     kick: (clientId) =>
       Effect.suspend(() => {

@@ -13,7 +13,6 @@ import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
 import { topicTreeHandlers } from "../../admin/topicTreeHandlers.ts"
-import { traceHandlers } from "../../admin/traceHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { NotFound } from "../faults.ts"
@@ -90,8 +89,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(rulesHandlers(node)),
       later(keysHandlers(node)),
       later(messagesHandlers(node)),
-      later(dashboardHandlers(node)),
-      later(traceHandlers(node))
+      later(dashboardHandlers(node))
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),

@@ -1,0 +1,61 @@
+// Starts live traces. The log names their authors, because a trace shows what clients do.
+import { Effect } from "effect"
+import { HttpServerResponse } from "effect/http"
+import { TraceFilter, traceSubjects } from "../../trace/TraceFilter.ts"
+import { Tracer } from "../../trace/Tracer.ts"
+import { Caller, Forbidden } from "../Caller.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import { oncePerNode, showsPayloads } from "../server/ManagedNode.ts"
+import { recordersOf } from "../server/recorders.ts"
+import type { TraceApi, TraceQuery } from "./api.ts"
+
+const defaultSeconds = 600
+const mostSeconds = 3_600
+
+const tracerOf = oncePerNode((node) => {
+  const { arena, scheduler, wheel } = node.services
+  return new Tracer({ arena, history: recordersOf(node).traced, wheel, scheduler })
+})
+
+export const handlers: Handlers<typeof TraceApi> = (node) => ({
+  follow: Effect.fnUntraced(function* ({ query }) {
+    const { payload = "size", seconds = defaultSeconds } = query
+    const caller = yield* Caller
+    if (payload !== "size" && !showsPayloads(node, caller.role)) {
+      const message =
+        `${caller.name} has the role ${caller.role}, and only administrators may see payloads (http.viewer_payloads). Leave out payload=${payload}.`
+      return yield* new Forbidden({ message })
+    }
+    const filter = yield* filterOf(query)
+    if (seconds <= 0 || seconds > mostSeconds) {
+      return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${mostSeconds}` })
+    }
+    const tracer = tracerOf(node)
+    const stream = tracer.start({ caller, filter, payload, millis: 1_000 * seconds })
+    if (stream === undefined) {
+      const message =
+        `there are ${tracer.size} traces on this node already, and ${caller.name} has no further share. End one of them first.`
+      return yield* new Refused({ message })
+    }
+    yield* logChange(node, "trace started", { subject: filter.subject, value: filter.value, payload })
+    return HttpServerResponse.raw(stream, { headers })
+  })
+})
+
+/** `transfer-encoding` tells the HTTP server to send the stream in parts, without waiting for its end. */
+const headers = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-store",
+  "transfer-encoding": "chunked"
+}
+
+const filterOf = (query: TraceQuery) =>
+  Effect.gen(function* () {
+    const [subject, other] = traceSubjects.filter((name) => query[name] !== undefined)
+    if (subject === undefined || other !== undefined) {
+      return yield* new Invalid({ message: "name one of client, topic and address" })
+    }
+    const filter = TraceFilter.of(subject, query[subject] ?? "")
+    return filter ?? (yield* new Invalid({ message: `${subject}: ${JSON.stringify(query[subject])} is not valid` }))
+  })
