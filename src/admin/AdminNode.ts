@@ -22,7 +22,6 @@ import type { Page, PageRequest } from "../manage/pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
 import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
-import type { Branches, BranchesQuery, TopicValues } from "./topicTreeApi.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
@@ -190,17 +189,8 @@ export interface AdminRetained {
   ) => Effect.Effect<RetainedDeleted, Invalid | Refused>
 }
 
-/** Each request makes the node count messages for a while. */
-export interface AdminTopicTree {
-  readonly branches: (query: BranchesQuery, withPayloads: boolean) => Effect.Effect<Branches>
-  readonly values: (topic: string) => TopicValues
-  /** Returns undefined if the node does not have the whole payload of this value. */
-  readonly payload: (topic: string, id: string) => Uint8Array | undefined
-}
-
 export interface AdminNode {
   readonly broker: ManagedNode
-  readonly topicTree: AdminTopicTree
   /** True if this role may read the payloads of all topics. */
   readonly showsPayloads: (role: CallerRole) => boolean
   readonly testAccess: (question: AccessQuestion) => Effect.Effect<AccessAnswer, Invalid>

@@ -13,7 +13,6 @@ import { MessagesApi } from "../admin/messagesApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
 import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
-import { TopicTreeApi } from "../admin/topicTreeApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { ClusterApi } from "./cluster/api.ts"
@@ -29,6 +28,7 @@ import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SupportApi } from "./support/api.ts"
+import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
 
 export const resource = <Group extends HttpApiGroup.Constraint>(
@@ -45,7 +45,7 @@ export const resources = [
   { group: SessionsApi, load: undefined },
   { group: SubscriptionsApi, load: undefined },
   { group: TopicsApi, load: undefined },
-  { group: TopicTreeApi, load: undefined },
+  resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   { group: RetainedApi, load: undefined },
   { group: BansApi, load: undefined },
   { group: UsersApi, load: undefined },

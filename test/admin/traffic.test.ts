@@ -1,7 +1,7 @@
 // Counting for the topic tree and the load, with a clock that the test moves.
 import { assert, it } from "@effect/vitest"
 import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
-import { TrafficWatch } from "../../src/app/admin/traffic/TrafficWatch.ts"
+import { TrafficWatch } from "../../src/manage/topicTree/TrafficWatch.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TimerWheel } from "../../src/otp/TimerWheel.ts"

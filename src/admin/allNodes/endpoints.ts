@@ -12,8 +12,6 @@ import {
   mergedPages,
   type NodeAnswer
 } from "../../manage/combining.ts"
-import type { Branches, TopicValues } from "../topicTreeApi.ts"
-import { combinedBranches, combinedValues } from "./topicTree.ts"
 
 const combined = <A>(
   among: Among,
@@ -23,9 +21,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/topics/tree": combined<Branches>("members", (all) => combinedBranches(answersOf(all))),
-  "GET /api/v1/topics/values": combined<TopicValues>("members", (all) => combinedValues(answersOf(all))),
-  "GET /api/v1/topics/payload": holder,
   "GET /api/v1/clients": mergedPages,
   "GET /api/v1/clients/:id": holder,
   "DELETE /api/v1/clients/:id": holder,

@@ -28,7 +28,7 @@ import type { Sessions } from "../../session/Sessions.ts"
 import type { LastWill } from "../../session/will/LastWill.ts"
 import { FirstRows } from "../../manage/server/FirstRows.ts"
 import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
-import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
+import type { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
 
 export interface AdminSessionsParts {
   readonly sessions: Sessions

@@ -16,11 +16,10 @@ import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
 import { adminSessions, adminSubscriptions } from "./adminSessions.ts"
 import { adminUsers } from "./adminUsers.ts"
-import { adminTopicTree } from "./adminTopicTree.ts"
 import { logChange } from "./logChange.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
-import { TrafficWatch } from "./traffic/TrafficWatch.ts"
+import { trafficWatchOf } from "../../manage/topicTree/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
 import { clientEvents } from "../../manage/events/handlers.ts"
@@ -35,7 +34,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   const events = (clientId: string) => clientEvents(broker, clientId)
   const parts = { ...broker.services, events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
-  const watch = new TrafficWatch(broker.services, () => broker.currentSettings.http.topicTreeMemory)
+  const watch = trafficWatchOf(broker)
   recordersOf(broker)
 
   const node: AdminNode = {
@@ -56,7 +55,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     messages: adminMessages(broker),
     inSlices: slices,
     clients: adminClients(parts, watch),
-    topicTree: adminTopicTree(broker.services, watch, slices),
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
     testAccess: (question) => testAccess(broker.services.rules, broker.builtIn, question),

@@ -1,7 +1,7 @@
 // The topic tree. Each open branch asks the broker for its own level, so the page never has all topics. The tree is one
 // stop for Tab, and the arrow keys move within it.
 import { useLayoutEffect, useRef, useState } from "preact/hooks"
-import type { Branch, Branches } from "../../admin/topicTreeApi.ts"
+import type { Branch, Branches } from "../../manage/topicTree/api.ts"
 import { numberText } from "../format/numbers.ts"
 import { withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"

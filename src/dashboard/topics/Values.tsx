@@ -1,6 +1,6 @@
 // The values of one topic: the latest one, what has changed, curves of its numbers, and the last hundred.
 import { useState } from "preact/hooks"
-import type { TopicValue, TopicValues } from "../../admin/topicTreeApi.ts"
+import type { TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
 import { type Content, contentOf, differences, fieldsOf, fromBase64 } from "../format/payload.ts"
 import { request, withQuery } from "../state/api.ts"
 import { type Answer, useAnswers } from "../state/live.ts"

@@ -12,7 +12,6 @@ import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { sessionsHandlers, subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
-import { topicTreeHandlers } from "../../admin/topicTreeHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { NotFound } from "../faults.ts"
@@ -82,7 +81,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       later(sessionsHandlers(node)),
       later(subscriptionsHandlers(node)),
       later(topicsHandlers(node)),
-      later(topicTreeHandlers(node)),
       later(retainedHandlers(node)),
       later(bans),
       later(usersHandlers(node, (asked) => within(asked, defaultLimit))),

@@ -1,8 +1,8 @@
 // Counts published messages by topic and by publisher, and keeps the last value of each topic. `count` runs for every
 // message while somebody asks for these figures (TrafficWatch.ts).
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
-import type { Message } from "../../../mqtt/Message.ts"
-import type { MessageCounter } from "../../../publish/MessageHooks.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { MessageCounter } from "../../publish/MessageHooks.ts"
 import { Meter } from "./Meter.ts"
 import { type Sample, sampleBytes, sampleOf, Samples } from "./Samples.ts"
 

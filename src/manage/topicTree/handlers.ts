@@ -1,18 +1,19 @@
-// Answers the requests about the topic tree from two trees: the counted messages, and the retained ones.
+// Answers from two trees: the counted messages, and the retained ones. Each request makes the node count for a while.
 import { Effect } from "effect"
+import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
-import type { AdminTopicTree } from "../../admin/AdminNode.ts"
-import type { InSlices } from "../../manage/server/pageAnswer.ts"
-import { type Branch, mostBranches } from "../../admin/topicTreeApi.ts"
 import { shownId } from "../../config/sessionIds.ts"
-import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedNode.ts"
-import { atMost, makePage } from "../../manage/server/makePage.ts"
-import { type Sample, sampleOf } from "./traffic/Samples.ts"
-import { shortValueBytes, type TopicNode } from "./traffic/Traffic.ts"
-import type { TrafficWatch } from "./traffic/TrafficWatch.ts"
+import { callerSeesPayloads, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { atMost, makePage } from "../server/makePage.ts"
+import { runInSlices } from "../server/ManagedNode.ts"
+import { type Branch, mostBranches } from "./api.ts"
+import { type Sample, sampleOf } from "./Samples.ts"
+import { shortValueBytes, type TopicNode } from "./Traffic.ts"
+import { trafficWatchOf } from "./TrafficWatch.ts"
+import type { TopicTreeApi } from "./api.ts"
 
 /** A topic in both trees. The root has no topic. */
 interface TopicEntry {
@@ -24,11 +25,15 @@ interface TopicEntry {
 /** The cost of one row of the answer (otp/inSlices.ts). */
 const costOfRow = 15
 
-export const adminTopicTree = (
-  { retainer, scheduler, settings }: Pick<ConnectionServices, "retainer" | "scheduler" | "settings">,
-  watch: TrafficWatch,
-  inSlices: InSlices
-): AdminTopicTree => {
+/** No browser may show a payload as a page of the broker. */
+const download = {
+  contentType: "application/octet-stream",
+  headers: { "content-disposition": `attachment; filename="payload.bin"`, "x-content-type-options": "nosniff" }
+}
+
+export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
+  const { retainer, scheduler, settings } = node.services
+  const watch = trafficWatchOf(node)
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
   const idOf = ({ at, number }: Sample) => `${settings.node.name}:${Math.round(at)}:${number}`
   const retainedAt = ({ retained }: TopicEntry): Message | undefined =>
@@ -56,8 +61,8 @@ export const adminTopicTree = (
   function* childrenOf(entry: TopicEntry): Generator<TopicEntry | undefined, void> {
     const counted = entry.counted?.children
     for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(entry, level)
-    for (const node of entry.topic === undefined ? [entry.retained, retainer.systemRoot] : [entry.retained]) {
-      for (const level of atMost(node?.childCount ?? 0, node?.levels() ?? [])) {
+    for (const tree of entry.topic === undefined ? [entry.retained, retainer.systemRoot] : [entry.retained]) {
+      for (const level of atMost(tree?.childCount ?? 0, tree?.levels() ?? [])) {
         yield counted?.has(level) === true ? undefined : childOf(entry, level)
       }
     }
@@ -100,30 +105,41 @@ export const adminTopicTree = (
     return rows
   }
 
+  /** Returns undefined if the node does not have the whole payload of this value. */
+  const payloadOf = (topic: string, id: string): Uint8Array | undefined => {
+    const entry = find(topic)
+    const { last, samples } = entry.counted ?? {}
+    const retained = retainedAt(entry)
+    if (last !== undefined && idOf(last) === id) {
+      return (samples?.latest ?? (last.retain && retained?.receivedAt === last.at ? retained : undefined))?.payload
+    }
+    return retained !== undefined && idOf(sampleOf(retained, 0, 0)) === id ? retained.payload : undefined
+  }
+
   return {
-    branches: ({ parent, search = "" }, withPayloads) =>
-      Effect.gen(function* () {
-        yield* inSlices(() => watch.addKnownNames())
-        const entry = find(parent)
-        const { rows, total } = yield* inSlices(() =>
-          makePage({ limit: mostBranches, search }, {
-            entries: search === "" ? childrenOf(entry) : matchesBelow(entry, search),
-            nameOf: ({ topic = "" }) => topic,
-            matches: () => true,
-            rowOf: (child) => child
-          })
-        )
-        return { total, branches: yield* inSlices(() => rowsOf(rows, withPayloads)), left_out: watch.look().leftOut }
-      }),
-    values: (topic) => {
+    branches: Effect.fnUntraced(function* ({ query: { parent, search = "" } }) {
+      const withPayloads = yield* callerSeesPayloads(node)
+      yield* runInSlices(node, () => watch.addKnownNames())
+      const entry = find(parent)
+      const { rows, total } = yield* runInSlices(node, () =>
+        makePage({ limit: mostBranches, search }, {
+          entries: search === "" ? childrenOf(entry) : matchesBelow(entry, search),
+          nameOf: ({ topic = "" }) => topic,
+          matches: () => true,
+          rowOf: (child) => child
+        }))
+      const branches = yield* runInSlices(node, () => rowsOf(rows, withPayloads))
+      return HttpServerResponse.jsonUnsafe({ total, branches, left_out: watch.look().leftOut })
+    }),
+    values: ({ query: { topic } }) => {
       const entry = find(topic)
       const traffic = watch.look()
-      const node = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(topic))
-      if (node !== undefined) traffic.open(node)
+      const counted = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(topic))
+      if (counted !== undefined) traffic.open(counted)
       const last = lastAt(entry)
-      const samples = node?.samples?.latest !== undefined ? node.samples.all : last === undefined ? [] : [last]
-      return {
-        messages: node?.messages ?? 0,
+      const samples = counted?.samples?.latest !== undefined ? counted.samples.all : last === undefined ? [] : [last]
+      return Effect.succeed({
+        messages: counted?.messages ?? 0,
         values: samples.map((sample) => ({
           id: idOf(sample),
           at: timeOf(sample.at),
@@ -133,17 +149,11 @@ export const adminTopicTree = (
           payload: btoa(sample.start),
           payload_bytes: sample.bytes
         }))
-      }
+      })
     },
-    payload: (topic, id) => {
-      const entry = find(topic)
-      const { last, samples } = entry.counted ?? {}
-      const retained = retainedAt(entry)
-      if (last !== undefined && idOf(last) === id) {
-        return (samples?.latest ?? (last.retain && retained?.receivedAt === last.at ? retained : undefined))?.payload
-      }
-      return retained !== undefined && idOf(sampleOf(retained, 0, 0)) === id ? retained.payload : undefined
-    }
+    payload: ({ query }) =>
+      orNotFound(payloadOf(query.topic, query.id), "the broker has only the start of this message. Try a newer one.")
+        .pipe(Effect.map((bytes) => HttpServerResponse.uint8Array(bytes, download)))
   }
 }
 

@@ -1,6 +1,6 @@
 // The last messages of a topic that somebody has opened.
 // Invariant: it copies at most ten payloads a second, and the latest message is always among the samples.
-import type { Message } from "../../../mqtt/Message.ts"
+import type { Message } from "../../mqtt/Message.ts"
 
 export interface Sample {
   /** The number of the message in its topic; 0 for a retained message that was not counted. */

@@ -1,8 +1,9 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
 // Invariant: counting stops two minutes after the last request. A message then costs only one comparison. After an hour
 // the memory is free.
-import type { ConnectionServices } from "../../../connection/ConnectionServices.ts"
-import type { Work } from "../../../otp/inSlices.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { oncePerNode } from "../server/ManagedNode.ts"
 import type { Meter } from "./Meter.ts"
 import { Traffic } from "./Traffic.ts"
 
@@ -82,3 +83,7 @@ export class TrafficWatch {
     this.services.wheel.schedule(this.services.scheduler.now + 1_000, this)
   }
 }
+
+export const trafficWatchOf = oncePerNode((node) =>
+  new TrafficWatch(node.services, () => node.currentSettings.http.topicTreeMemory)
+)

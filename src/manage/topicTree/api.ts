@@ -1,0 +1,133 @@
+// The endpoints for the topics on which messages are published. Each node counts the messages of its own publishers,
+// and all have the same retained messages.
+// Invariant: the size of an answer is limited, however many topics and messages there are.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { type All, holder, merged, missing, sum } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound } from "../faults.ts"
+
+export const mostBranches = 200
+
+export const Branch = Schema.Struct({
+  topic: Schema.String,
+  /** The number of names in the next level. */
+  children: Schema.Int,
+  /** False if `children` may be too low, because several nodes have children or there are too many to compare. */
+  children_exact: Schema.Boolean,
+  /** The rate and `last_at` include all topics below this one. */
+  messages_per_second: Schema.Finite,
+  last_at: Schema.NullOr(Schema.Finite),
+  retained: Schema.Boolean,
+  /** The start of the last payload, as text or in hex. Null without one, and for callers who may not read payloads. */
+  preview: Schema.NullOr(Schema.String)
+})
+
+export const Branches = Schema.Struct({
+  /** The number of topics that match. In a cluster there may be more. */
+  total: Schema.Int,
+  branches: Schema.Array(Branch),
+  /**
+   * Messages whose topics are not in the tree. Either the tree is full (`http.topic_tree_memory`), or the topic is too
+   * long.
+   */
+  left_out: Schema.Int,
+  missing
+})
+
+export const BranchesQuery = Schema.Struct({
+  /** Without a parent, the answer has the first level. */
+  parent: Schema.optional(Schema.String),
+  search: Schema.optional(Schema.String)
+})
+
+export const TopicValue = Schema.Struct({
+  /** The same value has the same id in later answers. */
+  id: Schema.String,
+  at: Schema.Finite,
+  publisher: Schema.String,
+  qos: Schema.Int,
+  retain: Schema.Boolean,
+  /** At most the first 4 KiB, in base64. `payload_bytes` is the size of the whole payload. */
+  payload: Schema.String,
+  payload_bytes: Schema.Int
+})
+
+export const TopicValues = Schema.Struct({
+  /** All messages that were counted on this topic. */
+  messages: Schema.Int,
+  /** The latest one comes last. */
+  values: Schema.Array(TopicValue),
+  missing
+})
+
+export type Branch = typeof Branch.Type
+export type Branches = typeof Branches.Type
+export type BranchesQuery = typeof BranchesQuery.Type
+export type TopicValue = typeof TopicValue.Type
+export type TopicValues = typeof TopicValues.Type
+
+const combinedBranch = (one: Branch, other: Branch): Branch => {
+  const [older, newer] = (one.last_at ?? 0) < (other.last_at ?? 0) ? [one, other] : [other, one]
+  return {
+    ...newer,
+    children: Math.max(one.children, other.children),
+    children_exact: one.children + other.children === 0,
+    messages_per_second: one.messages_per_second + other.messages_per_second,
+    retained: one.retained || other.retained,
+    preview: newer.preview ?? older.preview
+  }
+}
+
+export const combinedBranches = (all: All<Branches>): Branches => {
+  const byTopic = Map.groupBy(all.flatMap(({ branches }) => branches), ({ topic }) => topic)
+  return {
+    total: Math.max(byTopic.size, ...all.map(({ total }) => total)),
+    branches: [...byTopic.values()].map((same) => same.reduce(combinedBranch))
+      .sort((one, other) => one.topic < other.topic ? -1 : 1).slice(0, mostBranches),
+    left_out: sum(all.map(({ left_out }) => left_out))
+  }
+}
+
+export const combinedValues = (all: All<TopicValues>): TopicValues => {
+  // Nodes that have counted no message answer with their copy of the retained message.
+  const counting = all.filter(({ messages }) => messages > 0)
+  return counting.length === 0 ? all[0] : {
+    messages: sum(counting.map(({ messages }) => messages)),
+    values: counting.flatMap(({ values }) => values).sort((one, other) => one.at - other.at)
+  }
+}
+
+export const TopicTreeApi = group("topicTree", {
+  prefix: "/api/v1/topics",
+  summary: "Topic tree",
+  description: "The topics on which messages are published."
+}, [
+  endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
+    summary: "List one level of the topic tree",
+    description:
+      "Answers with at most 200 topics directly below parent. With search it answers with topics at any depth that contain this text. The node counts messages for two minutes after each request. Retained topics are always there.",
+    combining: merged("members", combinedBranches)
+  }),
+  endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {
+    summary: "Show the last values of a topic",
+    description:
+      "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It answers with the last 20 of them, and always with the latest one.",
+    showsPayloads: true,
+    combining: merged("members", combinedValues)
+  }),
+  endpoint(
+    HttpApiEndpoint.get("payload", "/payload", {
+      query: { topic: Schema.String, id: Schema.String },
+      success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
+      error: NotFound
+    }),
+    {
+      summary: "Download a whole payload",
+      description:
+        "id names a value of the topic. The node has the retained message, and the latest message since the values were requested.",
+      showsPayloads: true,
+      combining: holder
+    }
+  )
+])
