@@ -12,7 +12,6 @@ import type {
   RuleAdded,
   UsersPage
 } from "./accessApi.ts"
-import type { Client, ClientDetails, ClientsQuery } from "./clientsApi.ts"
 import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
@@ -149,13 +148,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-export interface AdminClients {
-  /** Lists connected clients. */
-  readonly list: (query: ClientsQuery) => Effect.Effect<Page<Client>, Invalid>
-  /** Returns undefined if the client is not connected and has no session. */
-  readonly show: (clientId: string) => Effect.Effect<ClientDetails | undefined>
-}
-
 /** A change completes when it is on disk. */
 export interface AdminSessions {
   readonly list: (query: SessionsQuery) => Effect.Effect<Page<ListedSession>, Invalid>
@@ -200,7 +192,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly clients: AdminClients
   readonly sessions: AdminSessions
   readonly subscriptions: AdminSubscriptions
   readonly topics: AdminTopics
@@ -215,8 +206,6 @@ export interface AdminNode {
   readonly ban: (ban: NewBan | DatedBan) => Effect.Effect<Ban, Refused>
   /** Returns false if the ban does not exist. */
   readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
-  /** Disconnects the client. Returns false if no such client is connected. */
-  readonly kick: (clientId: string) => Effect.Effect<boolean>
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
   readonly users: AdminUsers

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { ClientDetails, ClientSubscription } from "./clientsApi.ts"
+import { ClientDetails, ClientSubscription } from "../manage/clients/api.ts"
 import { Invalid, NotFound, Refused } from "../manage/faults.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../manage/pages.ts"
 

@@ -5,6 +5,7 @@ import type { AdminNode } from "./AdminNode.ts"
 import { Api } from "../manage/Api.ts"
 import { NotFound } from "../manage/faults.ts"
 import { pageAnswer } from "../manage/server/pageAnswer.ts"
+import { showClient } from "../manage/clients/handlers.ts"
 
 const found = <A, E>(answer: Effect.Effect<A | undefined, E>, message: string): Effect.Effect<A, E | NotFound> =>
   Effect.flatMap(
@@ -17,7 +18,7 @@ export const sessionsHandlers = (node: AdminNode) =>
     Effect.succeed(handlers.handleAll({
       list: ({ query }) =>
         Effect.flatMap(node.sessions.list(query), (page) => pageAnswer(node.inSlices, "sessions", page)),
-      show: ({ params: { clientId } }) => found(node.clients.show(clientId), noSession(clientId)),
+      show: ({ params: { clientId } }) => showClient(node.broker, clientId, noSession(clientId)),
       end: ({ params: { clientId } }) => Effect.asVoid(found(node.sessions.end(clientId), noSession(clientId)))
     })))
 

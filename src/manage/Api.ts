@@ -6,7 +6,6 @@ import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi, UsersApi } from "../admin/accessApi.ts"
 import { BansApi } from "../admin/bansApi.ts"
-import { ClientsApi } from "../admin/clientsApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
@@ -15,6 +14,7 @@ import { SessionsApi, SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
+import { ClientsApi } from "./clients/api.ts"
 import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
@@ -41,7 +41,7 @@ export const resources = [
   resource(NodeApi, () => import("./node/handlers.ts")),
   resource(OverviewApi, () => import("./overview/handlers.ts")),
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
-  { group: ClientsApi, load: undefined },
+  resource(ClientsApi, () => import("./clients/handlers.ts")),
   { group: SessionsApi, load: undefined },
   { group: SubscriptionsApi, load: undefined },
   { group: TopicsApi, load: undefined },

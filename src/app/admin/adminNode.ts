@@ -3,12 +3,9 @@ import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
-import type { Connection } from "../../connection/Connection.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
-import { adminClients } from "./adminClients.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
@@ -19,10 +16,9 @@ import { adminUsers } from "./adminUsers.ts"
 import { logChange } from "./logChange.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
-import { trafficWatchOf } from "../../manage/topicTree/TrafficWatch.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
-import { clientEvents } from "../../manage/events/handlers.ts"
+import { disconnectClients } from "../../manage/clients/handlers.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
@@ -32,9 +28,7 @@ export interface AdministeredBroker extends ManagedNode {
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const { bans, log, scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
-  const events = (clientId: string) => clientEvents(broker, clientId)
-  const parts = { ...broker.services, events, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
-  const watch = trafficWatchOf(broker)
+  const parts = { ...broker.services, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   recordersOf(broker)
 
   const node: AdminNode = {
@@ -54,7 +48,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     }),
     messages: adminMessages(broker),
     inSlices: slices,
-    clients: adminClients(parts, watch),
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
     testAccess: (question) => testAccess(broker.services.rules, broker.builtIn, question),
@@ -68,39 +61,12 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     retained: adminRetained(broker.services, slices),
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
-    ...adminBans(bans, broker.services.journal, slices, Date.now),
-    kick: (clientId) =>
-      Effect.suspend(() => {
-        const isThere = disconnectClients(broker, (connection) => connection.clientId === clientId) > 0
-        if (!isThere) return Effect.succeed(false)
-        return Effect.as(logChange(log, "client disconnected by the administrator", { client_id: clientId }), true)
-      })
+    ...adminBans(bans, broker.services.journal, slices, Date.now)
   }
   return node
-}
-
-/** Returns how many clients were disconnected. */
-const disconnectClients = (broker: AdministeredBroker, concerns: (connection: Connection) => boolean): number => {
-  let count = 0
-  for (const connection of admitted(broker)) {
-    if (!concerns(connection)) continue
-    count++
-    const reason = "disconnected by the administrator"
-    connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
-  }
-  return count
 }
 
 const disconnectUser = (broker: AdministeredBroker, name: string): number => {
   const byClientId = broker.builtIn.settings().auth_users.key === "client_id"
   return disconnectClients(broker, ({ clientId, subject }) => (byClientId ? clientId : subject.userName) === name)
-}
-
-/** Includes clients whose CONNACK still waits for the store. */
-function* admitted(broker: AdministeredBroker): Iterable<Connection> {
-  for (const { connections } of broker.listeners.open) {
-    for (const connection of connections) {
-      if (connection.connected || connection.subject.by !== undefined) yield connection
-    }
-  }
 }

@@ -13,12 +13,16 @@ import { AdministratorRequest, type ConnectionEvent } from "../../session/Client
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type AdminSessionsParts, secondsOf, subscriptionRow } from "./adminClients.ts"
+import { secondsOf, subscriptionRow } from "../../manage/clients/handlers.ts"
 import { awaitDisk } from "./awaitDisk.ts"
 import { logChange } from "./logChange.ts"
 import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
+import type { InSlices } from "../../manage/server/pageAnswer.ts"
 
-interface Parts extends AdminSessionsParts {
+interface Parts {
+  readonly sessions: Sessions
+  readonly clock: SteadyClock
+  readonly inSlices: InSlices
   readonly journal: Journal
   readonly log: EventLog
 }

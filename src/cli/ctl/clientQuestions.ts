@@ -1,7 +1,7 @@
 // Carries out the commands of `emqttd ctl` about one client, session, subscription or retained message.
 import { Effect } from "effect"
 import { NotFound } from "../../manage/faults.ts"
-import type { ClientDetails } from "../../admin/clientsApi.ts"
+import type { ClientDetails } from "../../manage/clients/api.ts"
 import type { RetainedFilter, RetainedMessage } from "../../admin/retainedApi.ts"
 import type { NewSubscription } from "../../admin/sessionsApi.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"

@@ -2,7 +2,7 @@
 // and questions.ts do the work and are loaded only when a command runs.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { clientsSorts } from "../../admin/clientsApi.ts"
+import { clientsSorts } from "../../manage/clients/api.ts"
 import { sessionsSorts, subscriptionsSorts } from "../../admin/sessionsApi.ts"
 import type { ExitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"

@@ -1,7 +1,7 @@
 // Carries out the commands of `emqttd ctl` that list clients, sessions, subscriptions, topics and retained messages.
 // Each asks all workers of the node and prints one page.
 import { Console, Effect } from "effect"
-import type { Client, ClientsQuery } from "../../admin/clientsApi.ts"
+import type { Client, ClientsQuery } from "../../manage/clients/api.ts"
 import type { Position } from "../../manage/pages.ts"
 import type { ListedRetained, RetainedQuery } from "../../admin/retainedApi.ts"
 import type { ListedSession, ListedSubscription, SessionsQuery, SubscriptionsQuery } from "../../admin/sessionsApi.ts"

@@ -1,6 +1,6 @@
 // Formats the answers of a node as lines of text. Plain functions, used by the commands of `emqttd ctl`.
 // Invariant: text from clients, such as a client id, cannot control the terminal.
-import type { Client } from "../../admin/clientsApi.ts"
+import type { Client } from "../../manage/clients/api.ts"
 import type { Counts, Status, TreePart } from "../../manage/node/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import { hostPort } from "../../platform/Tcp.ts"

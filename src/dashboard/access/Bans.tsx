@@ -1,6 +1,6 @@
 // The clients, users and addresses that may not connect.
 import type { BansPage } from "../../admin/bansApi.ts"
-import type { ClientsPage } from "../../admin/clientsApi.ts"
+import type { ClientsPage } from "../../manage/clients/api.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

@@ -1,6 +1,6 @@
 // Shows one client or address. It shows the events even if the client is offline or was refused.
 import { useState } from "preact/hooks"
-import type { ClientDetails as Details } from "../../admin/clientsApi.ts"
+import type { ClientDetails as Details } from "../../manage/clients/api.ts"
 import type { ClientEvent, Events } from "../../manage/events/api.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
 import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"

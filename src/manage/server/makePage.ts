@@ -17,7 +17,8 @@ export interface Listing<Entry, Row> {
   readonly searchedOf?: ((entry: Entry) => string) | undefined
   /** The key by which the list is sorted. By default this is the name. */
   readonly keyOf?: ((entry: Entry) => string | number) | undefined
-  readonly matches: (entry: Entry) => boolean
+  /** By default all entries match. */
+  readonly matches?: (entry: Entry) => boolean
   readonly rowOf: (entry: Entry) => Row
   /** Several entries may have one name and make one row. Returns true for the one that counts in `total`. */
   readonly counts?: ((entry: Entry) => boolean) | undefined
@@ -35,7 +36,7 @@ const cost = { look: 1, keep: 8 }
 const looksPerStep = 20
 
 export function* makePage<Entry, Row>(request: PageRequest, listing: Listing<Entry, Row>): Work<Page<Row>> {
-  const { counts, entries, keyOf, matches, nameOf, rowOf, searchedOf = nameOf } = listing
+  const { counts, entries, keyOf, matches = () => true, nameOf, rowOf, searchedOf = nameOf } = listing
   const { order, prefix = "", search = "" } = request
   const isSearch = prefix !== "" || search !== ""
   const isFound = (text: string) => text.startsWith(prefix) && text.includes(search)

@@ -6,7 +6,6 @@ import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup }
 import { setImmediate as nextRound } from "node:timers/promises"
 import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { clientsHandlers } from "../../admin/clientsHandlers.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
@@ -77,7 +76,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(clientsHandlers(node)),
       later(sessionsHandlers(node)),
       later(subscriptionsHandlers(node)),
       later(topicsHandlers(node)),

@@ -9,11 +9,10 @@ import type { RetainedNode } from "../../retain/RetainedNode.ts"
 import { callerSeesPayloads, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { atMost, makePage } from "../server/makePage.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
-import { type Branch, mostBranches } from "./api.ts"
+import { type Branch, mostBranches, type TopicTreeApi } from "./api.ts"
 import { type Sample, sampleOf } from "./Samples.ts"
 import { shortValueBytes, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
-import type { TopicTreeApi } from "./api.ts"
 
 /** A topic in both trees. The root has no topic. */
 interface TopicEntry {
@@ -125,7 +124,6 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
         makePage({ limit: mostBranches, search }, {
           entries: search === "" ? childrenOf(entry) : matchesBelow(entry, search),
           nameOf: ({ topic = "" }) => topic,
-          matches: () => true,
           rowOf: (child) => child
         }))
       const branches = yield* runInSlices(node, () => rowsOf(rows, withPayloads))

@@ -1,5 +1,5 @@
 // A client in the form of EMQX, made from the answers of /api/v1. Pure.
-import type { Client, ClientDetails } from "../../admin/clientsApi.ts"
+import type { Client, ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSession } from "../../admin/sessionsApi.ts"
 
 export interface EmqxClient {

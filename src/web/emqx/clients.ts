@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../manage/Caller.ts"
-import type { Client, ClientDetails } from "../../admin/clientsApi.ts"
+import type { Client, ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSession } from "../../admin/sessionsApi.ts"
 import { databaseTypes } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"

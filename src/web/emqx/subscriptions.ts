@@ -1,7 +1,7 @@
 // EMQX's lists of subscriptions: of all clients, and of one.
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { ClientDetails } from "../../admin/clientsApi.ts"
+import type { ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSubscription } from "../../admin/sessionsApi.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"

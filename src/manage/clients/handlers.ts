@@ -1,23 +1,11 @@
-// Answers the requests of the management API about clients. It reads plain values of the sessions and their
-// connections.
+// Lists, shows and disconnects clients. It reads plain values of the sessions and their connections.
 // Invariant: reading changes nothing. It does not even create the parts of a session that are made on first use.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
-import type { AdminClients } from "../../admin/AdminNode.ts"
-import type {
-  Client,
-  ClientConnected,
-  ClientDetails,
-  ClientsQuery,
-  ClientSubscription,
-  ClientWill,
-  WaitingMessage
-} from "../../admin/clientsApi.ts"
-import type { ClientEvent } from "../../manage/events/api.ts"
-import { Invalid } from "../../manage/faults.ts"
-import type { InSlices } from "../../manage/server/pageAnswer.ts"
 import { shownId } from "../../config/sessionIds.ts"
+import type { Connection } from "../../connection/Connection.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection } from "../../session/ClientConnection.ts"
@@ -26,71 +14,97 @@ import type { Outgoing } from "../../session/outgoing/Outgoing.ts"
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { LastWill } from "../../session/will/LastWill.ts"
-import { FirstRows } from "../../manage/server/FirstRows.ts"
-import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
-import type { TrafficWatch } from "../../manage/topicTree/TrafficWatch.ts"
-
-export interface AdminSessionsParts {
-  readonly sessions: Sessions
-  readonly clock: SteadyClock
-  readonly inSlices: InSlices
-  readonly events: (clientId: string) => ReadonlyArray<ClientEvent>
-}
+import { clientEvents } from "../events/handlers.ts"
+import { Invalid, NotFound } from "../faults.ts"
+import { FirstRows } from "../server/FirstRows.ts"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import { atMost, makePage } from "../server/makePage.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { answerPage } from "../server/pageAnswer.ts"
+import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
+import type {
+  Client,
+  ClientConnected,
+  ClientDetails,
+  ClientsQuery,
+  ClientSubscription,
+  ClientWill,
+  WaitingMessage
+} from "./api.ts"
+import type { ClientsApi } from "./api.ts"
 
 const subscriptionsShown = 1_000
 const messagesShown = 100
 
-export const adminClients = (
-  { clock, events, inSlices, sessions }: AdminSessionsParts,
-  watch: TrafficWatch
-): AdminClients => ({
-  list: (query) =>
-    Effect.gen(function* () {
-      yield* checkCursor(query)
-      const matches = yield* clientFilter(query)
-      const { find, sort } = query
-      const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
-      const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
-      return yield* inSlices(() =>
-        makePage(query, {
-          entries: connectedOf(sessions),
-          nameOf: ({ session }) => shownId(session.clientId),
-          keyOf: sort === "owed"
-            ? ({ session }) => session.owed
-            : sort === "connected_at"
-            ? ({ client }) => clock.toSystemTime(client.connectedAt)
-            : sort === "rate"
-            ? rateOf
-            : undefined,
-          matches: (connected) => matches(connected.client) && (find === undefined || beginsWith(connected, find)),
-          rowOf: (connected) => ({
-            ...clientRow(connected, clock),
-            ...(traffic && { messages_per_second: rateOf(connected) })
-          })
-        })
-      )
-    }),
-  show: (clientId) =>
-    Effect.gen(function* () {
-      const subscriptions = yield* inSlices(() => {
-        const all = sessions.ofClient(clientId)?.subscriptions
-        return makePage({ limit: subscriptionsShown }, {
-          entries: all ? atMost(all.size, all.values()) : [],
-          nameOf: ({ topicFilter }) => topicFilter,
-          matches: () => true,
-          rowOf: subscriptionRow
-        })
+export const handlers: Handlers<typeof ClientsApi> = (node) => ({
+  list: Effect.fnUntraced(function* ({ query }) {
+    const { clock } = node.services.scheduler
+    const matches = yield* clientFilter(query)
+    const { find, sort } = query
+    const watch = trafficWatchOf(node)
+    const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
+    const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
+    return yield* answerPage(node, "clients", query, () => ({
+      entries: connectedOf(node.sessions),
+      nameOf: ({ session }) => shownId(session.clientId),
+      keyOf: sort === "owed"
+        ? ({ session }) => session.owed
+        : sort === "connected_at"
+        ? ({ client }) => clock.toSystemTime(client.connectedAt)
+        : sort === "rate"
+        ? rateOf
+        : undefined,
+      matches: (connected) => matches(connected.client) && (find === undefined || beginsWith(connected, find)),
+      rowOf: (connected) => ({
+        ...clientRow(connected, clock),
+        ...(traffic && { messages_per_second: rateOf(connected) })
       })
-      const session = sessions.ofClient(clientId)
-      if (session === undefined || session.isFinished) return undefined
-      const topics = watch.current?.publishers.get(session.clientId)?.topics.map(({ topic }) => topic)
-      return {
-        ...detailsOf(session, subscriptions.rows, clock),
-        ...(topics && { published_to: [...new Set(topics)].sort() }),
-        events: events(clientId)
-      }
-    })
+    }))
+  }),
+  show: ({ params: { clientId } }) => showClient(node, clientId, `no client ${clientId} is connected or has a session`),
+  kick: ({ params: { clientId } }) =>
+    disconnectClients(node, (connection) => connection.clientId === clientId) === 0
+      ? Effect.fail(new NotFound({ message: `no client ${clientId} is connected` }))
+      : logChange(node, "client disconnected by the administrator", { client_id: clientId })
 })
+
+/** Fails with the message `notFound` if the client is not connected and has no session. */
+export const showClient = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, notFound: string) {
+  const subscriptions = yield* runInSlices(node, () => {
+    const all = node.sessions.ofClient(clientId)?.subscriptions
+    return makePage({ limit: subscriptionsShown }, {
+      entries: all ? atMost(all.size, all.values()) : [],
+      nameOf: ({ topicFilter }) => topicFilter,
+      rowOf: subscriptionRow
+    })
+  })
+  const session = node.sessions.ofClient(clientId)
+  if (session === undefined || session.isFinished) return yield* new NotFound({ message: notFound })
+  const topics = trafficWatchOf(node).current?.publishers.get(session.clientId)?.topics.map(({ topic }) => topic)
+  return {
+    ...detailsOf(session, subscriptions.rows, node.services.scheduler.clock),
+    ...(topics && { published_to: [...new Set(topics)].sort() }),
+    events: clientEvents(node, clientId)
+  }
+})
+
+/** Returns how many clients were disconnected. This includes clients whose CONNACK still waits for the store. */
+export const disconnectClients = (
+  { listeners }: ManagedNode,
+  concerns: (connection: Connection) => boolean
+): number => {
+  let count = 0
+  for (const { connections } of listeners.open) {
+    for (const connection of connections) {
+      const isAdmitted = connection.connected || connection.subject.by !== undefined
+      if (!isAdmitted || !concerns(connection)) continue
+      count++
+      const reason = "disconnected by the administrator"
+      connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
+    }
+  }
+  return count
+}
 
 interface Connected {
   readonly session: Session

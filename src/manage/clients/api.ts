@@ -1,12 +1,12 @@
-// The part of the management API for connected clients, and for what the node knows about one client id. Api.ts includes
-// it.
+// The endpoints for connected clients, and for what the node knows about one client id.
 // Invariant: no answer contains the payload of a message.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
-import { about } from "./about.ts"
-import { ClientEvent } from "../manage/events/api.ts"
-import { Invalid, NotFound } from "../manage/faults.ts"
-import { pageFields, pageQuery, paging } from "../manage/pages.ts"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { holder, mergedPages } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { ClientEvent } from "../events/api.ts"
+import { Invalid, NotFound } from "../faults.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
 
 export const Client = Schema.Struct({
   client_id: Schema.String,
@@ -150,24 +150,29 @@ export type WaitingMessage = typeof WaitingMessage.Type
 
 const params = { clientId: Schema.String }
 
-export class ClientsApi extends HttpApiGroup.make("clients").add(
-  HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }).annotateMerge(
-    about(
-      "List the connected clients",
-      `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`
-    )
-  ),
-  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).annotateMerge(
-    about(
-      "Show a client",
-      "Answers for connected clients, and for sessions of clients that are away: connection, session, subscriptions, waiting messages and will."
-    )
-  ),
-  HttpApiEndpoint.delete("kick", "/:clientId", { params, success: HttpApiSchema.NoContent, error: NotFound })
-    .annotateMerge(
-      about(
-        "Disconnect a client",
-        "The session of the client stays, and the client may connect again. Ban it to keep it out."
-      )
-    )
-).prefix("/api/v1/clients").annotateMerge(about("Clients", "The clients that are connected to this node.")) {}
+export const ClientsApi = group("clients", {
+  prefix: "/api/v1/clients",
+  summary: "Clients",
+  description: "The clients that are connected to this node."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }), {
+    summary: "List the connected clients",
+    description:
+      `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`,
+    combining: mergedPages
+  }),
+  endpoint(HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }), {
+    summary: "Show a client",
+    description:
+      "Answers for connected clients, and for sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
+    combining: holder
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("kick", "/:clientId", { params, success: HttpApiSchema.NoContent, error: NotFound }),
+    {
+      summary: "Disconnect a client",
+      description: "The session of the client stays, and the client may connect again. Ban it to keep it out.",
+      combining: holder
+    }
+  )
+])
