@@ -24,13 +24,7 @@ import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
-import type {
-  ListedSession,
-  ListedSubscription,
-  NewSubscription,
-  SessionsQuery,
-  SubscriptionsQuery
-} from "./sessionsApi.ts"
+import type { ListedSubscription, NewSubscription, SubscriptionsQuery } from "./sessionsApi.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
 
 /** A missing field keeps its value. */
@@ -148,13 +142,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-/** A change completes when it is on disk. */
-export interface AdminSessions {
-  readonly list: (query: SessionsQuery) => Effect.Effect<Page<ListedSession>, Invalid>
-  /** Returns undefined if there is no such session. */
-  readonly end: (clientId: string) => Effect.Effect<true | undefined, Refused>
-}
-
 /** A change completes when it is on disk. It returns undefined if there is no such session or subscription. */
 export interface AdminSubscriptions {
   readonly list: (query: SubscriptionsQuery) => Effect.Effect<Page<ListedSubscription>, Invalid>
@@ -192,7 +179,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly sessions: AdminSessions
   readonly subscriptions: AdminSubscriptions
   readonly topics: AdminTopics
   readonly retained: AdminRetained

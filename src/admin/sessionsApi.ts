@@ -2,37 +2,9 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
-import { ClientDetails, ClientSubscription } from "../manage/clients/api.ts"
+import { ClientSubscription } from "../manage/clients/api.ts"
 import { Invalid, NotFound, Refused } from "../manage/faults.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../manage/pages.ts"
-
-export const ListedSession = Schema.Struct({
-  ...nodeField,
-  client_id: Schema.String,
-  user_name: Schema.NullOr(Schema.String),
-  connected: Schema.Boolean,
-  /** True if the session is on disk. */
-  stored: Schema.Boolean,
-  /** The time for which the session outlives the connection. Null means for ever. */
-  expiry_seconds: Schema.NullOr(Schema.Finite),
-  /** The time at which the session expires. Null if the client is connected or the session never expires. */
-  expires_at: Schema.NullOr(Schema.Finite),
-  subscriptions: Schema.Int,
-  /** Messages in the client's queue, and messages that it has not acknowledged yet. */
-  owed: Schema.Int
-})
-
-export const SessionsPage = Schema.Struct({ ...pageFields, sessions: Schema.Array(ListedSession) })
-
-export const sessionsSorts = ["client_id", "owed", "expires_at"] as const
-
-export const SessionsQuery = Schema.Struct({
-  ...pageQuery,
-  sort: Schema.optional(Schema.Literals(sessionsSorts)),
-  user_name: Schema.optional(Schema.String),
-  /** "false" for the sessions of clients that are away. */
-  connected: Schema.optional(Schema.Literals(["true", "false"]))
-})
 
 export const ListedSubscription = Schema.Struct({
   ...nodeField,
@@ -66,37 +38,10 @@ export const NewSubscription = Schema.Struct({
   identifier: Schema.optional(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 268_435_455 })))
 })
 
-export type ListedSession = typeof ListedSession.Type
-export type SessionsPage = typeof SessionsPage.Type
-export type SessionsQuery = typeof SessionsQuery.Type
 export type ListedSubscription = typeof ListedSubscription.Type
 export type SubscriptionsPage = typeof SubscriptionsPage.Type
 export type SubscriptionsQuery = typeof SubscriptionsQuery.Type
 export type NewSubscription = typeof NewSubscription.Type
-
-const params = { clientId: Schema.String }
-
-export class SessionsApi extends HttpApiGroup.make("sessions").add(
-  HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: Invalid })
-    .annotateMerge(
-      about("List the sessions", `connected=false lists the sessions of clients that are away. ${paging}`)
-    ),
-  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).annotateMerge(
-    about("Show a session", "Gives the same answer as /api/v1/clients/ID.")
-  ),
-  HttpApiEndpoint.delete("end", "/:clientId", {
-    params,
-    success: HttpApiSchema.NoContent,
-    error: [NotFound, Refused]
-  }).annotateMerge(
-    about(
-      "End a session",
-      "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published."
-    )
-  )
-).prefix("/api/v1/sessions").annotateMerge(
-  about("Sessions", "The sessions of this node. A session may outlive the connection of its client.")
-) {}
 
 export class SubscriptionsApi extends HttpApiGroup.make("subscriptions").add(
   HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid })

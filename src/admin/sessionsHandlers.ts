@@ -5,22 +5,13 @@ import type { AdminNode } from "./AdminNode.ts"
 import { Api } from "../manage/Api.ts"
 import { NotFound } from "../manage/faults.ts"
 import { pageAnswer } from "../manage/server/pageAnswer.ts"
-import { showClient } from "../manage/clients/handlers.ts"
+import { noSession } from "../manage/sessions/handlers.ts"
 
 const found = <A, E>(answer: Effect.Effect<A | undefined, E>, message: string): Effect.Effect<A, E | NotFound> =>
   Effect.flatMap(
     answer,
     (value) => value === undefined ? Effect.fail(new NotFound({ message })) : Effect.succeed(value)
   )
-
-export const sessionsHandlers = (node: AdminNode) =>
-  HttpApiBuilder.group(Api, "sessions", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      list: ({ query }) =>
-        Effect.flatMap(node.sessions.list(query), (page) => pageAnswer(node.inSlices, "sessions", page)),
-      show: ({ params: { clientId } }) => showClient(node.broker, clientId, noSession(clientId)),
-      end: ({ params: { clientId } }) => Effect.asVoid(found(node.sessions.end(clientId), noSession(clientId)))
-    })))
 
 export const subscriptionsHandlers = (node: AdminNode) =>
   HttpApiBuilder.group(Api, "subscriptions", (handlers) =>
@@ -36,5 +27,3 @@ export const subscriptionsHandlers = (node: AdminNode) =>
           )
         )
     })))
-
-const noSession = (clientId: string): string => `client ${clientId} has no session on this node`

@@ -21,9 +21,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/sessions": mergedPages,
-  "GET /api/v1/sessions/:id": holder,
-  "DELETE /api/v1/sessions/:id": holder,
   "GET /api/v1/topics": mergedPages,
   "GET /api/v1/topics/match": mergedPages,
   "GET /api/v1/subscriptions": mergedPages,

@@ -1,7 +1,7 @@
 // The connected clients, or the sessions of those that are away, with a search above them.
 import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
-import type { SessionsPage } from "../../admin/sessionsApi.ts"
+import type { SessionsPage } from "../../manage/sessions/api.ts"
 import { protocolText } from "../format/numbers.ts"
 import { fitsInPath, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"

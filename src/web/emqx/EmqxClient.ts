@@ -1,6 +1,6 @@
 // A client in the form of EMQX, made from the answers of /api/v1. Pure.
 import type { Client, ClientDetails } from "../../manage/clients/api.ts"
-import type { ListedSession } from "../../admin/sessionsApi.ts"
+import type { ListedSession } from "../../manage/sessions/api.ts"
 
 export interface EmqxClient {
   readonly clientid: string
