@@ -24,7 +24,6 @@ import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
-import type { ListedSubscription, NewSubscription, SubscriptionsQuery } from "./sessionsApi.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
 
 /** A missing field keeps its value. */
@@ -142,13 +141,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-/** A change completes when it is on disk. It returns undefined if there is no such session or subscription. */
-export interface AdminSubscriptions {
-  readonly list: (query: SubscriptionsQuery) => Effect.Effect<Page<ListedSubscription>, Invalid>
-  readonly add: (wanted: NewSubscription) => Effect.Effect<ListedSubscription | undefined, Refused>
-  readonly remove: (clientId: string, topicFilter: string) => Effect.Effect<true | undefined, Refused>
-}
-
 export interface AdminTopics {
   readonly list: (query: TopicsQuery) => Effect.Effect<Page<ListedTopic>, Invalid>
   /** Lists the subscribers that get a message on this topic. */
@@ -179,7 +171,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly subscriptions: AdminSubscriptions
   readonly topics: AdminTopics
   readonly retained: AdminRetained
   /** Returns all bans in force. */

@@ -10,7 +10,6 @@ import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
-import { SubscriptionsApi } from "../admin/sessionsApi.ts"
 import { TopicsApi } from "../admin/topicsApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
@@ -28,6 +27,7 @@ import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
+import { SubscriptionsApi } from "./subscriptions/api.ts"
 import { SupportApi } from "./support/api.ts"
 import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
@@ -44,7 +44,7 @@ export const resources = [
   resource(ListenersApi, () => import("./listeners/handlers.ts")),
   resource(ClientsApi, () => import("./clients/handlers.ts")),
   resource(SessionsApi, () => import("./sessions/handlers.ts")),
-  { group: SubscriptionsApi, load: undefined },
+  resource(SubscriptionsApi, () => import("./subscriptions/handlers.ts")),
   { group: TopicsApi, load: undefined },
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   { group: RetainedApi, load: undefined },

@@ -8,7 +8,6 @@ import {
   anyone,
   type Combining,
   everyone,
-  holder,
   mergedPages,
   type NodeAnswer
 } from "../../manage/combining.ts"
@@ -23,9 +22,6 @@ const combined = <A>(
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
   "GET /api/v1/topics": mergedPages,
   "GET /api/v1/topics/match": mergedPages,
-  "GET /api/v1/subscriptions": mergedPages,
-  "POST /api/v1/subscriptions": holder,
-  "DELETE /api/v1/subscriptions": holder,
   // Each node disconnects its own clients of the user.
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),

@@ -11,7 +11,6 @@ import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
 import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
-import { adminSubscriptions } from "./adminSessions.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { logChange } from "./logChange.ts"
 import { testAccess } from "./testAccess.ts"
@@ -55,7 +54,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
       return listener && testClientHandlers(listener, broker.services)
     },
-    subscriptions: adminSubscriptions(parts),
     topics: adminTopics(parts),
     retained: adminRetained(broker.services, slices),
     name: settings.node.name,

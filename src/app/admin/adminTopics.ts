@@ -12,7 +12,7 @@ import type { Route } from "../../router/Route.ts"
 import type { Router } from "../../router/Router.ts"
 import type { Subscription } from "../../router/Subscription.ts"
 import type { Sessions } from "../../session/Sessions.ts"
-import { subscriptionsOf } from "./adminSessions.ts"
+import { subscriptionsOf } from "../../manage/subscriptions/handlers.ts"
 import { atMost, checkCursor, makePage } from "../../manage/server/makePage.ts"
 
 export interface AdminTopicsParts {

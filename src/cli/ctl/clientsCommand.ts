@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { clientsSorts } from "../../manage/clients/api.ts"
-import { subscriptionsSorts } from "../../admin/sessionsApi.ts"
+import { subscriptionsSorts } from "../../manage/subscriptions/api.ts"
 import { sessionsSorts } from "../../manage/sessions/api.ts"
 import type { ExitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"

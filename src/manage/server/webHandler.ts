@@ -9,7 +9,6 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
-import { subscriptionsHandlers } from "../../admin/sessionsHandlers.ts"
 import { retainedHandlers, topicsHandlers } from "../../admin/topicsHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
@@ -76,7 +75,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(subscriptionsHandlers(node)),
       later(topicsHandlers(node)),
       later(retainedHandlers(node)),
       later(bans),

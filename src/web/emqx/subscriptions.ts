@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ClientDetails } from "../../manage/clients/api.ts"
-import type { ListedSubscription } from "../../admin/sessionsApi.ts"
+import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"

@@ -1,0 +1,86 @@
+// The endpoints for the subscriptions of sessions.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { ClientSubscription } from "../clients/api.ts"
+import { holder, mergedPages } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+
+export const ListedSubscription = Schema.Struct({
+  ...nodeField,
+  client_id: Schema.String,
+  ...ClientSubscription.fields
+})
+
+export const SubscriptionsPage = Schema.Struct({ ...pageFields, subscriptions: Schema.Array(ListedSubscription) })
+
+export const subscriptionsSorts = ["client_id", "topic_filter"] as const
+
+export const SubscriptionsQuery = Schema.Struct({
+  ...pageQuery,
+  sort: Schema.optional(Schema.Literals(subscriptionsSorts)),
+  client_id: Schema.optional(Schema.String),
+  /** The whole filter. `prefix` and `search` find parts of it. */
+  topic_filter: Schema.optional(Schema.String),
+  qos: Schema.optional(Schema.FiniteFromString),
+  /** The name of a shared group, as in $share/NAME/topic. */
+  group: Schema.optional(Schema.String)
+})
+
+export const NewSubscription = Schema.Struct({
+  client_id: Schema.String,
+  topic_filter: Schema.String,
+  qos: Schema.optional(Schema.Literals([0, 1, 2])),
+  no_local: Schema.optional(Schema.Boolean),
+  retain_as_published: Schema.optional(Schema.Boolean),
+  /** With 0 the broker sends retained messages, with 1 only for a new subscription, and with 2 never. */
+  retain_handling: Schema.optional(Schema.Literals([0, 1, 2])),
+  identifier: Schema.optional(Schema.Int.check(Schema.isBetween({ minimum: 0, maximum: 268_435_455 })))
+})
+
+export type ListedSubscription = typeof ListedSubscription.Type
+export type SubscriptionsPage = typeof SubscriptionsPage.Type
+export type SubscriptionsQuery = typeof SubscriptionsQuery.Type
+export type NewSubscription = typeof NewSubscription.Type
+
+export const SubscriptionsApi = group("subscriptions", {
+  prefix: "/api/v1/subscriptions",
+  summary: "Subscriptions",
+  description: "The subscriptions of the sessions on this node."
+}, [
+  endpoint(
+    HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid }),
+    {
+      summary: "List the subscriptions",
+      description:
+        `Filters by client, topic filter, QoS and shared group. prefix and search apply to the topic filter. ${paging}`,
+      combining: mergedPages
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("add", "/", {
+      payload: NewSubscription,
+      success: ListedSubscription,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Subscribe a client",
+      description:
+        "Adds a subscription as if the client had sent it. The access rules of the client do not apply at first. They apply when the client connects again or the rules change. The filter includes the mount point of the client.",
+      combining: holder
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/", {
+      query: { client_id: Schema.String, topic_filter: Schema.String },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Unsubscribe a client",
+      description: "Removes a subscription as if the client had sent UNSUBSCRIBE.",
+      combining: holder
+    }
+  )
+])
