@@ -23,7 +23,6 @@ import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
-import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "./topicsApi.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
 
 /** A missing field keeps its value. */
@@ -141,12 +140,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-export interface AdminTopics {
-  readonly list: (query: TopicsQuery) => Effect.Effect<Page<ListedTopic>, Invalid>
-  /** Lists the subscribers that get a message on this topic. */
-  readonly match: (query: ReceiversQuery) => Effect.Effect<Page<Receiver>, Invalid>
-}
-
 /** A change completes when it is on disk. */
 export interface AdminRetained {
   readonly list: (query: RetainedQuery) => Effect.Effect<Page<ListedRetained>, Invalid>
@@ -171,7 +164,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly topics: AdminTopics
   readonly retained: AdminRetained
   /** Returns all bans in force. */
   readonly bans: () => ReadonlyArray<Ban>

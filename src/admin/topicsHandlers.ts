@@ -6,14 +6,6 @@ import { Api } from "../manage/Api.ts"
 import { NotFound } from "../manage/faults.ts"
 import { pageAnswer } from "../manage/server/pageAnswer.ts"
 
-export const topicsHandlers = (node: AdminNode) =>
-  HttpApiBuilder.group(Api, "topics", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      list: ({ query }) => Effect.flatMap(node.topics.list(query), (page) => pageAnswer(node.inSlices, "topics", page)),
-      match: ({ query }) =>
-        Effect.flatMap(node.topics.match(query), (page) => pageAnswer(node.inSlices, "receivers", page))
-    })))
-
 export const retainedHandlers = (node: AdminNode) =>
   HttpApiBuilder.group(Api, "retained", (handlers) =>
     Effect.succeed(handlers.handleAll({

@@ -10,7 +10,6 @@ import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { RetainedApi } from "../admin/retainedApi.ts"
-import { TopicsApi } from "../admin/topicsApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { ClientsApi } from "./clients/api.ts"
@@ -29,6 +28,7 @@ import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
 import { SubscriptionsApi } from "./subscriptions/api.ts"
 import { SupportApi } from "./support/api.ts"
+import { TopicsApi } from "./topics/api.ts"
 import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
 
@@ -45,7 +45,7 @@ export const resources = [
   resource(ClientsApi, () => import("./clients/handlers.ts")),
   resource(SessionsApi, () => import("./sessions/handlers.ts")),
   resource(SubscriptionsApi, () => import("./subscriptions/handlers.ts")),
-  { group: TopicsApi, load: undefined },
+  resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   { group: RetainedApi, load: undefined },
   { group: BansApi, load: undefined },

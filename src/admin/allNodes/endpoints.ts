@@ -2,15 +2,7 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import {
-  type All,
-  type Among,
-  anyone,
-  type Combining,
-  everyone,
-  mergedPages,
-  type NodeAnswer
-} from "../../manage/combining.ts"
+import { type All, type Among, anyone, type Combining, everyone, type NodeAnswer } from "../../manage/combining.ts"
 
 const combined = <A>(
   among: Among,
@@ -20,8 +12,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "GET /api/v1/topics": mergedPages,
-  "GET /api/v1/topics/match": mergedPages,
   // Each node disconnects its own clients of the user.
   "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
   "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),

@@ -9,7 +9,6 @@ import { localUrl } from "../http/localUrl.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
 import { adminRetained } from "./adminRetained.ts"
-import { adminTopics } from "./adminTopics.ts"
 import { adminRules } from "./adminRules.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { logChange } from "./logChange.ts"
@@ -54,7 +53,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
       return listener && testClientHandlers(listener, broker.services)
     },
-    topics: adminTopics(parts),
     retained: adminRetained(broker.services, slices),
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),

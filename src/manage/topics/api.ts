@@ -1,9 +1,10 @@
-// The part of the management API for topic filters and their subscribers. Api.ts includes it.
+// The endpoints for topic filters and their subscribers.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
-import { about } from "./about.ts"
-import { Invalid } from "../manage/faults.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../manage/pages.ts"
+import { HttpApiEndpoint } from "effect/http-api"
+import { mergedPages } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid } from "../faults.ts"
+import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedTopic = Schema.Struct({
   ...nodeField,
@@ -40,18 +41,24 @@ export type Receiver = typeof Receiver.Type
 export type ReceiversPage = typeof ReceiversPage.Type
 export type ReceiversQuery = typeof ReceiversQuery.Type
 
-export class TopicsApi extends HttpApiGroup.make("topics").add(
-  HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }).annotateMerge(
-    about(
-      "List the topic filters and their routes",
-      `Answers with the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`
-    )
-  ),
-  HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid })
-    .annotateMerge(
-      about(
-        "Show who gets a message on a topic",
-        `Answers with the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`
-      )
-    )
-).prefix("/api/v1/topics").annotateMerge(about("Topics", "The topic filters that clients have subscribed to.")) {}
+export const TopicsApi = group("topics", {
+  prefix: "/api/v1/topics",
+  summary: "Topics",
+  description: "The topic filters that clients have subscribed to."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }), {
+    summary: "List the topic filters and their routes",
+    description:
+      `Answers with the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
+    combining: mergedPages
+  }),
+  endpoint(
+    HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid }),
+    {
+      summary: "Show who gets a message on a topic",
+      description:
+        `Answers with the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`,
+      combining: mergedPages
+    }
+  )
+])
