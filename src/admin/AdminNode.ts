@@ -22,7 +22,6 @@ import type { PublishProperties } from "../mqtt/Packet.ts"
 import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
-import type { ListedRetained, RetainedDeleted, RetainedFilter, RetainedMessage, RetainedQuery } from "./retainedApi.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
 
 /** A missing field keeps its value. */
@@ -140,19 +139,6 @@ export interface AdminMessages {
   ) => Promise<OpenStream | { readonly fault: MessageFault }>
 }
 
-/** A change completes when it is on disk. */
-export interface AdminRetained {
-  readonly list: (query: RetainedQuery) => Effect.Effect<Page<ListedRetained>, Invalid>
-  readonly show: (topic: string) => RetainedMessage | undefined
-  /** Returns false if the topic has no retained message. */
-  readonly remove: (topic: string) => Effect.Effect<boolean, Refused>
-  /** Deletes nothing unless `confirm` is the number of messages that match, or "any". */
-  readonly removeAll: (
-    filter: RetainedFilter,
-    confirm: number | "any" | undefined
-  ) => Effect.Effect<RetainedDeleted, Invalid | Refused>
-}
-
 export interface AdminNode {
   readonly broker: ManagedNode
   /** True if this role may read the payloads of all topics. */
@@ -164,7 +150,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  readonly retained: AdminRetained
   /** Returns all bans in force. */
   readonly bans: () => ReadonlyArray<Ban>
   readonly bansPage: (query: BansQuery) => Effect.Effect<Page<Ban>, Invalid>

@@ -9,7 +9,6 @@ import { BansApi } from "../admin/bansApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
-import { RetainedApi } from "../admin/retainedApi.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { ClientsApi } from "./clients/api.ts"
@@ -24,6 +23,7 @@ import { MetricsApi } from "./metrics/api.ts"
 import { NodeApi } from "./node/api.ts"
 import { OverviewApi } from "./overview/api.ts"
 import { PluginsApi } from "./plugins/api.ts"
+import { RetainedApi } from "./retained/api.ts"
 import type { Handlers } from "./server/Handlers.ts"
 import { SessionsApi } from "./sessions/api.ts"
 import { SubscriptionsApi } from "./subscriptions/api.ts"
@@ -47,7 +47,7 @@ export const resources = [
   resource(SubscriptionsApi, () => import("./subscriptions/handlers.ts")),
   resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
-  { group: RetainedApi, load: undefined },
+  resource(RetainedApi, () => import("./retained/handlers.ts")),
   { group: BansApi, load: undefined },
   { group: UsersApi, load: undefined },
   { group: RulesApi, load: undefined },

@@ -8,7 +8,6 @@ import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
-import { adminRetained } from "./adminRetained.ts"
 import { adminRules } from "./adminRules.ts"
 import { adminUsers } from "./adminUsers.ts"
 import { logChange } from "./logChange.ts"
@@ -53,7 +52,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
       return listener && testClientHandlers(listener, broker.services)
     },
-    retained: adminRetained(broker.services, slices),
     name: settings.node.name,
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
     ...adminBans(bans, broker.services.journal, slices, Date.now)

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { NotFound } from "../../manage/faults.ts"
 import type { ClientDetails } from "../../manage/clients/api.ts"
-import type { RetainedFilter, RetainedMessage } from "../../admin/retainedApi.ts"
+import type { RetainedFilter, RetainedMessage } from "../../manage/retained/api.ts"
 import type { NewSubscription } from "../../manage/subscriptions/api.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { ask, askThere, type NodeClient, type Target } from "./askNode.ts"

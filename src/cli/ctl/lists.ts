@@ -3,7 +3,7 @@
 import { Console, Effect } from "effect"
 import type { Client, ClientsQuery } from "../../manage/clients/api.ts"
 import type { Position } from "../../manage/pages.ts"
-import type { ListedRetained, RetainedQuery } from "../../admin/retainedApi.ts"
+import type { ListedRetained, RetainedQuery } from "../../manage/retained/api.ts"
 import type { ListedSubscription, SubscriptionsQuery } from "../../manage/subscriptions/api.ts"
 import type { ListedSession, SessionsQuery } from "../../manage/sessions/api.ts"
 import type { ListedTopic, Receiver, ReceiversQuery, TopicsQuery } from "../../manage/topics/api.ts"

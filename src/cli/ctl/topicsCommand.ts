@@ -2,7 +2,7 @@
 // and are loaded only when a command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
-import { retainedSorts } from "../../admin/retainedApi.ts"
+import { retainedSorts } from "../../manage/retained/api.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import type { Target } from "./askNode.ts"
 import { given, listFlags, numberFlag, sortFlag, textFlag } from "./listFlags.ts"

@@ -1,6 +1,6 @@
 // The retained messages that match a filter. The page counts them before it deletes any.
 import { useState } from "preact/hooks"
-import type { RetainedDeleted, RetainedPage } from "../../admin/retainedApi.ts"
+import type { RetainedDeleted, RetainedPage } from "../../manage/retained/api.ts"
 import { bytesText, spanText } from "../format/numbers.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"

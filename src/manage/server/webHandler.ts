@@ -9,7 +9,6 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
-import { retainedHandlers } from "../../admin/topicsHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { NotFound } from "../faults.ts"
@@ -75,7 +74,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(retainedHandlers(node)),
       later(bans),
       later(usersHandlers(node, (asked) => within(asked, defaultLimit))),
       later(rulesHandlers(node)),

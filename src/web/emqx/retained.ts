@@ -5,7 +5,7 @@ import { createHash } from "node:crypto"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { withoutPayloads } from "../../manage/Caller.ts"
 import type { Invalid, Refused } from "../../manage/faults.ts"
-import type { ListedRetained } from "../../admin/retainedApi.ts"
+import type { ListedRetained } from "../../manage/retained/api.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
@@ -13,6 +13,8 @@ import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
+import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../manage/retained/handlers.ts"
+import { showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({
   // Messages have no identifier in this broker. This one changes with the message of a topic.
@@ -33,7 +35,7 @@ const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Ef
 
 const noMessage = (topic: string): EmqxFault => notFound(`There is no retained message for ${quoted(topic)}.`)
 
-export const retainedRoutes = ({ retained, showsPayloads }: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
+export const retainedRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
   {
     path: "/mqtt/retainer/messages",
     methods: {
@@ -47,7 +49,7 @@ export const retainedRoutes = ({ retained, showsPayloads }: AdminNode, ask: AskA
       DELETE: ({ query }) =>
         Effect.gen(function* () {
           yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
-          yield* orBadRequest(retained.removeAll({ filter: "#" }, "any"))
+          yield* orBadRequest(removeAllRetained(node.broker, { filter: "#" }, "any"))
           return noContent()
         })
     }
@@ -58,11 +60,11 @@ export const retainedRoutes = ({ retained, showsPayloads }: AdminNode, ask: AskA
       // As in EMQX, a filter stands for the first message that it matches.
       GET: ({ caller, names: [filter = ""] }) =>
         Effect.gen(function* () {
-          if (!showsPayloads(caller.role)) {
+          if (!showsPayloads(node.broker, caller.role)) {
             return yield* new EmqxFault({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
           }
-          const { rows: [first] } = yield* orBadRequest(retained.list({ filter: yield* checkFilter(filter), limit: 1 }))
-          const message = first && retained.show(first.topic)
+          const topic = yield* firstRetainedTopic(node.broker, yield* checkFilter(filter))
+          const message = topic === undefined ? undefined : showRetained(node.broker, topic)
           if (message === undefined) return yield* noMessage(filter)
           const { payload, payload_encoding, truncated } = message
           const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
@@ -72,8 +74,8 @@ export const retainedRoutes = ({ retained, showsPayloads }: AdminNode, ask: AskA
       DELETE: ({ names: [filter = ""] }) =>
         Effect.gen(function* () {
           const isFound = hasWildcard(yield* checkFilter(filter))
-            ? (yield* orBadRequest(retained.removeAll({ filter }, "any"))).matching > 0
-            : yield* retained.remove(filter)
+            ? (yield* orBadRequest(removeAllRetained(node.broker, { filter }, "any"))).matching > 0
+            : yield* removeRetained(node.broker, filter)
           return isFound ? noContent() : yield* noMessage(filter)
         })
     }

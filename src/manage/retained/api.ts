@@ -1,0 +1,104 @@
+// The endpoints for retained messages. All nodes of a cluster have the same ones.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
+
+export const ListedRetained = Schema.Struct({
+  topic: Schema.String,
+  qos: Schema.Int,
+  payload_bytes: Schema.Int,
+  /** Empty for a message of the broker or an administrator. */
+  publisher: Schema.String,
+  received_at: Schema.Finite,
+  /** Null if the message never expires. */
+  expires_at: Schema.NullOr(Schema.Finite)
+})
+
+export const RetainedPage = Schema.Struct({ ...pageFields, retained: Schema.Array(ListedRetained) })
+
+export const retainedSorts = ["topic", "payload_bytes", "received_at"] as const
+
+const filters = {
+  /** A topic filter. "#" by default, which matches no topics that begin with "$". */
+  filter: Schema.optional(Schema.String),
+  qos: Schema.optional(Schema.FiniteFromString),
+  min_bytes: Schema.optional(Schema.FiniteFromString),
+  max_bytes: Schema.optional(Schema.FiniteFromString),
+  min_age_seconds: Schema.optional(Schema.FiniteFromString),
+  max_age_seconds: Schema.optional(Schema.FiniteFromString)
+}
+
+export const RetainedQuery = Schema.Struct({
+  ...pageQuery,
+  ...filters,
+  sort: Schema.optional(Schema.Literals(retainedSorts))
+})
+
+export const RetainedFilter = Schema.Struct(filters)
+
+export const RetainedMessage = Schema.Struct({
+  ...ListedRetained.fields,
+  /** The first MiB of the payload. It is text if it is valid UTF-8. */
+  payload: Schema.String,
+  payload_encoding: Schema.Literals(["text", "base64"]),
+  /** True if the payload is longer. */
+  truncated: Schema.Boolean
+})
+
+export const RetainedDeleted = Schema.Struct({ matching: Schema.Int, deleted: Schema.Int })
+
+export type ListedRetained = typeof ListedRetained.Type
+export type RetainedPage = typeof RetainedPage.Type
+export type RetainedQuery = typeof RetainedQuery.Type
+export type RetainedFilter = typeof RetainedFilter.Type
+export type RetainedMessage = typeof RetainedMessage.Type
+export type RetainedDeleted = typeof RetainedDeleted.Type
+
+const params = { topic: Schema.String }
+
+export const RetainedApi = group("retained", {
+  prefix: "/api/v1/retained",
+  summary: "Retained messages",
+  description: "The messages that new subscribers get at once."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: RetainedQuery.fields, success: RetainedPage, error: Invalid }), {
+    summary: "List the retained messages",
+    description: `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`,
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }), {
+    summary: "Show a retained message",
+    description: "Answers with the payload as text, or in base64 if it is not valid UTF-8.",
+    showsPayloads: true,
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/:topic", {
+      params,
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete a retained message",
+      description:
+        "Publishes an empty retained message, as MQTT clients do it. Subscribers of the topic get that message.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("removeAll", "/", {
+      query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },
+      success: RetainedDeleted,
+      error: [Invalid, Refused]
+    }),
+    {
+      summary: "Delete all retained messages that match",
+      description:
+        "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed.",
+      combining: alone
+    }
+  )
+])

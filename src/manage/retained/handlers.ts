@@ -1,0 +1,192 @@
+// Lists, shows and deletes retained messages. To delete one, it publishes an empty retained message. So the store and
+// the other nodes learn of the deletion in the usual way.
+// Invariant: a request never deletes a message that arrived after the request.
+import { Effect } from "effect"
+import { logChange } from "../../app/admin/logChange.ts"
+import { shownId } from "../../config/sessionIds.ts"
+import { Message } from "../../mqtt/Message.ts"
+import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import { publishAcknowledged } from "../../publish/publishAcknowledged.ts"
+import { PublishQueue } from "../../publish/PublishQueue.ts"
+import { Answer, brokerSource } from "../../publish/Source.ts"
+import type { RetainedCursor } from "../../retain/RetainedCursor.ts"
+import { Invalid, Refused } from "../faults.ts"
+import { changedOrNotFound, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { type Listing, makePage } from "../server/makePage.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { answerPage } from "../server/pageAnswer.ts"
+import type { ListedRetained, RetainedFilter } from "./api.ts"
+import type { RetainedApi, RetainedMessage, RetainedQuery } from "./api.ts"
+
+/** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
+const deletedAtOnce = 200
+const shownBytes = 1024 * 1024
+/** Nodes of the tree in one step (otp/inSlices.ts), about 0.5 µs. */
+const nodesPerStep = 10
+
+export const handlers: Handlers<typeof RetainedApi> = (node) => ({
+  list: Effect.fnUntraced(function* ({ query }) {
+    const filter = yield* checkFilter(query.filter)
+    return yield* answerPage(node, "retained", query, () => listing(node, filter, query))
+  }),
+  show: ({ params: { topic } }) => orNotFound(showRetained(node, topic), noMessage(topic)),
+  remove: ({ params: { topic } }) => changedOrNotFound(removeRetained(node, topic), noMessage(topic)),
+  removeAll: ({ query: { confirm, ...filter } }) => removeAllRetained(node, filter, confirm)
+})
+
+const noMessage = (topic: string): string => `topic ${topic} has no retained message`
+
+const listing = (node: ManagedNode, filter: string, query: RetainedQuery): Listing<Message, ListedRetained> => ({
+  entries: messagesOf(node.services.retainer.cursor(filter)),
+  nameOf: ({ topic }) => topic,
+  keyOf: query.sort === "payload_bytes"
+    ? ({ payloadLength }) => payloadLength
+    : query.sort === "received_at"
+    ? ({ receivedAt }) => node.services.scheduler.clock.toSystemTime(receivedAt)
+    : undefined,
+  matches: matching(node, query),
+  rowOf: (message) => rowOf(node, message)
+})
+
+/** Returns the first topic that matches a valid filter. */
+export const firstRetainedTopic = (node: ManagedNode, filter: string): Effect.Effect<string | undefined> =>
+  Effect.map(runInSlices(node, () => makePage({ limit: 1 }, listing(node, filter, {}))), ({ rows }) => rows[0]?.topic)
+
+export const showRetained = (node: ManagedNode, topic: string): RetainedMessage | undefined => {
+  const message = node.services.retainer.get(topic)
+  if (message === undefined) return undefined
+  const whole = message.payload
+  let end = Math.min(whole.length, shownBytes)
+  // Text must not end within a character.
+  while (end < whole.length && ((whole[end] ?? 0) & 0xc0) === 0x80) end--
+  const payload = whole.subarray(0, end)
+  const isText = isValidUtf8(payload, 0, payload.length)
+  return {
+    ...rowOf(node, message),
+    payload: payload.toString(isText ? "utf8" : "base64"),
+    payload_encoding: isText ? "text" : "base64",
+    truncated: end < whole.length
+  }
+}
+
+/** Returns false if the topic has no retained message. */
+export const removeRetained = Effect.fnUntraced(function* (node: ManagedNode, topic: string) {
+  if (node.services.retainer.get(topic) === undefined) return false
+  yield* publishEmpty(node, [topic])
+  yield* logChange(node, "retained message deleted by the administrator", { topic })
+  return true
+})
+
+/** Deletes nothing unless `confirm` is the number of messages that match, or "any". */
+export const removeAllRetained = Effect.fnUntraced(
+  function* (node: ManagedNode, query: RetainedFilter, confirm: number | "any" | undefined) {
+    const { retainer } = node.services
+    const filter = yield* checkFilter(query.filter)
+    if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
+    const matches = matching(node, query)
+    // Both cursors see the same messages, and none that come later.
+    const counted = retainer.cursor(filter)
+    const deleting = retainer.cursor(filter)
+    const count = yield* runInSlices(node, () => countOf(counted, matches))
+    if (confirm === undefined) return { matching: count, deleted: 0 }
+    if (confirm !== count && confirm !== "any") {
+      return yield* new Refused({
+        message: `${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`
+      })
+    }
+    let deleted = 0
+    while (!deleting.done) {
+      const found = yield* runInSlices(node, () => nextMessages(deleting, matches))
+      // If a new message has replaced a counted one, the new message is not deleted.
+      const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
+      if (topics.length > 0) yield* publishEmpty(node, topics)
+      deleted += topics.length
+    }
+    yield* logChange(node, "retained messages deleted by the administrator", { filter, messages: deleted })
+    return { matching: count, deleted }
+  }
+)
+
+const rowOf = ({ services: { retainer, scheduler: { clock } } }: ManagedNode, message: Message): ListedRetained => {
+  const expiresAt = retainer.expiryOf(message)
+  return {
+    topic: message.topic,
+    qos: message.qos,
+    payload_bytes: message.payloadLength,
+    publisher: shownId(message.publisher),
+    received_at: clock.toSystemTime(message.receivedAt),
+    expires_at: expiresAt === 0 ? null : clock.toSystemTime(expiresAt)
+  }
+}
+
+const matching = ({ services: { scheduler } }: ManagedNode, filter: RetainedFilter) => {
+  const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
+  const now = scheduler.refresh()
+  return (message: Message): boolean => {
+    const seconds = (now - message.receivedAt) / 1000
+    return message.payloadLength >= min_bytes && message.payloadLength <= max_bytes &&
+      (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
+      (qos === undefined || message.qos === qos)
+  }
+}
+
+/** Completes when the deletions are on disk. */
+const publishEmpty = ({ services }: ManagedNode, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
+  Effect.callback<void, Refused>((resume) => {
+    const queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, topics.length)
+    let waiting = topics.length
+    let refused = 0
+    for (const topic of topics) {
+      const message = Message.make({
+        topic: services.topics.of(topic),
+        payload: new Uint8Array(0),
+        qos: 1,
+        retain: true,
+        publisher: "",
+        properties: null,
+        now: services.scheduler.now
+      })
+      publishAcknowledged(services, queue, message, ({ reasonCode }) => {
+        if (reasonCode >= 0x80) refused++
+        if (--waiting > 0) return
+        resume(
+          refused === 0 ? Effect.void : Effect.fail(
+            new Refused({
+              message: `${refused} messages were not deleted: the store or the retainer takes no changes`
+            })
+          )
+        )
+      })
+    }
+    // The answer comes inside another turn. The caller must continue in its own.
+  }).pipe(Effect.ensuring(Effect.yieldNow))
+
+const checkFilter = (filter = "#"): Effect.Effect<string, Invalid> =>
+  validateTopicFilter(filter)
+    ? Effect.succeed(filter)
+    : Effect.fail(new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` }))
+
+function* messagesOf(cursor: RetainedCursor): Iterable<Message | undefined> {
+  while (!cursor.done) yield cursor.next(nodesPerStep)
+}
+
+function* countOf(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<number> {
+  let count = 0
+  for (const message of messagesOf(cursor)) {
+    yield 1
+    if (message !== undefined && matches(message)) count++
+  }
+  return count
+}
+
+function* nextMessages(cursor: RetainedCursor, matches: (message: Message) => boolean): Work<ReadonlyArray<Message>> {
+  const found: Array<Message> = []
+  while (!cursor.done && found.length < deletedAtOnce) {
+    yield 1
+    const message = cursor.next(nodesPerStep)
+    if (message !== undefined && matches(message)) found.push(message)
+  }
+  return found
+}
