@@ -12,7 +12,6 @@ import type {
   RuleAdded,
   UsersPage
 } from "./accessApi.ts"
-import type { Ban, BansQuery, NewBan } from "./bansApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
@@ -43,16 +42,6 @@ export interface AdminUsers {
 }
 
 /** The access rules in the node's store. A change completes when it is on disk. */
-/** A ban with fixed times, in ms since 1970. */
-export interface DatedBan extends Omit<NewBan, "milliseconds"> {
-  /** The time that lists show. The ban holds at once. */
-  readonly since: number | undefined
-  /** Infinity means that it never ends. */
-  readonly until: number
-  /** The source that lists show. The log also names the caller. */
-  readonly by: string | undefined
-}
-
 export interface AdminRules {
   readonly list: () => ReadonlyArray<KeptRule>
   readonly add: (rule: NewRule) => Effect.Effect<RuleAdded, Refused>
@@ -150,16 +139,6 @@ export interface AdminNode {
   readonly inSlices: InSlices
   /** The name of the node. */
   readonly name: string
-  /** Returns all bans in force. */
-  readonly bans: () => ReadonlyArray<Ban>
-  readonly bansPage: (query: BansQuery) => Effect.Effect<Page<Ban>, Invalid>
-  /**
-   * Adds a ban, or replaces the ban of the same client id, user name or address. Completes when it is on disk, like
-   * `unban`.
-   */
-  readonly ban: (ban: NewBan | DatedBan) => Effect.Effect<Ban, Refused>
-  /** Returns false if the ban does not exist. */
-  readonly unban: (kind: Ban["kind"], value: string) => Effect.Effect<boolean, Refused>
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
   readonly users: AdminUsers

@@ -5,10 +5,10 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi, UsersApi } from "../admin/accessApi.ts"
-import { BansApi } from "../admin/bansApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
+import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
 import { ClientsApi } from "./clients/api.ts"
@@ -48,7 +48,7 @@ export const resources = [
   resource(TopicsApi, () => import("./topics/handlers.ts")),
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   resource(RetainedApi, () => import("./retained/handlers.ts")),
-  { group: BansApi, load: undefined },
+  resource(BansApi, () => import("./bans/handlers.ts")),
   { group: UsersApi, load: undefined },
   { group: RulesApi, load: undefined },
   { group: KeysApi, load: undefined },

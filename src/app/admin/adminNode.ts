@@ -4,7 +4,6 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import { adminBans } from "./adminBans.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
@@ -23,7 +22,7 @@ export interface AdministeredBroker extends ManagedNode {
 }
 
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
-  const { bans, log, scheduler, settings } = broker.services
+  const { log, scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   const parts = { ...broker.services, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   recordersOf(broker)
@@ -53,8 +52,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
       return listener && testClientHandlers(listener, broker.services)
     },
     name: settings.node.name,
-    makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {}))),
-    ...adminBans(bans, broker.services.journal, slices, Date.now)
+    makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {})))
   }
   return node
 }

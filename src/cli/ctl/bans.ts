@@ -1,6 +1,6 @@
 // Carries out `emqttd ctl bans`: each function sends a request to the node and prints the answer.
 import { Effect } from "effect"
-import type { Ban, BansQuery } from "../../admin/bansApi.ts"
+import type { Ban, BansQuery } from "../../manage/bans/api.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { printPage } from "./lists.ts"

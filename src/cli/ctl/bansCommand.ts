@@ -1,7 +1,7 @@
 // Defines the command `emqttd ctl bans` with its help. bans.ts does the work and is loaded only when a command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { banSorts } from "../../admin/bansApi.ts"
+import { banSorts } from "../../manage/bans/api.ts"
 import type { ExitWith } from "../Exit.ts"
 import { given, listFlags, sortFlag } from "./listFlags.ts"
 import { namedArgument } from "./namedArgument.ts"

@@ -1,5 +1,5 @@
 // The clients, users and addresses that may not connect.
-import type { BansPage } from "../../admin/bansApi.ts"
+import type { BansPage } from "../../manage/bans/api.ts"
 import type { ClientsPage } from "../../manage/clients/api.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"

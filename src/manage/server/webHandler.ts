@@ -11,11 +11,9 @@ import { keysHandlers } from "../../admin/keysHandlers.ts"
 import { messagesHandlers } from "../../admin/messagesHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
-import { NotFound } from "../faults.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
 import type { Handler } from "./Handlers.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
-import { pageAnswer } from "./pageAnswer.ts"
 
 const defaultLimit = 1_000
 const maximumLimit = 10_000
@@ -54,17 +52,6 @@ const served = (
   ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
 
 export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
-  const bans = HttpApiBuilder.group(Api, "bans", (handlers) =>
-    Effect.succeed(handlers.handleAll({
-      list: ({ query }) => Effect.flatMap(node.bansPage(query), (page) => pageAnswer(node.inSlices, "bans", page)),
-      add: ({ payload }) => node.ban(payload),
-      remove: ({ query: { kind, value } }) =>
-        Effect.filterOrFail(
-          node.unban(kind, value),
-          (found) => found,
-          () => new NotFound({ message: `no ban of ${kind} ${value}` })
-        ).pipe(Effect.asVoid)
-    })))
   const callers = new WeakMap<object, CallerFacts>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
@@ -74,7 +61,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(bans),
       later(usersHandlers(node, (asked) => within(asked, defaultLimit))),
       later(rulesHandlers(node)),
       later(keysHandlers(node)),

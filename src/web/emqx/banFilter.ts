@@ -4,13 +4,15 @@ import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { Ban } from "../../admin/bansApi.ts"
+import type { Ban } from "../../manage/bans/api.ts"
 import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import { quoted, textParameter } from "./parameters.ts"
+import { bansInForce } from "../../manage/bans/handlers.ts"
+import { runInSlices } from "../../manage/server/ManagedNode.ts"
 
 /** EMQX's names for the kinds of bans. */
 export const banKinds: ReadonlyMap<string, Ban["kind"]> = new Map([
@@ -29,12 +31,12 @@ const like = "like_"
 const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
 
 export const filteredBans = (
-  node: Pick<AdminNode, "bans" | "inSlices">,
+  node: AdminNode,
   query: URLSearchParams
 ): Effect.Effect<ReadonlyArray<Ban>, EmqxFault> =>
   Effect.gen(function* () {
     const [filter, other] = filters.filter((name) => query.has(name))
-    if (filter === undefined) return node.bans()
+    if (filter === undefined) return bansInForce(node.broker)
     if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
     const given = (yield* textParameter(query, filter)) ?? ""
     const kind = banKinds.get(filter)
@@ -43,11 +45,12 @@ export const filteredBans = (
       if (value === undefined && kind === "address") {
         return yield* badRequest(`${filter}: ${quoted(given)} is no address.`)
       }
-      return node.bans().filter((ban) => ban.kind === kind && ban.value === value)
+      return bansInForce(node.broker).filter((ban) => ban.kind === kind && ban.value === value)
     }
     const regex = regexOf(given)
     if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
-    const found = yield* node.inSlices(() => matching(node.bans(), filter.slice(like.length), regex))
+    const found = yield* runInSlices(node.broker, () =>
+      matching(bansInForce(node.broker), filter.slice(like.length), regex))
     return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
   })
 

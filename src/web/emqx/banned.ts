@@ -2,12 +2,13 @@
 import { Effect, Schema } from "effect"
 import { banValue } from "../../access/bans/Ban.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { Ban } from "../../admin/bansApi.ts"
+import type { Ban } from "../../manage/bans/api.ts"
 import { banKinds, emqxKindOf, filteredBans } from "./banFilter.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, timeOf } from "./parameters.ts"
+import { addBan, bansInForce, removeBan } from "../../manage/bans/handlers.ts"
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
@@ -63,14 +64,14 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
           const since = at === null ? undefined : yield* timeIn("at", at)
           const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
           const value = banValue(kind, who)
-          const known = node.bans().find((one) => one.kind === kind && one.value === value)
+          const known = bansInForce(node.broker).find((one) => one.kind === kind && one.value === value)
           if (known !== undefined) {
             const message = `There is a ban of ${as} ${who} already.`
             // EMQX answers 400 here, unlike for users.
             return yield* new EmqxFault({ status: 400, code: "ALREADY_EXISTS", message })
           }
           return Response.json(
-            asEmqx(yield* node.ban({ kind, value: who, reason, since, until: end, by: by ?? undefined }))
+            asEmqx(yield* addBan(node.broker, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
           )
         })
     }
@@ -81,7 +82,7 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
       DELETE: ({ names: [as = "", who = ""] }) =>
         Effect.gen(function* () {
           const kind = yield* kindOf(as)
-          if (!(yield* node.unban(kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
+          if (!(yield* removeBan(node.broker, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
           return noContent()
         })
     }

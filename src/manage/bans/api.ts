@@ -1,0 +1,66 @@
+// The endpoints for bans. All nodes of a cluster have the same ones.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
+
+export const Ban = Schema.Struct({
+  kind: Schema.Literals(["client_id", "user_name", "address"]),
+  value: Schema.String,
+  reason: Schema.String,
+  /** The source of the ban: "ctl", "flapping", or a caller of the HTTP API such as "key ops". */
+  by: Schema.String,
+  since: Schema.Finite,
+  /** Null for a ban without end. */
+  until: Schema.NullOr(Schema.Finite)
+})
+
+export const banSorts = ["since", "value"] as const
+const BansQuery = Schema.Struct({ ...pageQuery, sort: Schema.optional(Schema.Literals(banSorts)) })
+
+export const BansPage = Schema.Struct({ ...pageFields, bans: Schema.Array(Ban) })
+
+export const NewBan = Schema.Struct({
+  kind: Ban.fields.kind,
+  value: Schema.String,
+  reason: Schema.String,
+  /** Null for a ban without end. */
+  milliseconds: Schema.NullOr(Schema.Finite)
+})
+
+export type Ban = typeof Ban.Type
+export type BansQuery = typeof BansQuery.Type
+export type BansPage = typeof BansPage.Type
+export type NewBan = typeof NewBan.Type
+
+export const BansApi = group("bans", {
+  prefix: "/api/v1/bans",
+  summary: "Bans",
+  description: "Clients that may not connect."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: BansQuery.fields, success: BansPage, error: Invalid }), {
+    summary: "List the bans",
+    description: `The oldest ban comes first by default. The name of a ban is its value. ${paging}`,
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }), {
+    summary: "Ban a client id, a user or an address",
+    description:
+      "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/", {
+      query: { kind: Ban.fields.kind, value: Schema.String },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Remove a ban",
+      description: "kind and value name the ban, as in the list.",
+      combining: alone
+    }
+  )
+])

@@ -1,0 +1,83 @@
+// Lists, adds and removes bans.
+import { Effect } from "effect"
+import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
+import { latestTime } from "../../access/latestTime.ts"
+import { awaitDisk } from "../../app/admin/awaitDisk.ts"
+import { Author } from "../Caller.ts"
+import { Refused } from "../faults.ts"
+import { changedOrNotFound, type Handlers } from "../server/Handlers.ts"
+import { atMost } from "../server/makePage.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import { answerPage } from "../server/pageAnswer.ts"
+import type { Ban as BanAnswer } from "./api.ts"
+import type { BansApi, NewBan } from "./api.ts"
+
+export const handlers: Handlers<typeof BansApi> = (node) => ({
+  list: ({ query }) => {
+    const { list } = node.services.bans
+    return answerPage(node, "bans", query, () => ({
+      entries: atMost(list.size, list.values()),
+      nameOf: banKey,
+      searchedOf: ({ value }) => value,
+      keyOf: (ban) => query.sort === "value" ? ban.value : ban.since,
+      matches: isInForce,
+      rowOf: asAnswer
+    }))
+  },
+  add: ({ payload }) => addBan(node, payload),
+  remove: ({ query: { kind, value } }) => changedOrNotFound(removeBan(node, kind, value), `no ban of ${kind} ${value}`)
+})
+
+const isInForce = ({ until }: Ban): boolean => Date.now() < until
+
+export const bansInForce = ({ services }: ManagedNode): ReadonlyArray<BanAnswer> =>
+  [...services.bans.list.values()].filter(isInForce).map(asAnswer)
+
+/** A ban with fixed times, in ms since 1970. */
+interface DatedBan extends Omit<NewBan, "milliseconds"> {
+  /** The time that lists show. The ban holds at once. */
+  readonly since: number | undefined
+  /** Infinity means that it never ends. */
+  readonly until: number
+  /** The source that lists show. The log also names the caller. */
+  readonly by: string | undefined
+}
+
+/** Adds a ban, or replaces the ban of the same client id, user name or address. */
+export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBan | DatedBan) {
+  const { bans } = node.services
+  const { kind, reason, value: text } = wanted
+  const refused = (message: string) => new Refused({ message })
+  const author = yield* Author
+  // No client has a name with half of a surrogate pair, and the store would change it.
+  const value = text.isWellFormed() ? banValue(kind, text) : undefined
+  if (value === undefined) return yield* refused(`${JSON.stringify(text.slice(0, 100))} is no ${kindNames[kind]}`)
+  const present = Date.now()
+  const { by = author, since = present, until } = "until" in wanted
+    ? wanted
+    : { until: present + (wanted.milliseconds ?? Infinity) }
+  if (until <= present) return yield* refused("the duration of a ban must be above 0")
+  if (until > latestTime && until < Infinity) return yield* refused("a ban must end by the year 9999, or never")
+  if (reason.length + by.length > longestReason || !reason.isWellFormed() || !by.isWellFormed()) {
+    return yield* refused(`the reason and the source of a ban are text of at most ${longestReason} characters`)
+  }
+  const ban: Ban = { kind, value, reason, by, since, until }
+  if (!bans.add(ban, author)) return yield* refused("there are as many bans as bans.max_bans allows")
+  yield* awaitDisk(node, bans.changedIn)
+  return asAnswer(ban)
+})
+
+/** Returns false if the ban does not exist. */
+export const removeBan = Effect.fnUntraced(function* (node: ManagedNode, kind: Ban["kind"], text: string) {
+  const { bans } = node.services
+  const value = banValue(kind, text)
+  if (value === undefined || !bans.remove(kind, value, yield* Author)) return false
+  yield* awaitDisk(node, bans.changedIn)
+  return true
+})
+
+const longestReason = 10_000
+
+const kindNames = { client_id: "client id", user_name: "user name", address: "address or network" } as const
+
+const asAnswer = (ban: Ban): BanAnswer => ({ ...ban, until: ban.until === Infinity ? null : ban.until })
