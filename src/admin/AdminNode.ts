@@ -2,16 +2,7 @@
 // it.
 // Invariant: a request that only reads never waits for an actor, and no actor waits for such a request.
 import type { Effect } from "effect"
-import type {
-  AccessAnswer,
-  AccessQuestion,
-  KeptRule,
-  KeptUser,
-  NewRule,
-  NewUser,
-  RuleAdded,
-  UsersPage
-} from "./accessApi.ts"
+import type { AccessAnswer, AccessQuestion, KeptRule, NewRule, RuleAdded } from "./accessApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
@@ -22,24 +13,6 @@ import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
-
-/** A missing field keeps its value. */
-export interface UserChange {
-  readonly password?: string | undefined
-  readonly superuser?: boolean | undefined
-}
-
-/** The users in the node's store. A change completes when it is on disk. */
-export interface AdminUsers {
-  /** Lists the users in the order of their names. It starts after the name `after` and omits the next `skip` users. */
-  readonly list: (after: string, limit: number, skip?: number) => UsersPage
-  readonly find: (name: string) => KeptUser | undefined
-  readonly add: (user: NewUser) => Effect.Effect<void, Refused>
-  /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
-  readonly change: (name: string, change: UserChange, kick: boolean) => Effect.Effect<boolean, Refused>
-  /** Returns false if the user does not exist. */
-  readonly remove: (name: string, kick: boolean) => Effect.Effect<boolean, Refused>
-}
 
 /** The access rules in the node's store. A change completes when it is on disk. */
 export interface AdminRules {
@@ -141,7 +114,6 @@ export interface AdminNode {
   readonly name: string
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
-  readonly users: AdminUsers
   readonly rules: AdminRules
   readonly keys: AdminKeys
   readonly messages: AdminMessages

@@ -5,49 +5,6 @@ import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
 import { about } from "./about.ts"
 import { Invalid, NotFound, Refused } from "../manage/faults.ts"
 
-export const KeptUser = Schema.Struct({
-  name: Schema.String,
-  superuser: Schema.Boolean,
-  /** The SCRAM methods that this user can log in with. */
-  scram: Schema.Array(Schema.String)
-})
-export const UsersPage = Schema.Struct({ total: Schema.Int, users: Schema.Array(KeptUser) })
-export const NewUser = Schema.Struct({
-  name: Schema.String,
-  password: Schema.String,
-  superuser: Schema.optional(Schema.Boolean)
-})
-
-export type KeptUser = typeof KeptUser.Type
-export type UsersPage = typeof UsersPage.Type
-export type NewUser = typeof NewUser.Type
-
-export class UsersApi extends HttpApiGroup.make("users").add(
-  HttpApiEndpoint.get("list", "/", {
-    query: { limit: Schema.optional(Schema.FiniteFromString), after: Schema.optional(Schema.String) },
-    success: UsersPage
-  }).annotateMerge(
-    about("List the users", "The users are in the order of their names. after is the last name of the page before.")
-  ),
-  HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused })
-    .annotateMerge(about("Add a user", "A superuser may publish and subscribe to every topic.")),
-  HttpApiEndpoint.put("password", "/:name/password", {
-    params: { name: Schema.String },
-    payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
-    success: HttpApiSchema.NoContent,
-    error: [NotFound, Refused]
-  }).annotateMerge(
-    about("Change the password of a user", "Clients that are connected stay connected, unless kick is true.")
-  ),
-  HttpApiEndpoint.delete("remove", "/:name", {
-    params: { name: Schema.String },
-    /** "true" also disconnects the clients of this user. */
-    query: { kick: Schema.optional(Schema.Literals(["true", "false"])) },
-    success: HttpApiSchema.NoContent,
-    error: [NotFound, Refused]
-  }).annotateMerge(about("Delete a user", "Clients that are connected stay connected, unless kick is true."))
-).prefix("/api/v1/users").annotateMerge(about("Users", "MQTT users in the store of the node, with their passwords.")) {}
-
 /** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
 

@@ -4,7 +4,7 @@
 // answer, however many clients the node has.
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
-import { RulesApi, UsersApi } from "../admin/accessApi.ts"
+import { RulesApi } from "../admin/accessApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
@@ -31,6 +31,7 @@ import { SupportApi } from "./support/api.ts"
 import { TopicsApi } from "./topics/api.ts"
 import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
+import { UsersApi } from "./users/api.ts"
 
 export const resource = <Group extends HttpApiGroup.Constraint>(
   { group }: { readonly group: Group },
@@ -49,7 +50,7 @@ export const resources = [
   resource(TopicTreeApi, () => import("./topicTree/handlers.ts")),
   resource(RetainedApi, () => import("./retained/handlers.ts")),
   resource(BansApi, () => import("./bans/handlers.ts")),
-  { group: UsersApi, load: undefined },
+  resource(UsersApi, () => import("./users/handlers.ts")),
   { group: RulesApi, load: undefined },
   { group: KeysApi, load: undefined },
   resource(MetricsApi, () => import("./metrics/handlers.ts")),

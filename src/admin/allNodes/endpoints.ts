@@ -2,7 +2,7 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import { type All, type Among, anyone, type Combining, everyone, type NodeAnswer } from "../../manage/combining.ts"
+import { type All, type Among, type Combining, everyone, type NodeAnswer } from "../../manage/combining.ts"
 
 const combined = <A>(
   among: Among,
@@ -12,9 +12,6 @@ const combined = <A>(
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
 const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  // Each node disconnects its own clients of the user.
-  "PUT /api/v1/users/:name/password": anyone(({ body }) => kicks(body())),
-  "DELETE /api/v1/users/:name": anyone(({ query }) => query.get("kick") === "true"),
   "POST /api/v1/rules/reload": everyone("workers")
 }
 
@@ -22,9 +19,6 @@ const answersOf = <A>([first, ...rest]: All<NodeAnswer<A>>): All<A> => [
   first.answer,
   ...rest.map(({ answer }) => answer)
 ]
-
-const kicks = (body: unknown): boolean =>
-  typeof body === "object" && body !== null && "kick" in body && body.kick === true
 
 const partsOf = (path: string): ReadonlyArray<string> => path.split("/").filter((part) => part !== "")
 

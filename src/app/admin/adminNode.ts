@@ -8,13 +8,11 @@ import { localUrl } from "../http/localUrl.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
 import { adminRules } from "./adminRules.ts"
-import { adminUsers } from "./adminUsers.ts"
 import { logChange } from "./logChange.ts"
 import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
-import { disconnectClients } from "../../manage/clients/handlers.ts"
 
 /** The part of the broker that an administrator sees. */
 export interface AdministeredBroker extends ManagedNode {
@@ -29,13 +27,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
 
   const node: AdminNode = {
     broker,
-    users: adminUsers({
-      users: broker.builtIn.users,
-      scram: () => broker.builtIn.scram.settings,
-      journal: broker.services.journal,
-      log: broker.services.log,
-      disconnectUser: (name) => disconnectUser(broker, name)
-    }),
     rules: adminRules(broker.builtIn.rules, broker.services.rules, broker.services, broker.reloadRules()),
     keys: adminKeys({
       ...parts,
@@ -55,9 +46,4 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {})))
   }
   return node
-}
-
-const disconnectUser = (broker: AdministeredBroker, name: string): number => {
-  const byClientId = broker.builtIn.settings().auth_users.key === "client_id"
-  return disconnectClients(broker, ({ clientId, subject }) => (byClientId ? clientId : subject.userName) === name)
 }

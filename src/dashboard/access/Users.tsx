@@ -1,5 +1,5 @@
 // The MQTT users in the store of the broker.
-import type { UsersPage } from "../../admin/accessApi.ts"
+import type { UsersPage } from "../../manage/users/api.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

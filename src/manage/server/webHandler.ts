@@ -4,7 +4,7 @@ import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
-import { rulesHandlers, usersHandlers } from "../../admin/accessHandlers.ts"
+import { rulesHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
@@ -14,11 +14,6 @@ import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
 import type { Handler } from "./Handlers.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
-
-const defaultLimit = 1_000
-const maximumLimit = 10_000
-const within = (asked: number | undefined, otherwise: number): number =>
-  Math.max(0, Math.min(Math.floor(asked ?? otherwise), maximumLimit))
 
 /**
  * Building all groups at once would block the event loop. The returned function builds one layer in each round of the
@@ -61,7 +56,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(usersHandlers(node, (asked) => within(asked, defaultLimit))),
       later(rulesHandlers(node)),
       later(keysHandlers(node)),
       later(messagesHandlers(node)),

@@ -1,0 +1,78 @@
+// The endpoints for the users in the node's store. All nodes of a cluster have the same users, but each of them has to
+// disconnect its own clients of a user.
+// Invariant: no answer contains a password or its hash.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone, anyone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { NotFound, Refused } from "../faults.ts"
+
+export const KeptUser = Schema.Struct({
+  name: Schema.String,
+  superuser: Schema.Boolean,
+  /** The SCRAM methods that this user can log in with. */
+  scram: Schema.Array(Schema.String)
+})
+export const UsersPage = Schema.Struct({ total: Schema.Int, users: Schema.Array(KeptUser) })
+export const NewUser = Schema.Struct({
+  name: Schema.String,
+  password: Schema.String,
+  superuser: Schema.optional(Schema.Boolean)
+})
+
+export type KeptUser = typeof KeptUser.Type
+export type UsersPage = typeof UsersPage.Type
+export type NewUser = typeof NewUser.Type
+
+const kicks = (body: unknown): boolean =>
+  typeof body === "object" && body !== null && "kick" in body && body.kick === true
+
+export const UsersApi = group("users", {
+  prefix: "/api/v1/users",
+  summary: "Users",
+  description: "MQTT users in the store of the node, with their passwords."
+}, [
+  endpoint(
+    HttpApiEndpoint.get("list", "/", {
+      query: { limit: Schema.optional(Schema.FiniteFromString), after: Schema.optional(Schema.String) },
+      success: UsersPage
+    }),
+    {
+      summary: "List the users",
+      description: "The users are in the order of their names. after is the last name of the page before.",
+      combining: alone
+    }
+  ),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused }), {
+    summary: "Add a user",
+    description: "A superuser may publish and subscribe to every topic.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.put("password", "/:name/password", {
+      params: { name: Schema.String },
+      payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Change the password of a user",
+      description: "Clients that are connected stay connected, unless kick is true.",
+      combining: anyone(({ body }) => kicks(body()))
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/:name", {
+      params: { name: Schema.String },
+      /** "true" also disconnects the clients of this user. */
+      query: { kick: Schema.optional(Schema.Literals(["true", "false"])) },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete a user",
+      description: "Clients that are connected stay connected, unless kick is true.",
+      combining: anyone(({ query }) => query.get("kick") === "true")
+    }
+  )
+])
