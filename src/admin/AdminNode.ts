@@ -2,7 +2,6 @@
 // it.
 // Invariant: a request that only reads never waits for an actor, and no actor waits for such a request.
 import type { Effect } from "effect"
-import type { AccessAnswer, AccessQuestion, KeptRule, NewRule, RuleAdded } from "./accessApi.ts"
 import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
 import type { Invalid, Refused } from "../manage/faults.ts"
@@ -13,26 +12,6 @@ import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
-
-/** The access rules in the node's store. A change completes when it is on disk. */
-export interface AdminRules {
-  readonly list: () => ReadonlyArray<KeptRule>
-  readonly add: (rule: NewRule) => Effect.Effect<RuleAdded, Refused>
-  /**
-   * Adds rules in their order and removes others, as one change. No packet is checked against a half-changed list. If
-   * one of the rules has a fault, nothing changes.
-   */
-  readonly replace: (removed: ReadonlyArray<number>, added: ReadonlyArray<NewRule>) => Effect.Effect<void, Refused>
-  /** False if authorization.sources has no "built_in". Then these rules have no effect. */
-  readonly isAsked: () => boolean
-  /** Returns false if the rule does not exist. */
-  readonly remove: (number: number) => Effect.Effect<boolean, Refused>
-  /**
-   * Reads the files of authorization.sources again. If one has a fault, the former rules stay in force, and the error
-   * names all faults.
-   */
-  readonly reload: Effect.Effect<void, Refused>
-}
 
 /** The keys of the HTTP API. A change completes when it is on disk. */
 export interface AdminKeys {
@@ -105,7 +84,6 @@ export interface AdminNode {
   readonly broker: ManagedNode
   /** True if this role may read the payloads of all topics. */
   readonly showsPayloads: (role: CallerRole) => boolean
-  readonly testAccess: (question: AccessQuestion) => Effect.Effect<AccessAnswer, Invalid>
   /** Returns handlers that make a WebSocket a client of this listener. Undefined if it is not open. */
   readonly webSocketTo: (listener: string) => TcpHandlers<unknown> | undefined
   /** Runs the long work of a request without holding the event loop. */
@@ -114,7 +92,6 @@ export interface AdminNode {
   readonly name: string
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
-  readonly rules: AdminRules
   readonly keys: AdminKeys
   readonly messages: AdminMessages
 }

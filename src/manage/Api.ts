@@ -4,10 +4,10 @@
 // answer, however many clients the node has.
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
-import { RulesApi } from "../admin/accessApi.ts"
 import { DashboardApi } from "../admin/dashboardApi.ts"
 import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
+import { RulesApi } from "./accessRules/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
 import { type Caller, Forbidden } from "./Caller.ts"
@@ -51,7 +51,7 @@ export const resources = [
   resource(RetainedApi, () => import("./retained/handlers.ts")),
   resource(BansApi, () => import("./bans/handlers.ts")),
   resource(UsersApi, () => import("./users/handlers.ts")),
-  { group: RulesApi, load: undefined },
+  resource(RulesApi, () => import("./accessRules/handlers.ts")),
   { group: KeysApi, load: undefined },
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   { group: MessagesApi, load: undefined },

@@ -2,7 +2,7 @@
 // the node that got the request answers alone. That is right for everything that all nodes have, such as users, rules,
 // bans, keys and retained messages.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
-import { type All, type Among, type Combining, everyone, type NodeAnswer } from "../../manage/combining.ts"
+import type { All, Among, Combining, NodeAnswer } from "../../manage/combining.ts"
 
 const combined = <A>(
   among: Among,
@@ -11,9 +11,7 @@ const combined = <A>(
 ): Combining<unknown> => ({ _tag: "Merged", among, merge: (all) => combine(all as All<NodeAnswer<A>>), addsMissing })
 
 /** Method and path. `:name` stands for any part of a path. The first line that fits counts. */
-const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {
-  "POST /api/v1/rules/reload": everyone("workers")
-}
+const endpoints: { readonly [endpoint: string]: Combining<unknown> } = {}
 
 const answersOf = <A>([first, ...rest]: All<NodeAnswer<A>>): All<A> => [
   first.answer,

@@ -7,9 +7,7 @@ import { inSlices, type Work } from "../../otp/inSlices.ts"
 import { localUrl } from "../http/localUrl.ts"
 import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
-import { adminRules } from "./adminRules.ts"
 import { logChange } from "./logChange.ts"
-import { testAccess } from "./testAccess.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
@@ -27,7 +25,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
 
   const node: AdminNode = {
     broker,
-    rules: adminRules(broker.builtIn.rules, broker.services.rules, broker.services, broker.reloadRules()),
     keys: adminKeys({
       ...parts,
       keys: broker.builtIn.keys,
@@ -37,7 +34,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     inSlices: slices,
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
-    testAccess: (question) => testAccess(broker.services.rules, broker.builtIn, question),
     webSocketTo: (name) => {
       const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
       return listener && testClientHandlers(listener, broker.services)

@@ -1,6 +1,6 @@
 // Carries out `emqttd ctl users` and `emqttd ctl acl`: each function sends a request to the node and prints the answer.
 // Invariant: a password is never printed.
-import type { KeptRule } from "../../admin/accessApi.ts"
+import type { KeptRule } from "../../manage/accessRules/api.ts"
 import type { UsersPage } from "../../manage/users/api.ts"
 import { Console, Effect } from "effect"
 import { ExitCode, exitWith } from "../Exit.ts"

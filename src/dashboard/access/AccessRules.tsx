@@ -1,5 +1,5 @@
 // The access rules in the store of the broker, in the order in which it asks them.
-import type { KeptRule, RulesPage } from "../../admin/accessApi.ts"
+import type { KeptRule, RulesPage } from "../../manage/accessRules/api.ts"
 import { login, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

@@ -1,6 +1,6 @@
 // Asks the broker whether a client may publish or subscribe, and shows the rule that decides.
 import { useState } from "preact/hooks"
-import type { AccessAnswer } from "../../admin/accessApi.ts"
+import type { AccessAnswer } from "../../manage/accessRules/api.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"

@@ -4,7 +4,6 @@ import { Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
-import { rulesHandlers } from "../../admin/accessHandlers.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { keysHandlers } from "../../admin/keysHandlers.ts"
@@ -56,7 +55,6 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
       ),
-      later(rulesHandlers(node)),
       later(keysHandlers(node)),
       later(messagesHandlers(node)),
       later(dashboardHandlers(node))

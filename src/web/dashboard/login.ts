@@ -9,6 +9,7 @@ import { html, htmlPage } from "../htmlPage.ts"
 import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
+import { asksBuiltInRules } from "../../manage/accessRules/handlers.ts"
 
 interface LoginParts {
   readonly keys: ApiKeys
@@ -85,7 +86,7 @@ export const describeLogin = (
     token: tokenOf(cookieOf(loginLinks, request) ?? ""),
     payloads: node.showsPayloads(role),
     asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
-    asks_rules: node.rules.isAsked(),
+    asks_rules: asksBuiltInRules(node.broker),
     authenticators: links,
     settings_file: node.broker.program.loaded()[0]?.file ?? null,
     anonymous: links.includes("anonymous") ? access.anonymous : null,

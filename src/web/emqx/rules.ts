@@ -3,13 +3,14 @@
 // of one list decides, so this file puts each rule where it has the same effect.
 import { Effect, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
-import type { NewRule } from "../../admin/accessApi.ts"
-import type { AdminNode, AdminRules } from "../../admin/AdminNode.ts"
+import type { NewRule } from "../../manage/accessRules/api.ts"
+import type { AdminNode } from "../../admin/AdminNode.ts"
 import { alreadyExists, badRequest, type EmqxFault, faultOf, notFound } from "./EmqxFault.ts"
 import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter } from "./parameters.ts"
+import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
 
 const path = "/authorization/sources/built_in_database/rules"
 
@@ -28,20 +29,20 @@ const noSource = notFound(
 /** The kinds of owners in the order in which their rules are asked. */
 const order = ["client", "user", "all"] as const
 
-export const rulesRoutes = ({ rules }: AdminNode): ReadonlyArray<EmqxRoute> => [
-  ...ownedRoutes(rules, "users", "user", "username"),
-  ...ownedRoutes(rules, "clients", "client", "clientid"),
+export const rulesRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
+  ...ownedRoutes(node, "users", "user", "username"),
+  ...ownedRoutes(node, "clients", "client", "clientid"),
   {
     path: `${path}/all`,
-    methods: ifAsked(rules, {
-      GET: () => Effect.sync(() => Response.json({ rules: rulesOf(rules, everybody) })),
+    methods: ifAsked(node, {
+      GET: () => Effect.sync(() => Response.json({ rules: rulesOf(node, everybody) })),
       POST: ({ request }) =>
         Effect.gen(function* () {
           const { rules: wanted } = yield* readBody(request, Rules)
-          yield* replaceRules(rules, everybody, wanted)
+          yield* replaceRules(node, everybody, wanted)
           return noContent()
         }),
-      DELETE: () => Effect.map(replaceRules(rules, everybody, []), noContent)
+      DELETE: () => Effect.map(replaceRules(node, everybody, []), noContent)
     })
   }
 ]
@@ -50,7 +51,7 @@ const everybody: RuleOwner = { kind: "all", name: "" }
 
 /** `key` is the field with the name of the user or client. */
 const ownedRoutes = (
-  rules: AdminRules,
+  node: AdminNode,
   folder: string,
   kind: "user" | "client",
   key: "username" | "clientid"
@@ -61,12 +62,12 @@ const ownedRoutes = (
   return [
     {
       path: `${path}/${folder}`,
-      methods: ifAsked(rules, {
+      methods: ifAsked(node, {
         GET: ({ query }) =>
           Effect.gen(function* () {
             const asked = yield* pageAsked(query)
             const like = (yield* textParameter(query, `like_${key}`)) ?? ""
-            const all = [...allRules(rules, kind)].filter(([name]) => name.includes(like))
+            const all = [...allRules(node, kind)].filter(([name]) => name.includes(like))
             return pageOf(all, asked, ([name, found]) => shown(name, found))
           }),
         POST: ({ request }) =>
@@ -79,22 +80,22 @@ const ownedRoutes = (
               entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
               if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
             }
-            const seen = new Set(allRules(rules, kind).keys())
+            const seen = new Set(allRules(node, kind).keys())
             const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
             if (twice.length > 0) {
               return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
             }
-            yield* addAll(rules, kind, entries)
+            yield* addAll(node, kind, entries)
             return noContent()
           })
       })
     },
     {
       path: `${path}/${folder}/*`,
-      methods: ifAsked(rules, {
+      methods: ifAsked(node, {
         GET: ({ names: [name = ""] }) =>
           Effect.suspend(() => {
-            const found = rulesOf(rules, { kind, name })
+            const found = rulesOf(node, { kind, name })
             return found.length === 0 ? none(name) : Effect.succeed(Response.json(shown(name, found)))
           }),
         PUT: ({ names: [name = ""], request }) =>
@@ -103,14 +104,14 @@ const ownedRoutes = (
             if (inBody !== name) {
               return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
             }
-            yield* replaceRules(rules, { kind, name }, wanted)
+            yield* replaceRules(node, { kind, name }, wanted)
             return noContent()
           }),
         DELETE: ({ names: [name = ""] }) =>
           Effect.suspend(() =>
-            rulesOf(rules, { kind, name }).length === 0
+            rulesOf(node, { kind, name }).length === 0
               ? none(name)
-              : Effect.map(replaceRules(rules, { kind, name }, []), noContent)
+              : Effect.map(replaceRules(node, { kind, name }, []), noContent)
           )
       })
     }
@@ -118,18 +119,18 @@ const ownedRoutes = (
 }
 
 /** The caller must learn that a rule has no effect, or it would rely on the rule. */
-const ifAsked = (rules: AdminRules, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
+const ifAsked = (node: AdminNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
   Object.fromEntries(
     Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [
       method,
-      (asked) => Effect.suspend(() => rules.isAsked() ? handler(asked) : noSource)
+      (asked) => Effect.suspend(() => asksBuiltInRules(node.broker) ? handler(asked) : noSource)
     ])
   )
 
 /** Returns the rules of each user or client that has some. */
-const allRules = (rules: AdminRules, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
+const allRules = (node: AdminNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
   const found = new Map<string, Array<EmqxRule>>()
-  for (const { rule } of rules.list()) {
+  for (const { rule } of listRules(node.broker)) {
     const owner = ownerOf(rule)
     if (owner?.kind !== kind) continue
     const known = found.get(owner.name)
@@ -139,8 +140,8 @@ const allRules = (rules: AdminRules, kind: RuleOwner["kind"]): ReadonlyMap<strin
   return found
 }
 
-const rulesOf = (rules: AdminRules, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
-  rules.list().flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
+const rulesOf = (node: AdminNode, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
+  listRules(node.broker).flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
 
 const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
   one?.kind === other.kind && one.name === other.name
@@ -168,23 +169,23 @@ const rulesAtATime = 100
 
 /** Adds the rules of many users or clients. If they do not all fit, none is added. */
 const addAll = (
-  rules: AdminRules,
+  node: AdminNode,
   kind: RuleOwner["kind"],
   entries: ReadonlyArray<Owned>
 ): Effect.Effect<void, EmqxFault> => {
   const tables = entries.flatMap((one) => one.tables)
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
-    const added = rules.list().filter(({ rule }) => {
+    const added = listRules(node.broker).filter(({ rule }) => {
       const owner = ownerOf(rule)
       return owner?.kind === kind && names.has(owner.name)
     })
-    return rules.replace(added.map(({ number }) => number), [])
+    return changeRules(node.broker, added.map(({ number }) => number), [])
   })
   return Effect.gen(function* () {
     for (let at = 0; at < tables.length; at += rulesAtATime) {
-      const before = firstAfter(rules, kind)
-      yield* rules.replace([], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
+      const before = firstAfter(node, kind)
+      yield* changeRules(node.broker, [], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
     }
   }).pipe(
     Effect.tapError(() => Effect.ignore(removeAdded)),
@@ -193,25 +194,25 @@ const addAll = (
 }
 
 /** Returns the number of the first rule that EMQX would ask after all rules of this kind. */
-const firstAfter = (rules: AdminRules, kind: RuleOwner["kind"]): number | undefined => {
+const firstAfter = (node: AdminNode, kind: RuleOwner["kind"]): number | undefined => {
   const later = order.slice(order.indexOf(kind) + 1)
-  return rules.list().find(({ rule }) => {
+  return listRules(node.broker).find(({ rule }) => {
     const owner = ownerOf(rule)
     return later.some((one) => one === owner?.kind)
   })?.number
 }
 
 const replaceRules = (
-  rules: AdminRules,
+  node: AdminNode,
   owner: RuleOwner,
   wanted: ReadonlyArray<EmqxRule>
 ): Effect.Effect<void, EmqxFault> =>
   Effect.gen(function* () {
     const tables = yield* checkRules(owner, wanted)
-    const former = rules.list().filter(({ rule }) => isSame(ownerOf(rule), owner))
-    const before = firstAfter(rules, owner.kind)
+    const former = listRules(node.broker).filter(({ rule }) => isSame(ownerOf(rule), owner))
+    const before = firstAfter(node, owner.kind)
     yield* Effect.mapError(
-      rules.replace(former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
+      changeRules(node.broker, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
       faultOf
     )
   })

@@ -1,0 +1,94 @@
+// The endpoints for the access rules in the node's store. All nodes of a cluster have the same ones.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { alone, everyone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+
+/** A rule with the same keys as `[[rules]]` in a rule file. */
+export const RuleTable = Schema.Record(Schema.String, Schema.Json)
+
+export const KeptRule = Schema.Struct({ number: Schema.Int, rule: RuleTable })
+export const RulesPage = Schema.Struct({ total: Schema.Int, rules: Schema.Array(KeptRule) })
+export const NewRule = Schema.Struct({
+  rule: RuleTable,
+  /** Inserts the rule before the rule with this number. Without it, the rule becomes the last one. */
+  before: Schema.optional(Schema.Int)
+})
+/** `asked` is false if authorization.sources has no "built_in". Then the rule has no effect. */
+export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean })
+
+export const AccessQuestion = Schema.Struct({
+  action: Schema.Literals(["publish", "subscribe"]),
+  topic: Schema.String,
+  user_name: Schema.optional(Schema.String),
+  client_id: Schema.optional(Schema.String),
+  address: Schema.optional(Schema.String),
+  listener: Schema.optional(Schema.String),
+  qos: Schema.optional(Schema.Literals(["0", "1", "2"])),
+  retain: Schema.optional(Schema.Literals(["true", "false"]))
+})
+/** `by` names the rule or the setting that decides. */
+export const AccessAnswer = Schema.Struct({ allowed: Schema.Boolean, by: Schema.String })
+
+export type AccessQuestion = typeof AccessQuestion.Type
+export type AccessAnswer = typeof AccessAnswer.Type
+export type KeptRule = typeof KeptRule.Type
+export type RulesPage = typeof RulesPage.Type
+export type RuleAdded = typeof RuleAdded.Type
+export type NewRule = typeof NewRule.Type
+
+export const RulesApi = group("rules", {
+  prefix: "/api/v1/rules",
+  summary: "Rules",
+  description: "The access rules in the store of the node."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }), {
+    summary: "List the access rules",
+    description: "The first rule that matches decides. A rule keeps its number as long as it exists.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.get("page", "/page", {
+      query: { skip: Schema.optional(Schema.FiniteFromString) },
+      success: RulesPage
+    }),
+    {
+      summary: "List 100 access rules",
+      description: "skip is the number of rules before the first one of the answer.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessAnswer, error: Invalid }),
+    {
+      summary: "Ask whether a client may publish or subscribe",
+      description:
+        "Asks all sources of rules, and names the rule that decides. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. Rules that come with a login, as in a JWT, are not known here.",
+      combining: alone
+    }
+  ),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }), {
+    summary: "Add an access rule",
+    description:
+      "rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }), {
+    summary: "Read the rule files again",
+    description: "If a file has a fault, the former rules stay in force.",
+    combining: everyone("workers")
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/:number", {
+      params: { number: Schema.FiniteFromString },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete an access rule",
+      description: "The other rules keep their numbers.",
+      combining: alone
+    }
+  )
+])
