@@ -2,24 +2,14 @@
 // it.
 // Invariant: a request that only reads never waits for an actor, and no actor waits for such a request.
 import type { Effect } from "effect"
-import type { AddedKey, ListedKey, NewKey } from "./keysApi.ts"
 import type { LoginLink } from "./dashboardApi.ts"
-import type { Invalid, Refused } from "../manage/faults.ts"
+import type { Refused } from "../manage/faults.ts"
 import type { InSlices } from "../manage/server/pageAnswer.ts"
-import type { Page, PageRequest } from "../manage/pages.ts"
 import type { PublishProperties } from "../mqtt/Packet.ts"
 import type { CallerFacts, CallerRole } from "../manage/Caller.ts"
 import type { TcpHandlers } from "../platform/Tcp.ts"
 import type { GivenMessage } from "./readMessages.ts"
 import type { ManagedNode } from "../manage/server/ManagedNode.ts"
-
-/** The keys of the HTTP API. A change completes when it is on disk. */
-export interface AdminKeys {
-  readonly list: (query: PageRequest) => Effect.Effect<Page<ListedKey>, Invalid>
-  readonly add: (key: NewKey) => Effect.Effect<AddedKey, Refused>
-  /** Returns false if the store has no such key. */
-  readonly remove: (name: string) => Effect.Effect<boolean, Refused>
-}
 
 /** The reason why a message was not published. `message` is written for people. */
 export interface MessageFault {
@@ -92,6 +82,5 @@ export interface AdminNode {
   readonly name: string
   /** Makes a one-time link for a browser. Fails if no browser can reach this node. */
   readonly makeLoginLink: Effect.Effect<LoginLink, Refused>
-  readonly keys: AdminKeys
   readonly messages: AdminMessages
 }

@@ -5,7 +5,6 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { DashboardApi } from "../admin/dashboardApi.ts"
-import { KeysApi } from "../admin/keysApi.ts"
 import { MessagesApi } from "../admin/messagesApi.ts"
 import { RulesApi } from "./accessRules/api.ts"
 import { BansApi } from "./bans/api.ts"
@@ -17,6 +16,7 @@ import { alone, type Combining } from "./combining.ts"
 import { combiningOf } from "./endpoint.ts"
 import { EventsApi } from "./events/api.ts"
 import { Invalid } from "./faults.ts"
+import { KeysApi } from "./keys/api.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
 import { MetricsApi } from "./metrics/api.ts"
@@ -52,7 +52,7 @@ export const resources = [
   resource(BansApi, () => import("./bans/handlers.ts")),
   resource(UsersApi, () => import("./users/handlers.ts")),
   resource(RulesApi, () => import("./accessRules/handlers.ts")),
-  { group: KeysApi, load: undefined },
+  resource(KeysApi, () => import("./keys/handlers.ts")),
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   { group: MessagesApi, load: undefined },
   resource(ClusterApi, () => import("./cluster/handlers.ts")),

@@ -4,8 +4,6 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import { localUrl } from "../http/localUrl.ts"
-import { adminKeys } from "./adminKeys.ts"
 import { adminMessages } from "./adminMessages.ts"
 import { logChange } from "./logChange.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
@@ -20,16 +18,10 @@ export interface AdministeredBroker extends ManagedNode {
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
   const { log, scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
-  const parts = { ...broker.services, clock: scheduler.clock, inSlices: slices, sessions: broker.sessions }
   recordersOf(broker)
 
   const node: AdminNode = {
     broker,
-    keys: adminKeys({
-      ...parts,
-      keys: broker.builtIn.keys,
-      url: () => localUrl(broker.httpAddresses, broker.currentSettings.http)
-    }),
     messages: adminMessages(broker),
     inSlices: slices,
     showsPayloads: (role) =>

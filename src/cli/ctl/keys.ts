@@ -1,7 +1,7 @@
 // Carries out `emqttd ctl keys`: each function sends a request to the node and prints the answer.
 import { Effect } from "effect"
 import type { KeyRole } from "../../access/keys/ApiKey.ts"
-import type { ListedKey } from "../../admin/keysApi.ts"
+import type { ListedKey } from "../../manage/keys/api.ts"
 import type { PageRequest } from "../../manage/pages.ts"
 import { parseDuration } from "../../config/Quantity.ts"
 import { ExitCode, exitWith } from "../Exit.ts"

@@ -1,6 +1,6 @@
 // The keys of the HTTP API. The secret of a new key is shown once.
 import { useState } from "preact/hooks"
-import type { AddedKey, KeysPage } from "../../admin/keysApi.ts"
+import type { AddedKey, KeysPage } from "../../manage/keys/api.ts"
 import { inPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"

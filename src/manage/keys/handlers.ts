@@ -1,43 +1,28 @@
-// The actions of the management API on the keys of the HTTP API. It answers when the change is on disk.
+// Lists, makes and deletes the keys of the HTTP API.
 import { Effect } from "effect"
 import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import type { AdminKeys } from "../../admin/AdminNode.ts"
-import { Refused } from "../../manage/faults.ts"
-import type { ListedKey, NewKey } from "../../admin/keysApi.ts"
-import type { InSlices } from "../../manage/server/pageAnswer.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import { awaitDisk } from "../../app/admin/awaitDisk.ts"
+import { logChange } from "../../app/admin/logChange.ts"
+import { localUrl } from "../../app/http/localUrl.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import type { Journal } from "../../store/Journal.ts"
-import { awaitDisk } from "./awaitDisk.ts"
-import { logChange } from "./logChange.ts"
-import { checkCursor, makePage } from "../../manage/server/makePage.ts"
+import { Refused } from "../faults.ts"
+import { type Handlers, orNotFound } from "../server/Handlers.ts"
+import { answerPage } from "../server/pageAnswer.ts"
+import type { ListedKey, NewKey } from "./api.ts"
+import type { KeysApi } from "./api.ts"
 
-export interface AdminKeysParts {
-  readonly keys: ApiKeys
-  readonly inSlices: InSlices
-  readonly journal: Journal
-  readonly log: EventLog
-  /** Returns the URL of the HTTP API for programs on this machine. */
-  readonly url: () => string | undefined
-}
-
-export const adminKeys = ({ inSlices, journal, keys, log, url: urlOf }: AdminKeysParts): AdminKeys => ({
-  list: (query) =>
-    Effect.andThen(
-      checkCursor(query),
-      inSlices(() =>
-        makePage(query, {
-          entries: keys.all(),
-          nameOf: ({ name }) => name,
-          matches: () => true,
-          rowOf: (key) => listed(key, !keys.isStored(key.name))
-        })
-      )
-    ),
-  add: (wanted) =>
-    Effect.gen(function* () {
+export const handlers: Handlers<typeof KeysApi> = (node) => {
+  const { keys } = node.builtIn
+  return {
+    list: ({ query }) =>
+      answerPage(node, "keys", query, () => ({
+        entries: keys.all(),
+        nameOf: ({ name }) => name,
+        rowOf: (key) => listed(key, !keys.isStored(key.name))
+      })),
+    add: Effect.fnUntraced(function* ({ payload: wanted }) {
       const fault = faultOf(keys, wanted)
       if (fault !== undefined) return yield* new Refused({ message: fault })
       const { milliseconds = null, name, role = "administrator", topics = [] } = wanted
@@ -46,21 +31,18 @@ export const adminKeys = ({ inSlices, journal, keys, log, url: urlOf }: AdminKey
       const expiresAt = milliseconds === null ? null : since + milliseconds
       const key: ApiKey = { name, secretHash: hashSecret(secret), role, topics, since, expiresAt }
       const { batch } = keys.put(key)
-      yield* logChange(log, "API key added", { key: name, role })
-      yield* awaitDisk(journal, batch)
-      const url = urlOf()
+      yield* logChange(node, "API key added", { key: name, role })
+      yield* awaitDisk(node, batch)
+      const url = localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
     }),
-  remove: (name) =>
-    Effect.suspend(() => {
-      const removed = keys.remove(name)
-      if (removed === undefined) return Effect.succeed(false)
-      return logChange(log, "API key removed", { key: name }).pipe(
-        Effect.andThen(awaitDisk(journal, removed.batch)),
-        Effect.as(true)
-      )
+    remove: Effect.fnUntraced(function* ({ params: { name } }) {
+      const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
+      yield* logChange(node, "API key removed", { key: name })
+      yield* awaitDisk(node, batch)
     })
-})
+  }
+}
 
 const faultOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
   if (!isKeyName(name)) return "the name of a key has 1 to 64 letters, digits and . _ @ -"

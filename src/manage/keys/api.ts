@@ -1,0 +1,70 @@
+// The endpoints for the keys of the HTTP API. All nodes of a cluster have the same ones.
+// Invariant: only the answer to `add` contains a secret.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { keyRoles } from "../../access/keys/ApiKey.ts"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound, Refused } from "../faults.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
+
+export const ListedKey = Schema.Struct({
+  name: Schema.String,
+  role: Schema.Literals(keyRoles),
+  /** A publisher may publish to topics that match one of these filters. An empty list allows all topics. */
+  topics: Schema.Array(Schema.String),
+  since: Schema.Finite,
+  /** Null if the key never expires. */
+  expires_at: Schema.NullOr(Schema.Finite),
+  /** "store", or "file" for a key of http.keys_file. */
+  from: Schema.Literals(["store", "file"])
+})
+export const KeysPage = Schema.Struct({ ...pageFields, keys: Schema.Array(ListedKey) })
+export const NewKey = Schema.Struct({
+  name: Schema.String,
+  role: Schema.optional(Schema.Literals(keyRoles)),
+  topics: Schema.optional(Schema.Array(Schema.String)),
+  /** Null or missing if the key never expires. */
+  milliseconds: Schema.optional(Schema.NullOr(Schema.Finite))
+})
+export const AddedKey = Schema.Struct({
+  key: ListedKey,
+  secret: Schema.String,
+  /** The URL of the HTTP API for programs on the node's machine. Missing if HTTP listens on no port. */
+  url: Schema.optional(Schema.String)
+})
+
+export type ListedKey = typeof ListedKey.Type
+export type KeysPage = typeof KeysPage.Type
+export type NewKey = typeof NewKey.Type
+export type AddedKey = typeof AddedKey.Type
+
+export const KeysApi = group("keys", {
+  prefix: "/api/v1/keys",
+  summary: "Keys",
+  description: "The keys with which programs use this API."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }), {
+    summary: "List the API keys",
+    description: `No answer contains a secret. ${paging}`,
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }), {
+    summary: "Make an API key",
+    description:
+      "Only this answer contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
+    combining: alone
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("remove", "/:name", {
+      params: { name: Schema.String },
+      success: HttpApiSchema.NoContent,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Delete an API key",
+      description: "The key stops working at once.",
+      combining: alone
+    }
+  )
+])
