@@ -5,7 +5,6 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { DashboardApi } from "../admin/dashboardApi.ts"
-import { MessagesApi } from "../admin/messagesApi.ts"
 import { RulesApi } from "./accessRules/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
@@ -19,6 +18,7 @@ import { Invalid } from "./faults.ts"
 import { KeysApi } from "./keys/api.ts"
 import { ListenersApi } from "./listeners/api.ts"
 import { MessageRulesApi } from "./messageRules/api.ts"
+import { MessagesApi } from "./messages/api.ts"
 import { MetricsApi } from "./metrics/api.ts"
 import { NodeApi } from "./node/api.ts"
 import { OverviewApi } from "./overview/api.ts"
@@ -54,7 +54,7 @@ export const resources = [
   resource(RulesApi, () => import("./accessRules/handlers.ts")),
   resource(KeysApi, () => import("./keys/handlers.ts")),
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
-  { group: MessagesApi, load: undefined },
+  resource(MessagesApi, () => import("./messages/handlers.ts")),
   resource(ClusterApi, () => import("./cluster/handlers.ts")),
   resource(BridgesApi, () => import("./bridges/handlers.ts")),
   resource(MessageRulesApi, () => import("./messageRules/handlers.ts")),

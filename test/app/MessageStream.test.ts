@@ -1,6 +1,6 @@
 // The queue of one event stream: its limit, and what leaves it.
 import { assert, describe, it } from "@effect/vitest"
-import { MessageStream } from "../../src/app/admin/MessageStream.ts"
+import { MessageStream } from "../../src/manage/messages/MessageStream.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 
 const message = (topic: string, size = 1, expiry?: number): Message =>

@@ -5,14 +5,14 @@ import { Authorization } from "../../src/access/rules/Authorization.ts"
 import type { AskedSource } from "../../src/access/rules/AskedRules.ts"
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
 import type { CallerFacts } from "../../src/manage/Caller.ts"
-import { readMessage } from "../../src/admin/readMessages.ts"
-import { adminMessages } from "../../src/app/admin/adminMessages.ts"
+import { readMessage } from "../../src/manage/messages/readMessages.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
+import { publishMessages } from "../../src/manage/messages/publishMessages.ts"
 
 const callerOf = (name: string): CallerFacts => ({
   name: `user ${name}`,
@@ -21,7 +21,7 @@ const callerOf = (name: string): CallerFacts => ({
   mountpoint: ""
 })
 
-describe("adminMessages", () => {
+describe("publishMessages", () => {
   let isFull = false
   /** Commits wait for these. */
   let held: Promise<void> | undefined
@@ -46,10 +46,9 @@ describe("adminMessages", () => {
   afterEach(() => broker.stop())
 
   const publisher = () => {
-    const messages = adminMessages(broker.broker)
     return async (caller: string, topic: string, qos = 1, count = 1) => {
       const given = Array.from({ length: count }, () => readMessage({ topic, payload: "x", qos }))
-      const answer = await messages.publish(given, callerOf(caller))
+      const answer = await publishMessages(broker.broker, given, callerOf(caller))
       return "fault" in answer ? answer.fault.reasonCode : answer.results[0]?.reasonCode
     }
   }

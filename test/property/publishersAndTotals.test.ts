@@ -1,9 +1,9 @@
 // Random histories of the queues and limits for publishers without a socket, of the store's quota, and of the sums of
 // workers. Each test compares the structure with a simple model after every step.
 import { nobodyKnown } from "../../src/access/rules/Rule.ts"
-import { CallerPermissions } from "../../src/app/admin/CallerPermissions.ts"
-import { CallerRates } from "../../src/app/admin/CallerRates.ts"
-import { MessageStream } from "../../src/app/admin/MessageStream.ts"
+import { CallerPermissions } from "../../src/manage/messages/CallerPermissions.ts"
+import { CallerRates } from "../../src/manage/messages/CallerRates.ts"
+import { MessageStream } from "../../src/manage/messages/MessageStream.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { WorkerTotals } from "../../src/metrics/WorkerTotals.ts"

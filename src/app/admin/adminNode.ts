@@ -4,7 +4,6 @@ import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { LoginLink } from "../../admin/dashboardApi.ts"
 import type { Refused } from "../../manage/faults.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import { adminMessages } from "./adminMessages.ts"
 import { logChange } from "./logChange.ts"
 import { testClientHandlers } from "./testClientHandlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
@@ -22,7 +21,6 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
 
   const node: AdminNode = {
     broker,
-    messages: adminMessages(broker),
     inSlices: slices,
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),

@@ -3,24 +3,30 @@
 // Invariant: the rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
 import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
-import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
+import {
+  maxPublishList,
+  type MessageFault,
+  type PublishedResult,
+  publishMessages
+} from "../../manage/messages/publishMessages.ts"
 import type { CallerFacts } from "../../manage/Caller.ts"
-import { publishers } from "../../admin/messagesApi.ts"
-import { statusOf } from "../../admin/publishRequest.ts"
+import { publishers } from "../../manage/messages/api.ts"
+import { statusOf } from "../../manage/messages/handlers.ts"
 import { BodyFault, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import {
   bytesOf,
   FieldInvalid,
-  type GivenMessage,
   propertiesOf,
   readMessage,
+  type RequestedMessage,
   utf8Of
-} from "../../admin/readMessages.ts"
+} from "../../manage/messages/readMessages.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { textAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { readForm } from "./readForm.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** The first fault or refusal, or the results. */
 type Outcome = { readonly refused: MessageFault | undefined; readonly results: ReadonlyArray<PublishedResult> }
@@ -28,13 +34,13 @@ type Outcome = { readonly refused: MessageFault | undefined; readonly results: R
 /** `maxBody` is `http.max_body`. */
 export const formerPublish = async (
   { caller: identify, request, url }: SiteRequest,
-  messages: AdminMessages,
+  node: ManagedNode,
   maxBody: number
 ): Promise<Response> => {
   const caller = await identify()
   if (caller instanceof Response) return caller
   if (!publishers.includes(caller.role)) return textAnswer(403, "Forbidden")
-  const publish = (given: ReadonlyArray<GivenMessage>) => publishAll(messages, given, caller)
+  const publish = (messages: ReadonlyArray<RequestedMessage>) => publishAll(node, messages, caller)
   const body = Buffer.from(await request.arrayBuffer())
   const json = () => jsonOfBody(body, deepestMessages)
   const hasRoom = roomForCopies(maxBody)
@@ -46,20 +52,20 @@ export const formerPublish = async (
     case "/api/v4/mqtt/publish":
       return publishCoded(json(), publish, hasRoom, {})
     case "/api/v4/mqtt/publish_batch":
-      return publishBatch(json(), publish, hasRoom, messages.maxList)
+      return publishBatch(json(), publish, hasRoom, maxPublishList(node))
     default:
-      return publishEmqx(json(), publish, url.pathname.endsWith("/bulk"), messages.maxList)
+      return publishEmqx(json(), publish, url.pathname.endsWith("/bulk"), maxPublishList(node))
   }
 }
 
-type Publish = (given: ReadonlyArray<GivenMessage>) => Promise<Outcome>
+type Publish = (messages: ReadonlyArray<RequestedMessage>) => Promise<Outcome>
 
 const publishAll = async (
-  messages: AdminMessages,
-  given: ReadonlyArray<GivenMessage>,
+  node: ManagedNode,
+  given: ReadonlyArray<RequestedMessage>,
   caller: CallerFacts
 ): Promise<Outcome> => {
-  const answer = await messages.publish(given, caller)
+  const answer = await publishMessages(node, given, caller)
   if ("fault" in answer) return { refused: answer.fault, results: [] }
   return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
 }
@@ -145,7 +151,7 @@ const wrongType = (message: string): CodedFault => ({ code: Code.WrongType, mess
 const tooMany = (maxList: number): string => `the list has more than ${maxList} messages (http.max_publish_list)`
 
 /** Version 4.3 has only the user properties, and names them beside the payload. */
-const propertiesIn = ({ properties, user_properties }: Fields): GivenMessage["properties"] | FieldInvalid => {
+const propertiesIn = ({ properties, user_properties }: Fields): RequestedMessage["properties"] | FieldInvalid => {
   const given = properties ?? (user_properties === undefined ? undefined : { user_properties })
   try {
     const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
@@ -191,7 +197,7 @@ const publishEmqx = async (given: unknown, publish: Publish, isList: boolean, ma
   }
   const list: ReadonlyArray<unknown> = Array.isArray(given) ? given : [given]
   if (list.length > maxList) return badRequest(tooMany(maxList))
-  let read: ReadonlyArray<GivenMessage>
+  let read: ReadonlyArray<RequestedMessage>
   try {
     read = list.map((one) => readMessage(isObject(one) ? asMessage(one) : one))
   } catch (fault) {

@@ -1,8 +1,8 @@
 // Answers the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than the
 // message itself. The code for the paths of older programs is loaded at their first request.
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { publishers } from "../../admin/messagesApi.ts"
-import { publishRequest } from "../../admin/publishRequest.ts"
+import { publishers } from "../../manage/messages/api.ts"
+import { publishRequest } from "../../manage/messages/handlers.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
 import type { HttpSettings } from "../../config/Settings.ts"
 import type { SitePart } from "../SiteRequest.ts"
@@ -30,11 +30,11 @@ export const publishPart = (
       found instanceof Response
         ? found
         : publishers.includes(found.role)
-        ? publishRequest(request, found, node.messages)
+        ? publishRequest(node.broker, request, found)
         : api(request, found)
     )
   }
   return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().legacyPublish)
-    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.messages, settings().maxBody))
+    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.broker, settings().maxBody))
     : undefined
 }

@@ -1,6 +1,6 @@
 // POST /api/v1/publish of a running broker: a message over HTTP means the same as a PUBLISH, with the rights of its caller.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { readMessage } from "../../../src/admin/readMessages.ts"
+import { readMessage } from "../../../src/manage/messages/readMessages.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { basic, type HttpBroker, startHttpBroker } from "../../support/httpBroker.ts"
 

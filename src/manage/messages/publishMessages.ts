@@ -1,11 +1,7 @@
 // Publishes the messages of the management API. Each message is written as an MQTT 5 packet and read by the decoder that
-// reads the packets of clients, so the same rules and limits hold. An MQTT user has the limits of the listener
-// `http.users_of`, and a key has those of the node.
+// reads the packets of clients, so the same rules and limits hold.
 // Invariant: a caller waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
-import type { AdminMessages, MessageFault, PublishedResult } from "../../admin/AdminNode.ts"
-import type { CallerFacts } from "../../manage/Caller.ts"
-import type { GivenMessage } from "../../admin/readMessages.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
@@ -22,31 +18,62 @@ import { type Acknowledgement, publishAcknowledged } from "../../publish/publish
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { Answer } from "../../publish/Source.ts"
 import { renamedMessage } from "../../session/mountpoint.ts"
-import { openStreams, type StreamingBroker } from "./adminStreams.ts"
+import type { CallerFacts } from "../Caller.ts"
+import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { CallerPermissions } from "./CallerPermissions.ts"
 import { CallerRates } from "./CallerRates.ts"
-import { settingsFor } from "./settingsFor.ts"
+import type { RequestedMessage } from "./readMessages.ts"
 
-type Answered = Awaited<ReturnType<AdminMessages["publish"]>>
+/** The reason why a message was not published. `message` is written for people. */
+export interface MessageFault {
+  readonly reasonCode: number
+  readonly message: string
+  /** The time after which a retry can succeed, if the broker knows it. */
+  readonly retryAfterSeconds?: number
+}
 
-export const adminMessages = (broker: StreamingBroker): AdminMessages => {
-  const parts: PublishingParts = {
-    services: broker.services,
-    permissions: new CallerPermissions(broker.services),
-    rates: new CallerRates(broker.services)
+/** The result of one message. `message` is empty if the broker has accepted it. */
+export interface PublishedResult extends MessageFault {
+  /** The number of local sessions and other nodes that got the message. */
+  readonly receivers: number
+}
+
+type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
+  readonly fault: MessageFault
+  readonly index: number
+}
+
+const partsOf = oncePerNode(({ services }): PublishingParts => ({
+  services,
+  permissions: new CallerPermissions(services),
+  rates: new CallerRates(services)
+}))
+
+/**
+ * Publishes the messages in their order, with the rights of the caller. Completes when an MQTT client would have
+ * received all acknowledgements. If one of them is not valid, none is published, and `index` says which one it is.
+ */
+export const publishMessages = (
+  node: ManagedNode,
+  messages: ReadonlyArray<RequestedMessage>,
+  caller: CallerFacts
+): Promise<Outcome> =>
+  new Promise((resolve, reject) => {
+    if (messages.length === 0) return resolve({ results: [] })
+    const publishing = new Publishing(partsOf(node), settingsFor(node, caller), messages, caller, resolve, reject)
+    node.services.scheduler.enqueue(publishing)
+  })
+
+/** Returns the limit of messages in one request. */
+export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.settings().http.maxPublishList
+
+/** An MQTT user gets the settings of the listener `http.users_of` and its zone. A key gets those of the node. */
+export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: CallerFacts): Settings => {
+  if (subject.listener === undefined) return builtIn.settings()
+  for (const { currentSettings, settings } of listeners.open) {
+    if (settings.name === subject.listener) return currentSettings
   }
-  return {
-    get maxList() {
-      return broker.builtIn.settings().http.maxPublishList
-    },
-    subscribe: openStreams(broker),
-    publish: (messages, caller) =>
-      new Promise((resolve, reject) => {
-        if (messages.length === 0) return resolve({ results: [] })
-        const publishing = new Publishing(parts, settingsFor(broker, caller), messages, caller, resolve, reject)
-        broker.services.scheduler.enqueue(publishing)
-      })
-  }
+  return builtIn.settings()
 }
 
 interface PublishingParts {
@@ -59,10 +86,10 @@ interface PublishingParts {
 class Publishing implements Task {
   private readonly parts: PublishingParts
   private readonly settings: Settings
-  private readonly given: ReadonlyArray<GivenMessage>
+  private readonly requested: ReadonlyArray<RequestedMessage>
   private readonly caller: CallerFacts
   private readonly origin: Identity
-  private readonly resolve: (answer: Answered) => void
+  private readonly resolve: (answer: Outcome) => void
   private readonly reject: (defect: unknown) => void
   private readonly decoder: PublishDecoder
   private readonly messages: Array<Message> = []
@@ -75,19 +102,19 @@ class Publishing implements Task {
   constructor(
     parts: PublishingParts,
     settings: Settings,
-    given: ReadonlyArray<GivenMessage>,
+    requested: ReadonlyArray<RequestedMessage>,
     caller: CallerFacts,
-    resolve: (answer: Answered) => void,
+    resolve: (answer: Outcome) => void,
     reject: (defect: unknown) => void
   ) {
     this.parts = parts
     this.settings = settings
-    this.given = given
+    this.requested = requested
     this.caller = caller
     this.origin = originOf(caller.subject, sessionIdOf(caller.subject.clientId))
     this.resolve = resolve
     this.reject = reject
-    this.waiting = given.length
+    this.waiting = requested.length
     this.decoder = new PublishDecoder(parts.services.topics, publishLimitsOf(settings))
   }
 
@@ -102,10 +129,10 @@ class Publishing implements Task {
 
   /** Returns false if the next turn has to go on, or if the request is answered. */
   private readAll(): boolean {
-    const { given, messages } = this
-    if (messages.length === given.length) return true
-    while (messages.length < given.length) {
-      const one = given[messages.length]
+    const { requested, messages } = this
+    if (messages.length === requested.length) return true
+    while (messages.length < requested.length) {
+      const one = requested[messages.length]
       if (one === undefined) break
       const read = this.read(one)
       if (!(read instanceof Message)) return this.end({ fault: read, index: messages.length })
@@ -156,7 +183,7 @@ class Publishing implements Task {
     this.resolve({ results: this.results })
   }
 
-  private read({ payload, properties, qos, retain, topic }: GivenMessage): Message | MessageFault {
+  private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageFault {
     const { caller: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
@@ -198,7 +225,7 @@ class Publishing implements Task {
     return this.parts.services.scheduler.now
   }
 
-  private end(answer: Answered): false {
+  private end(answer: Outcome): false {
     this.waiting = 0
     this.resolve(answer)
     return false

@@ -6,8 +6,6 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision } from "../../access/rules/Rule.ts"
 import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"
-import type { AdminMessages, MessageFault, OpenStream, StreamEntry } from "../../admin/AdminNode.ts"
-import type { CallerFacts } from "../../manage/Caller.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { Shares } from "../../http/Shares.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -16,15 +14,11 @@ import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import { mountedFilter } from "../../session/mountpoint.ts"
 import { judgeSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
+import type { CallerFacts } from "../Caller.ts"
+import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import type { OpenStream, StreamEntry } from "./eventStream.ts"
 import { MessageStream } from "./MessageStream.ts"
-import { type PublishingBroker, settingsFor } from "./settingsFor.ts"
-
-/** The open streams. The broker ends them when it stops. */
-export type OpenStreams = Set<{ readonly end: (reason: string) => void }>
-
-export interface StreamingBroker extends PublishingBroker {
-  readonly streams: OpenStreams
-}
+import { type MessageFault, settingsFor } from "./publishMessages.ts"
 
 /** A part of a stream has at most this many entries, and about this many bytes. */
 const entriesAtOnce = 256
@@ -34,32 +28,37 @@ const refused = (reasonCode: number, message: string): { readonly fault: Message
   fault: { reasonCode, message }
 })
 
-export const openStreams = (broker: StreamingBroker): AdminMessages["subscribe"] => {
-  const { counters, log } = broker.services
-  const shares = new Shares()
-  return async (request, caller) => {
-    const { maxStreams } = broker.builtIn.settings().http
-    if (!shares.take(caller, maxStreams)) {
-      counters.event_streams_refused_total++
-      const fields = { caller: caller.name, limit: "http.max_streams", maxStreams }
-      log.about(caller.name, "warning", "event stream refused: too many", fields)
-      const message =
-        `there are ${shares.total} streams already, and ${caller.name} has no further share (http.max_streams)`
-      return refused(ReasonCode.ServerBusy, message)
-    }
-    const reader = new StreamReader(broker, caller, request.filters, () => shares.giveBack(caller))
-    const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
-      reader.close()
-      throw defect
-    })
-    if (fault === undefined) counters.event_streams_opened_total++
-    else reader.close()
-    return fault ?? reader
+const sharesOf = oncePerNode(() => new Shares())
+
+/** With `retained`, the retained messages come first. */
+export const openStream = async (
+  node: ManagedNode,
+  request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
+  caller: CallerFacts
+): Promise<OpenStream | { readonly fault: MessageFault }> => {
+  const { counters, log } = node.services
+  const shares = sharesOf(node)
+  const { maxStreams } = node.builtIn.settings().http
+  if (!shares.take(caller, maxStreams)) {
+    counters.event_streams_refused_total++
+    const fields = { caller: caller.name, limit: "http.max_streams", maxStreams }
+    log.about(caller.name, "warning", "event stream refused: too many", fields)
+    const message =
+      `there are ${shares.total} streams already, and ${caller.name} has no further share (http.max_streams)`
+    return refused(ReasonCode.ServerBusy, message)
   }
+  const reader = new StreamReader(node, caller, request.filters, () => shares.giveBack(caller))
+  const fault = await reader.subscribe(request.retained).catch((defect: unknown) => {
+    reader.close()
+    throw defect
+  })
+  if (fault === undefined) counters.event_streams_opened_total++
+  else reader.close()
+  return fault ?? reader
 }
 
 class StreamReader implements OpenStream {
-  private readonly broker: StreamingBroker
+  private readonly node: ManagedNode
   private readonly caller: CallerFacts
   private readonly filters: ReadonlyArray<string>
   private readonly permissions: Permissions
@@ -67,25 +66,25 @@ class StreamReader implements OpenStream {
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
 
-  constructor(broker: StreamingBroker, caller: CallerFacts, filters: ReadonlyArray<string>, onClosed: () => void) {
+  constructor(node: ManagedNode, caller: CallerFacts, filters: ReadonlyArray<string>, onClosed: () => void) {
     this.onClosed = onClosed
-    this.broker = broker
+    this.node = node
     this.caller = caller
     this.filters = filters
-    const { rules, settings } = broker.services
+    const { rules, settings } = node.services
     this.permissions = new Permissions(rules, caller.subject, settings.authorization.cacheSize)
   }
 
   /** Returns the fault if the caller may not subscribe. */
   async subscribe(withRetained: boolean): Promise<{ readonly fault: MessageFault } | undefined> {
-    const { broker, caller: { mountpoint, subject }, filters } = this
-    const { counters, log, retainer, router, scheduler } = broker.services
-    const settings = settingsFor(broker, this.caller)
+    const { node, caller: { mountpoint, subject }, filters } = this
+    const { counters, log, retainer, router, scheduler } = node.services
+    const settings = settingsFor(node, this.caller)
     const { maxSubscriptions } = settings.session
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
     }
-    if (router.subscriptionCount + filters.length > broker.services.mostSubscriptions) {
+    if (router.subscriptionCount + filters.length > node.services.mostSubscriptions) {
       counters.quota_exceeded_total++
       const limit = "router.max_subscriptions"
       log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit })
@@ -121,7 +120,7 @@ class StreamReader implements OpenStream {
     const stream = new MessageStream({
       clientId: sessionIdOf(subject.clientId),
       subscriptions,
-      maxBytes: () => broker.builtIn.settings().http.streamBuffer,
+      maxBytes: () => node.builtIn.settings().http.streamBuffer,
       now: () => scheduler.now,
       onDropped: () => counters.event_streams_messages_dropped_total++
     })
@@ -141,7 +140,7 @@ class StreamReader implements OpenStream {
       this.close()
       return refused(ReasonCode.ServerBusy, "the router is too busy (router.mailbox_capacity)")
     }
-    broker.streams.add(stream)
+    node.streams.add(stream)
     return undefined
   }
 
@@ -184,14 +183,14 @@ class StreamReader implements OpenStream {
     if (stream === undefined) return
     this.stream = undefined
     stream.endNow("closed")
-    this.broker.streams.delete(stream)
-    const { router } = this.broker.services
+    this.node.streams.delete(stream)
+    const { router } = this.node.services
     router.others.delete(stream)
     router.removeSubscriber(stream, stream.subscriptions.map(({ topicFilter }) => topicFilter))
   }
 
   private arrival(stream: MessageStream, millis: number): Promise<void> {
-    const { scheduler, wheel } = this.broker.services
+    const { scheduler, wheel } = this.node.services
     return new Promise((resolve) => {
       const timer = wheel.schedule(scheduler.refresh() + millis, { onTimer: resolve })
       stream.whenArrived(() => {
@@ -203,7 +202,7 @@ class StreamReader implements OpenStream {
 
   /** Returns the positions of the subscriptions that `onSubscribe` of a plugin refuses. */
   private refusedByPlugins(subscriptions: ReadonlyArray<Subscription>): Promise<ReadonlySet<number>> {
-    const { subscribing } = this.broker.services.clientHooks
+    const { subscribing } = this.node.services.clientHooks
     return new Promise((resolve) =>
       subscribing === null ? resolve(new Set()) : subscribing(this.caller.subject, subscriptions, resolve)
     )
@@ -211,7 +210,7 @@ class StreamReader implements OpenStream {
 
   /** Ends the stream if the caller may no longer read it. */
   private async check(stream: MessageStream): Promise<void> {
-    if (this.checkedRules === this.broker.services.rules.authorization) return
+    if (this.checkedRules === this.node.services.rules.authorization) return
     const decisions = await this.decisions()
     // The subscription stays if a service does not answer.
     const denied = decisions.findIndex(({ allowed, unanswered }) => !allowed && unanswered !== true)
@@ -221,7 +220,7 @@ class StreamReader implements OpenStream {
 
   /** Asks the rules about all filters. If an answer has to come from a service, it waits and asks again. */
   private async decisions(): Promise<ReadonlyArray<Decision>> {
-    const { counters, rules } = this.broker.services
+    const { counters, rules } = this.node.services
     for (;;) {
       this.checkedRules = rules.authorization
       const decisions = this.filters.map((filter) => this.permissions.subscribe(filter, 0))
@@ -246,7 +245,7 @@ class StreamReader implements OpenStream {
   }
 
   private entryOf(message: Message, isRetained: boolean): StreamEntry {
-    const { clock, now } = this.broker.services.scheduler
+    const { clock, now } = this.node.services.scheduler
     const { expiresAt, payload, properties, qos, receivedAt, topic } = message
     return {
       _tag: "Message",

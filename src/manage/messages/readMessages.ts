@@ -1,13 +1,13 @@
 // Reads the messages of a request from JSON. It uses no schema, because a schema would block the event loop for a list
-// of thousands of messages. The schema NewMessage in messagesApi.ts describes the same form.
+// of thousands of messages. The schema NewMessage in api.ts describes the same form.
 // Invariant: a fault names the field and the values that it accepts.
 import { Buffer } from "node:buffer"
-import type { PublishProperties, QoS, UserProperties } from "../mqtt/Packet.ts"
-import { writeJson } from "../platform/json/writeJson.ts"
-import { isObject } from "../manage/server/readJsonBody.ts"
+import type { PublishProperties, QoS, UserProperties } from "../../mqtt/Packet.ts"
+import { writeJson } from "../../platform/json/writeJson.ts"
+import { isObject } from "../server/readJsonBody.ts"
 
-/** A message as the caller has given it. Its topic and properties are not checked yet. */
-export interface GivenMessage {
+/** A message as the request has it. Its topic and properties are not checked yet. */
+export interface RequestedMessage {
   readonly topic: string
   readonly payload: Uint8Array
   readonly qos: QoS
@@ -23,14 +23,14 @@ export class FieldInvalid extends Error {
 const fields: ReadonlySet<string> = new Set(["topic", "payload", "payload_encoding", "qos", "retain", "properties"])
 
 /** `name` is the location of the message in the request, such as "messages[3]". Throws FieldInvalid. */
-export const readMessage = (given: unknown, name = "the message"): GivenMessage => {
+export const readMessage = (json: unknown, name = "the message"): RequestedMessage => {
   const invalid = (field: string, expected: string) => new FieldInvalid(`${field} of ${name} has to be ${expected}`)
-  if (!isObject(given)) throw new FieldInvalid(`${name} has to be an object with topic and payload`)
-  for (const field of Object.keys(given)) {
+  if (!isObject(json)) throw new FieldInvalid(`${name} has to be an object with topic and payload`)
+  for (const field of Object.keys(json)) {
     if (fields.has(field)) continue
     throw new FieldInvalid(`${name} has the unknown field ${JSON.stringify(field.slice(0, 100))}`)
   }
-  const { payload, payload_encoding: encoding = "text", properties, qos = 0, retain = false, topic } = given
+  const { payload, payload_encoding: encoding = "text", properties, qos = 0, retain = false, topic } = json
   if (typeof topic !== "string" || !topic.isWellFormed()) throw invalid("topic", "a text in Unicode")
   // The subscribers get an object or a list as JSON, with all digits of its numbers.
   const text = encoding === "text" && (isObject(payload) || Array.isArray(payload)) ? writeJson(payload) : payload
@@ -56,17 +56,17 @@ export const bytesOf = (text: string): Buffer | undefined => {
 }
 
 export const propertiesOf = (
-  given: unknown,
+  json: unknown,
   invalid: (field: string, expected: string) => FieldInvalid
 ): PublishProperties | null => {
-  if (given === undefined || given === null) return null
-  if (!isObject(given)) throw invalid("properties", "an object")
+  if (json === undefined || json === null) return null
+  if (!isObject(json)) throw invalid("properties", "an object")
   const found: { -readonly [K in keyof PublishProperties]: PublishProperties[K] } = {}
   const text = (field: string, value: unknown): string => {
     if (typeof value !== "string") throw invalid(field, "a text")
     return value
   }
-  for (const [field, value] of Object.entries(given)) {
+  for (const [field, value] of Object.entries(json)) {
     if (value === undefined || value === null) continue
     switch (field) {
       case "content_type":
@@ -99,8 +99,8 @@ export const propertiesOf = (
   return found
 }
 
-const pairsOf = (given: unknown, invalid: () => FieldInvalid): UserProperties => {
-  const pairs: ReadonlyArray<unknown> = Array.isArray(given) ? given : isObject(given) ? Object.entries(given) : [null]
+const pairsOf = (json: unknown, invalid: () => FieldInvalid): UserProperties => {
+  const pairs: ReadonlyArray<unknown> = Array.isArray(json) ? json : isObject(json) ? Object.entries(json) : [null]
   return pairs.map((pair) => {
     if (!Array.isArray(pair) || pair.length !== 2) throw invalid()
     const [name, value]: ReadonlyArray<unknown> = pair

@@ -1,12 +1,11 @@
-// The part of the management API that publishes messages. Api.ts includes it. publishRequest.ts reads the requests and
-// writes the answers, because the general code would cost more than the publishing itself.
+// The endpoints that publish and receive messages. handlers.ts reads the requests and writes the answers itself, because
+// the general code would cost more than the publishing.
 // Invariant: a message over HTTP means the same as a PUBLISH of an MQTT client.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiGroup, HttpApiSchema } from "effect/http-api"
-import { about } from "./about.ts"
-import type { CallerRole } from "../manage/Caller.ts"
-import { Annotation } from "../manage/endpoint.ts"
-import { alone } from "../manage/combining.ts"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import type { CallerRole } from "../Caller.ts"
+import { alone } from "../combining.ts"
+import { endpoint, group } from "../endpoint.ts"
 
 const Pair = Schema.Tuple([Schema.String, Schema.String])
 
@@ -80,28 +79,40 @@ export const publishers: ReadonlyArray<CallerRole> = ["administrator", "publishe
 
 export const subscribers: ReadonlyArray<CallerRole> = ["administrator", "user"]
 
-export class MessagesApi extends HttpApiGroup.make("messages").add(
-  HttpApiEndpoint.post("publish", "/publish", {
-    payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
-    success: Schema.Union([PublishedMessage, PublishedList]),
-    error: [MessageInvalid, MessageDenied, TooFast, NotStored]
-  }).annotate(Annotation, { combining: alone, roles: publishers }).annotateMerge(
-    about(
-      "Publish one message or a list",
-      "The broker treats a message like a PUBLISH of an MQTT client with the rights of the caller. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published."
-    )
+export const MessagesApi = group("messages", {
+  prefix: "/api/v1",
+  summary: "Messages",
+  description: "Publishes and receives messages."
+}, [
+  endpoint(
+    HttpApiEndpoint.post("publish", "/publish", {
+      payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
+      success: Schema.Union([PublishedMessage, PublishedList]),
+      error: [MessageInvalid, MessageDenied, TooFast, NotStored]
+    }),
+    {
+      summary: "Publish one message or a list",
+      description:
+        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the caller. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
+      roles: publishers,
+      combining: alone
+    }
   ),
-  HttpApiEndpoint.get("receive", "/messages", {
-    query: {
-      topic: Schema.Union([Schema.String, Schema.Array(Schema.String)]),
-      retained: Schema.optional(Schema.Literals(["true", "false"]))
-    },
-    success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
-    error: [MessageInvalid, MessageDenied, NotStored]
-  }).annotate(Annotation, { combining: alone, roles: subscribers }).annotateMerge(
-    about(
-      "Receive messages as a stream",
-      "Subscribes to each topic filter with the rights of the caller and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream."
-    )
+  endpoint(
+    HttpApiEndpoint.get("receive", "/messages", {
+      query: {
+        topic: Schema.Union([Schema.String, Schema.Array(Schema.String)]),
+        retained: Schema.optional(Schema.Literals(["true", "false"]))
+      },
+      success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
+      error: [MessageInvalid, MessageDenied, NotStored]
+    }),
+    {
+      summary: "Receive messages as a stream",
+      description:
+        "Subscribes to each topic filter with the rights of the caller and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
+      roles: subscribers,
+      combining: alone
+    }
   )
-).prefix("/api/v1").annotateMerge(about("Messages", "Publishes and receives messages.")) {}
+])

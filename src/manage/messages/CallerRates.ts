@@ -1,11 +1,11 @@
 // Limits how fast callers publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together count
 // as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
 // Invariant: the number of callers whose rate is remembered is limited.
-import type { CallerFacts } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { TokenBucket } from "../../connection/TokenBucket.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import type { CallerFacts } from "../Caller.ts"
 
 const rememberedAtMost = 10_000
 

@@ -1,0 +1,124 @@
+// Publishes one message or a list, and answers with a stream of the messages of a subscription.
+// Invariant: the status of a publish is 200 only if every message was accepted. If one is not valid, none is published.
+import { Effect } from "effect"
+import { HttpServerRequest, HttpServerResponse } from "effect/http"
+import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { Caller, type CallerFacts } from "../Caller.ts"
+import type { Handlers } from "../server/Handlers.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import { BodyFault, deepestMessages, readJsonBody } from "../server/readJsonBody.ts"
+import type { PublishedMessage } from "./api.ts"
+import { eventStream } from "./eventStream.ts"
+import { openStream } from "./openStream.ts"
+import { maxPublishList, type MessageFault, type PublishedResult, publishMessages } from "./publishMessages.ts"
+import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
+import type { MessagesApi } from "./api.ts"
+
+export const handlers: Handlers<typeof MessagesApi> = (node) => {
+  const handlerOf = (answer: typeof publishRequest) => ({
+    raw: Effect.fnUntraced(function* () {
+      const caller = yield* Caller
+      // webHandler.ts gets web standard requests only.
+      const request = (yield* HttpServerRequest.HttpServerRequest).source as Request
+      return HttpServerResponse.raw(yield* Effect.promise(() => answer(node, request, caller)))
+    })
+  })
+  return { publish: handlerOf(publishRequest), receive: handlerOf(streamRequest) }
+}
+
+const streamRequest = async (node: ManagedNode, request: Request, caller: CallerFacts): Promise<Response> => {
+  const { searchParams } = new URL(request.url)
+  const filters = searchParams.getAll("topic")
+  if (filters.length === 0) {
+    return refused(400, { reasonCode: ReasonCode.TopicFilterInvalid, message: "topic=FILTER is missing" })
+  }
+  const opened = await openStream(node, { filters, retained: searchParams.get("retained") === "true" }, caller)
+  if ("fault" in opened) return refused(statusOf(opened.fault.reasonCode), opened.fault)
+  if (request.signal.aborted) opened.close()
+  return eventStream(opened, (request.headers.get("accept") ?? "").includes("application/x-ndjson"), request.signal)
+}
+
+export const publishRequest = async (node: ManagedNode, request: Request, caller: CallerFacts): Promise<Response> => {
+  const body = await readJsonBody(request, deepestMessages)
+  if (body instanceof BodyFault) {
+    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: body.message })
+  }
+  const isList = Array.isArray(body)
+  const list: ReadonlyArray<unknown> = Array.isArray(body) ? body : [body]
+  const most = maxPublishList(node)
+  if (list.length > most) {
+    const message = `the list has ${list.length} messages, and http.max_publish_list allows ${most}`
+    return refused(400, { reasonCode: ReasonCode.QuotaExceeded, message })
+  }
+  let read: ReadonlyArray<RequestedMessage>
+  try {
+    read = list.map((one, index) => readMessage(one, isList ? `messages[${index}]` : undefined))
+  } catch (fault) {
+    if (!(fault instanceof FieldInvalid)) throw fault
+    return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: fault.message })
+  }
+  const answer = await publishMessages(node, read, caller)
+  if ("fault" in answer) {
+    const { fault, index } = answer
+    return refused(statusOf(fault.reasonCode), {
+      ...fault,
+      message: isList ? `messages[${index}]: ${fault.message}` : fault.message
+    })
+  }
+  const { results } = answer
+  const firstRefused = results.find(({ reasonCode }) => reasonCode >= 0x80)
+  if (firstRefused !== undefined) {
+    return refused(statusOf(firstRefused.reasonCode), firstRefused, isList ? results.map(resultOf) : undefined)
+  }
+  const [only] = results
+  if (!isList && only !== undefined) return json(200, resultOf(only))
+  return json(200, {
+    receivers: results.reduce((sum, { receivers }) => sum + receivers, 0),
+    results: results.map(resultOf)
+  })
+}
+
+const json = (status: number, body: object, headers: Readonly<Record<string, string>> = {}): Response =>
+  new Response(JSON.stringify(body), { status, headers: { "content-type": "application/json", ...headers } })
+
+const resultOf = ({ reasonCode, receivers }: PublishedResult): PublishedMessage => ({
+  reason: reasonName(reasonCode),
+  reason_code: reasonCode,
+  receivers
+})
+
+/** The HTTP status for a reason code of PUBACK. */
+export const statusOf = (reasonCode: number): number => {
+  if (reasonCode < 0x80) return 200
+  switch (reasonCode) {
+    case ReasonCode.NotAuthorized:
+      return 403
+    case ReasonCode.MessageRateTooHigh:
+      return 429
+    case ReasonCode.QuotaExceeded:
+    case ReasonCode.ServerBusy:
+    case ReasonCode.UnspecifiedError:
+      return 503
+    default:
+      return 400
+  }
+}
+
+const tags: Readonly<Record<number, string>> = { 403: "MessageDenied", 429: "TooFast", 503: "NotStored" }
+
+export const refused = (
+  status: number,
+  { message, reasonCode, retryAfterSeconds = 1 }: MessageFault,
+  results?: ReadonlyArray<PublishedMessage>
+): Response =>
+  json(
+    status,
+    {
+      _tag: tags[status] ?? "MessageInvalid",
+      message,
+      reason: reasonName(reasonCode),
+      reason_code: reasonCode,
+      ...(results === undefined ? {} : { results })
+    },
+    status === 429 || status === 503 ? { "retry-after": String(retryAfterSeconds) } : {}
+  )
