@@ -5,7 +5,7 @@ import { Data, Deferred, Effect, type Scope } from "effect"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
 import type { Reloaded } from "../manage/node/api.ts"
-import type { LoginLink } from "../admin/dashboardApi.ts"
+import type { LoginLink } from "../manage/dashboard/api.ts"
 import { Refused } from "../manage/faults.ts"
 import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
 import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
@@ -25,7 +25,7 @@ import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { adminNode } from "./admin/adminNode.ts"
-import { makeLoginLink } from "./admin/makeLoginLink.ts"
+import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
 import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
@@ -243,7 +243,7 @@ export class Broker {
 
   /** Fails if no browser can reach this node. */
   get loginLink(): Effect.Effect<LoginLink, Refused> {
-    return makeLoginLink(this, () => this.current.http)
+    return makeLoginLink(this)
   }
 
   get httpAddresses(): ReadonlyArray<HttpAddress> {

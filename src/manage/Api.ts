@@ -4,7 +4,6 @@
 // answer, however many clients the node has.
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
-import { DashboardApi } from "../admin/dashboardApi.ts"
 import { RulesApi } from "./accessRules/api.ts"
 import { BansApi } from "./bans/api.ts"
 import { BridgesApi } from "./bridges/api.ts"
@@ -12,6 +11,7 @@ import { type Caller, Forbidden } from "./Caller.ts"
 import { ClientsApi } from "./clients/api.ts"
 import { ClusterApi } from "./cluster/api.ts"
 import { alone, type Combining } from "./combining.ts"
+import { DashboardApi } from "./dashboard/api.ts"
 import { combiningOf } from "./endpoint.ts"
 import { EventsApi } from "./events/api.ts"
 import { Invalid } from "./faults.ts"
@@ -61,7 +61,7 @@ export const resources = [
   resource(PluginsApi, () => import("./plugins/handlers.ts")),
   resource(EventsApi, () => import("./events/handlers.ts")),
   resource(TraceApi, () => import("./trace/handlers.ts")),
-  { group: DashboardApi, load: undefined },
+  resource(DashboardApi, () => import("./dashboard/handlers.ts")),
   resource(SupportApi, () => import("./support/handlers.ts"))
 ] as const
 

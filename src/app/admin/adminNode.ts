@@ -1,11 +1,9 @@
 // Answers the management API from the parts of the broker. It changes a part only by messages, as all other parts do.
 import { Effect } from "effect"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import type { LoginLink } from "../../admin/dashboardApi.ts"
+import type { LoginLink } from "../../manage/dashboard/api.ts"
 import type { Refused } from "../../manage/faults.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
-import { logChange } from "./logChange.ts"
-import { testClientHandlers } from "./testClientHandlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
 
@@ -15,7 +13,7 @@ export interface AdministeredBroker extends ManagedNode {
 }
 
 export const adminNode = (broker: AdministeredBroker): AdminNode => {
-  const { log, scheduler, settings } = broker.services
+  const { scheduler, settings } = broker.services
   const slices = <A>(work: () => Work<A>) => inSlices(scheduler, work)
   recordersOf(broker)
 
@@ -24,12 +22,7 @@ export const adminNode = (broker: AdministeredBroker): AdminNode => {
     inSlices: slices,
     showsPayloads: (role) =>
       role === "administrator" || (role === "viewer" && broker.currentSettings.http.viewerPayloads),
-    webSocketTo: (name) => {
-      const listener = broker.listeners.open.find(({ settings }) => settings.name === name)
-      return listener && testClientHandlers(listener, broker.services)
-    },
-    name: settings.node.name,
-    makeLoginLink: Effect.suspend(() => Effect.tap(broker.loginLink, logChange(log, "login link made", {})))
+    name: settings.node.name
   }
   return node
 }

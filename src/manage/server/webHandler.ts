@@ -5,7 +5,6 @@ import { HttpRouter, HttpServer } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
 import type { AdminNode } from "../../admin/AdminNode.ts"
-import { dashboardHandlers } from "../../admin/dashboardHandlers.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
@@ -52,8 +51,7 @@ export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHa
       Layer.mergeAll(
         Layer.empty,
         ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
-      ),
-      later(dashboardHandlers(node))
+      )
     ]),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),

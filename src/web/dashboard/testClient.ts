@@ -2,10 +2,13 @@
 // works behind the same proxy.
 // Invariant: the listener sees the address of the browser, and the connection ends with the login.
 import { Buffer } from "node:buffer"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { Listener } from "../../listener/Listener.ts"
+import { webSocketHandlers } from "../../listener/websocket/WebSocketSocket.ts"
 import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { HttpPeer } from "../../http/HttpServer.ts"
 import { upgradeAnswer } from "../../http/Upgrade.ts"
-import type { TcpSocket } from "../../platform/Tcp.ts"
+import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
 import { errorAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { checkMillis } from "../whileAllowed.ts"
@@ -16,8 +19,9 @@ export const testClient = (node: AdminNode, { isStillAllowed, peer, request, url
   if (!request.headers.has("upgrade")) {
     return errorAnswer(426, "UpgradeRequired", "This path is for WebSocket. A proxy has to pass the header Upgrade on.")
   }
-  const handlers = node.webSocketTo(url.searchParams.get("listener") ?? "")
-  if (handlers === undefined) return errorAnswer(404, "NotFound", "No listener of this name is open.")
+  const listener = node.broker.listeners.open.find(({ settings }) => settings.name === url.searchParams.get("listener"))
+  if (listener === undefined) return errorAnswer(404, "NotFound", "No listener of this name is open.")
+  const handlers = handlersOf(listener, node.broker.services)
   const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
   return upgradeAnswer((socket) => {
     const state = handlers.open(withPeer(socket, peer))
@@ -34,6 +38,32 @@ export const testClient = (node: AdminNode, { isStillAllowed, peer, request, url
     }
   })
 }
+
+/** The listener may be of any type. The client gets its authenticators, rules and limits. */
+const handlersOf = (
+  listener: Listener,
+  { counters, scheduler, wheel }: ConnectionServices
+): TcpHandlers<unknown> =>
+  webSocketHandlers({
+    // The site has checked the origin, and knows the address.
+    rules: {
+      paths: ["/"],
+      requireSubprotocol: true,
+      allowedOrigins: [],
+      trustForwardedFor: false,
+      favoursLoopback: false
+    },
+    maxMessageSize: listener.settings.wsMaxFrameSize,
+    maxHeaderSize: listener.settings.wsMaxHeaderSize,
+    pingMillis: listener.settings.wsPingIntervalMillis,
+    onRefused: () => counters.websocket_refused_total++,
+    onFault: () => counters.websocket_errors_total++,
+    onUntrustedProxy: () => {},
+    after: (millis, timed) => {
+      const timer = wheel.schedule(scheduler.refresh() + millis, timed)
+      return () => wheel.cancel(timer)
+    }
+  }, listener)
 
 const withPeer = (socket: TcpSocket, { address, port }: HttpPeer): TcpSocket => ({
   remoteAddress: address,

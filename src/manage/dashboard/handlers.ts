@@ -1,0 +1,9 @@
+// Makes the links that log a browser in.
+import { Effect } from "effect"
+import { type Handlers, logChange } from "../server/Handlers.ts"
+import type { DashboardApi } from "./api.ts"
+import { makeLoginLink } from "./makeLoginLink.ts"
+
+export const handlers: Handlers<typeof DashboardApi> = (node) => ({
+  link: () => Effect.tap(makeLoginLink(node), logChange(node, "login link made"))
+})

@@ -1,0 +1,22 @@
+// Makes a one-time link to the HTTP listener that a browser on this machine can reach. The broker also prints one
+// at its start, without loading the API.
+import { Effect } from "effect"
+import { localUrl } from "../../app/http/localUrl.ts"
+import { linkMinutes } from "../../web/loginLinks.ts"
+import { Refused } from "../faults.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { LoginLink } from "./api.ts"
+
+export const makeLoginLink = (node: ManagedNode): Effect.Effect<LoginLink, Refused> =>
+  Effect.suspend(() => {
+    const { currentSettings, httpAddresses, loginLinks } = node
+    const base = localUrl(httpAddresses, currentSettings.http)
+    if (base === undefined) {
+      const message = httpAddresses.length === 0
+        ? "this node has no HTTP listener. Set http.enabled = true and http.port, or see the log for why it did not open."
+        : "HTTP only listens on socket files, which browsers cannot open. Set http.address to an IP address."
+      return new Refused({ message })
+    }
+    const path = `/login?token=${loginLinks.makeLink()}`
+    return Effect.succeed({ url: base + path, path, expires_at: Date.now() + linkMinutes * 60_000 })
+  })
