@@ -10,7 +10,7 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["session", "cluster"],
   ["listener", "connection", "consumer", "extension"],
   ["bridge", "messageRules", "plugin", "sys", "trace"],
-  ["app", "admin", "manage", "web"],
+  ["app", "manage", "web"],
   ["cli", "dashboard"]
 ]
 const entryPoint = "main.ts" // stands above all floors

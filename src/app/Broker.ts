@@ -24,7 +24,6 @@ import type { Engine, OpenEngine } from "../store/Engine.ts"
 import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
-import { adminNode } from "./admin/adminNode.ts"
 import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
 import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
@@ -209,13 +208,13 @@ export class Broker {
       const { engine } = store
       const broker = new Broker({ access, clusteredNode, core, engine, extensions, http, listeners, run, shutdown })
       core.root.startChild(clientRecheck(broker, () => broker.current))
-      const node = adminNode(broker)
-      clusteredNode?.serveApi(lazyApi(node, "refuse"))
-      if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, node)
+      recordersOf(broker)
+      clusteredNode?.serveApi(lazyApi(broker, "refuse"))
+      if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       const { keys } = access.builtIn
       const site = {
         services: core.services,
-        node,
+        node: broker,
         keys,
         loginLinks: broker.loginLinks,
         settings: () => broker.current

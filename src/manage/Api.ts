@@ -33,7 +33,7 @@ import { TopicTreeApi } from "./topicTree/api.ts"
 import { TraceApi } from "./trace/api.ts"
 import { UsersApi } from "./users/api.ts"
 
-export const resource = <Group extends HttpApiGroup.Constraint>(
+const resource = <Group extends HttpApiGroup.Constraint>(
   { group }: { readonly group: Group },
   load: () => Promise<{ readonly handlers: Handlers<{ readonly group: Group }> }>
 ) => ({ group, load })

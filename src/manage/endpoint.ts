@@ -2,10 +2,9 @@
 // Invariant: a group takes only declared endpoints, so each of them says how the answers of several nodes combine.
 import { Context } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
-import { HttpApiGroup, OpenApi } from "effect/http-api"
+import { type HttpApiEndpoint, HttpApiGroup, OpenApi } from "effect/http-api"
 import { type CallerRole, rolesOfMethod } from "./Caller.ts"
 import { alone, type Combining } from "./combining.ts"
-import type { HttpApiEndpoint } from "effect/http-api"
 
 /** /openapi.json and /docs show these texts. */
 interface About {
@@ -32,7 +31,7 @@ interface Declared<E> {
   readonly endpoint: E
 }
 
-export const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
+const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
   defaultValue: () => ({ combining: alone })
 })
 

@@ -2,7 +2,6 @@
 // at the first request, so a broker without requests spends no memory on it.
 // Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
 // metrics if `http.open_metrics` allows it. Health checks do not come here.
-import type { AdminNode } from "../admin/AdminNode.ts"
 import { allNodes } from "../manage/server/allNodes.ts"
 import type { ApiHandler, CallerFacts } from "../manage/Caller.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
@@ -21,9 +20,10 @@ import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
+import { type ManagedNode, showsPayloads } from "../manage/server/ManagedNode.ts"
 
 export interface SiteParts extends IdentifyParts {
-  readonly node: AdminNode
+  readonly node: ManagedNode
   readonly counters: Counters
   readonly log: EventLog
 }
@@ -42,7 +42,7 @@ export const site = (parts: SiteParts): HttpHandler => {
   ]
   /** A stream ends when one of these changes. */
   const rightsOf = ({ mountpoint, name, role, subject }: CallerFacts): string =>
-    `${role} ${subject.superuser} ${parts.node.showsPayloads(role)} ${name} ${mountpoint}`
+    `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
   return async (request, peer) => {
     const rules = parts.settings().http
     const refused = refusePage(request, rules)

@@ -1,7 +1,6 @@
 // The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { loadStage } from "../../manage/server/lazyApi.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
@@ -10,11 +9,12 @@ import { KnownCallers } from "../../web/KnownCallers.ts"
 import type { LoginLinks } from "../../web/loginLinks.ts"
 import { LoginTokens } from "../../web/LoginTokens.ts"
 import type { HttpSite } from "./openHttpListener.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 export interface LazySiteParts {
   readonly services: ConnectionServices
   readonly keys: ApiKeys
-  readonly node: AdminNode
+  readonly node: ManagedNode
   readonly loginLinks: LoginLinks
   /** Returns the settings in force. */
   readonly settings: () => Settings

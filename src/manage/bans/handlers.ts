@@ -2,15 +2,13 @@
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { awaitDisk } from "../../app/admin/awaitDisk.ts"
+import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { Author } from "../Caller.ts"
 import { Refused } from "../faults.ts"
-import { changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { answerPage } from "../server/pageAnswer.ts"
-import type { Ban as BanAnswer } from "./api.ts"
-import type { BansApi, NewBan } from "./api.ts"
+import type { Ban as BanAnswer, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({
   list: ({ query }) => {

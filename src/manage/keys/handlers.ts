@@ -3,15 +3,12 @@ import { Effect } from "effect"
 import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { awaitDisk } from "../../app/admin/awaitDisk.ts"
-import { logChange } from "../../app/admin/logChange.ts"
+import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { localUrl } from "../../app/http/localUrl.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Refused } from "../faults.ts"
-import { type Handlers, orNotFound } from "../server/Handlers.ts"
 import { answerPage } from "../server/pageAnswer.ts"
-import type { ListedKey, NewKey } from "./api.ts"
-import type { KeysApi } from "./api.ts"
+import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {
   const { keys } = node.builtIn

@@ -3,8 +3,6 @@
 // Invariant: a request never leaves the node if its caller is an MQTT user or has the role publisher. Other nodes only
 // know the role of a caller, and not its access rules.
 import { Effect } from "effect"
-import type { AdminNode } from "../../admin/AdminNode.ts"
-import { notMoved } from "../../admin/allNodes/endpoints.ts"
 import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { combiningAt } from "../Api.ts"
@@ -12,18 +10,18 @@ import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import type { Among, Missing } from "../combining.ts"
 import { linesType } from "../pages.ts"
 import { answerOf, jointAnswer, jsonAnswer, type Question, responseOf } from "./jointAnswer.ts"
-import { nodeName, runInSlices } from "./ManagedNode.ts"
+import { type ManagedNode, nodeName, runInSlices } from "./ManagedNode.ts"
 import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
 import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` answers for this node alone. */
-export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
-  const nodes = node.broker.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node.broker) }
+export const allNodes = (own: ApiHandler, node: ManagedNode): ApiHandler => {
+  const nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
   return async (request, caller) => {
     const url = new URL(request.url)
     const name = url.searchParams.get("node")
-    if (name === null && (node.broker.clusteredNode === undefined || !isPassedOn(caller))) return own(request, caller)
-    const combining = notMoved(request.method, url.pathname) ?? combiningAt(request.method, url.pathname)
+    if (name === null && (node.clusteredNode === undefined || !isPassedOn(caller))) return own(request, caller)
+    const combining = combiningAt(request.method, url.pathname)
     if (name === null && combining._tag === "Alone") return own(request, caller)
     if (!isPassedOn(caller)) return responseOf(forbidden)
     const named = name === null ? undefined : namedNodes(nodes, name)
@@ -54,7 +52,7 @@ export const allNodes = (own: ApiHandler, node: AdminNode): ApiHandler => {
       body: () => jsonOfBody(body),
       ask: async (one) => one === nodes.self ? answerOf(await own(ownRequest(accept), caller)) : nodes.ask(one, passed),
       isDead: nodes.isDead,
-      inSlices: (work) => Effect.runPromise(runInSlices(node.broker, work))
+      inSlices: (work) => Effect.runPromise(runInSlices(node, work))
     }
     if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
       const [first = nodes.self] = named ?? []

@@ -7,9 +7,10 @@ import type { HttpApiEndpoint } from "effect/http-api"
 import { Decimal } from "../../platform/json/Json.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
-import { Author, Caller, type CallerFacts, type CallerRole, Forbidden, refusalOf, withoutPayloads } from "../Caller.ts"
+import { Author, Caller, type CallerFacts, Forbidden, refusalOf, withoutPayloads } from "../Caller.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../faults.ts"
+import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 import { BodyFault, readJsonBody } from "./readJsonBody.ts"
 
 /**
@@ -19,10 +20,7 @@ import { BodyFault, readJsonBody } from "./readJsonBody.ts"
 export type UnknownFields = "refuse" | "ignore"
 
 /** `callerOf` returns the caller of a request that webHandler.ts has got. */
-export const roleCheck = (
-  callerOf: (request: object) => CallerFacts | undefined,
-  showsPayloads: (role: CallerRole) => boolean
-) =>
+export const roleCheck = (callerOf: (request: object) => CallerFacts | undefined, node: ManagedNode) =>
   Layer.succeed(
     RoleCheck,
     RoleCheck.of((answer, { endpoint }) =>
@@ -30,7 +28,7 @@ export const roleCheck = (
         const { source } = yield* HttpServerRequest.HttpServerRequest
         const caller = callerOf(source)
         const message = caller?.role === "viewer" && declarationOf(endpoint).showsPayloads
-          ? showsPayloads(caller.role) ? undefined : withoutPayloads
+          ? showsPayloads(node, caller.role) ? undefined : withoutPayloads
           : refusalOf(caller, rolesFor(endpoint))
         if (caller === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
         return yield* answer.pipe(Effect.provideService(Caller, caller), Effect.provideService(Author, caller.name))

@@ -1,8 +1,8 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ApiHandler } from "../Caller.ts"
 import type { UnknownFields } from "./checkRequest.ts"
+import type { ManagedNode } from "./ManagedNode.ts"
 
 /** Pauses before and after `load`, so the broker can read its sockets and answer. */
 export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
@@ -12,7 +12,7 @@ export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
   return loaded
 }
 
-export const lazyApi = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
+export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
   const load = async () => {
     await loadStage(() => import("../Api.ts"))
     const { webHandler } = await loadStage(() => import("./webHandler.ts"))

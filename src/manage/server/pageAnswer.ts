@@ -8,9 +8,6 @@ import { bytesAnswer } from "./bytesAnswer.ts"
 import { checkCursor, type Listing, makePage } from "./makePage.ts"
 import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
 
-/** Runs long work without holding the event loop. */
-export type InSlices = <A>(work: () => Work<A>) => Effect.Effect<A>
-
 const rowsPerPart = 50
 /** The cost of writing one row (otp/inSlices.ts). */
 const costOfRow = 8
@@ -57,15 +54,6 @@ function* writeLines(
   }
   return yield* joined(parts)
 }
-
-export const pageAnswer = (inSlices: InSlices, field: string, page: Page<unknown>, more?: object) =>
-  Effect.gen(function* () {
-    const { headers } = yield* HttpServerRequest.HttpServerRequest
-    const asLines = headers["accept"] === linesType
-    const bytes = yield* inSlices(() => asLines ? writeLines(field, page, more) : writePage(field, page, more))
-    const type = asLines ? linesType : "application/json"
-    return HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": type } }))
-  })
 
 /** Answers with the page that `query` asks for. `field` is the name of the entries in the answer. */
 export const answerPage = Effect.fnUntraced(function* <Entry, Row>(

@@ -5,13 +5,13 @@
 import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { hasSocketFiles, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
 import type { CallerFacts } from "../Caller.ts"
 import { lazyApi } from "./lazyApi.ts"
+import type { ManagedNode } from "./ManagedNode.ts"
 
 /** The socket cannot be used. The message is one line for the operator. */
 export class AdminSocketUnusable extends Data.TaggedError("AdminSocketUnusable")<{ readonly message: string }> {}
@@ -46,14 +46,14 @@ export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
 /** Serves requests until the scope ends. */
 const serveAdmin = (
   socketPath: string,
-  node: AdminNode
+  node: ManagedNode
 ): Effect.Effect<void, AdminSocketUnusable, Scope.Scope> =>
   Effect.mapError(
     serveOnSocket(socketPath, asOwner(node)),
     ({ detail }) => unusable({ message: `${socketPath}: ${detail}` })
   )
 
-const asOwner = (node: AdminNode) => {
+const asOwner = (node: ManagedNode) => {
   const api = lazyApi(node, "ignore")
   return (request: Request) =>
     api(request, owner).catch((defect: unknown) =>
@@ -73,7 +73,7 @@ const owner: CallerFacts = {
 export const startAdmin = Effect.fnUntraced(function* (
   root: Supervisor,
   socketPath: string,
-  node: AdminNode
+  node: ManagedNode
 ): Effect.fn.Return<void, AdminSocketUnusable> {
   const opened = yield* Deferred.make<void, AdminSocketUnusable>()
   const start = Effect.flatMap(

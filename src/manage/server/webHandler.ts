@@ -1,10 +1,9 @@
 // Serves the resources of Api.ts with their handlers. lazyApi.ts loads this file at the first request, so a broker
 // without requests spends no start time and no memory on HTTP.
-import { Effect, Layer } from "effect"
+import { Array as Arrays, Effect, Layer } from "effect"
 import { HttpRouter, HttpServer } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { Api, resources } from "../Api.ts"
 import type { ApiHandler, CallerFacts } from "../Caller.ts"
 import { checkRequest, roleCheck, type UnknownFields, withMessage } from "./checkRequest.ts"
@@ -42,19 +41,14 @@ const served = (
       })
   ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
 
-export const webHandler = (node: AdminNode, unknownFields: UnknownFields): ApiHandler => {
+export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
   const callers = new WeakMap<object, CallerFacts>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
   const routes = later(HttpApiBuilder.layer(Api)).pipe(
-    Layer.provide([
-      Layer.mergeAll(
-        Layer.empty,
-        ...resources.flatMap(({ group, load }) => load ? [later(served(node.broker, group, load))] : [])
-      )
-    ]),
+    Layer.provide(Arrays.map(resources, ({ group, load }) => later(served(node, group, load)))),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
-    Layer.provide(roleCheck((request) => callers.get(request), node.showsPayloads)),
+    Layer.provide(roleCheck((request) => callers.get(request), node)),
     Layer.provide(HttpServer.layerServices),
     // The first request runs much new code, so it gets a round of its own too.
     Layer.tap(() => Effect.sleep(2))

@@ -1,7 +1,6 @@
 // Answers the paths of the dashboard: the page, its files, its login, its event stream and its test client. All data
 // comes from the management API.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type ApiHandler, type CallerFacts, type CallerRole, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -15,6 +14,7 @@ import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
 import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
 import { nodeStatus } from "../../manage/node/handlers.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 export interface DashboardParts {
   readonly api: ApiHandler
@@ -22,7 +22,7 @@ export interface DashboardParts {
   readonly keys: ApiKeys
   readonly log: EventLog
   readonly loginLinks: LoginLinks
-  readonly node: AdminNode
+  readonly node: ManagedNode
   readonly settings: () => Settings
 }
 
@@ -45,7 +45,7 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
   const page: Answering = async (asked) => {
     const caller = await asked.caller()
     const mayRead = !(caller instanceof Response) && readers.includes(caller.role)
-    return startPage(mayRead ? nodeStatus(parts.node.broker) : undefined, parts.settings().http.frameAncestors)
+    return startPage(mayRead ? nodeStatus(parts.node) : undefined, parts.settings().http.frameAncestors)
   }
   // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into a
   // request to delete the user ann. So the page names the path of a change in the query, which proxies do not change.

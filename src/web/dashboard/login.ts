@@ -1,6 +1,5 @@
 // Logs browsers in and out. A login needs a one-time link or an API key.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { CallerFacts, CallerRole } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -10,12 +9,13 @@ import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { asksBuiltInRules } from "../../manage/accessRules/handlers.ts"
+import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 interface LoginParts {
   readonly keys: ApiKeys
   readonly log: EventLog
   readonly loginLinks: LoginLinks
-  readonly node: AdminNode
+  readonly node: ManagedNode
   readonly settings: () => Settings
 }
 
@@ -84,11 +84,11 @@ export const describeLogin = (
     name,
     role,
     token: tokenOf(cookieOf(loginLinks, request) ?? ""),
-    payloads: node.showsPayloads(role),
+    payloads: showsPayloads(node, role),
     asks_users: links.includes("users") || listeners.some(({ authentication }) => authentication.includes("users")),
-    asks_rules: asksBuiltInRules(node.broker),
+    asks_rules: asksBuiltInRules(node),
     authenticators: links,
-    settings_file: node.broker.program.loaded()[0]?.file ?? null,
+    settings_file: node.program.loaded()[0]?.file ?? null,
     anonymous: links.includes("anonymous") ? access.anonymous : null,
     paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
   }

@@ -5,23 +5,23 @@ import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listener } from "../../listener/Listener.ts"
 import { webSocketHandlers } from "../../listener/websocket/WebSocketSocket.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { HttpPeer } from "../../http/HttpServer.ts"
 import { upgradeAnswer } from "../../http/Upgrade.ts"
 import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
 import { errorAnswer } from "../answers.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { checkMillis } from "../whileAllowed.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
 
-export const testClient = (node: AdminNode, { isStillAllowed, peer, request, url }: SiteRequest): Response => {
+export const testClient = (node: ManagedNode, { isStillAllowed, peer, request, url }: SiteRequest): Response => {
   if (!request.headers.has("upgrade")) {
     return errorAnswer(426, "UpgradeRequired", "This path is for WebSocket. A proxy has to pass the header Upgrade on.")
   }
-  const listener = node.broker.listeners.open.find(({ settings }) => settings.name === url.searchParams.get("listener"))
+  const listener = node.listeners.open.find(({ settings }) => settings.name === url.searchParams.get("listener"))
   if (listener === undefined) return errorAnswer(404, "NotFound", "No listener of this name is open.")
-  const handlers = handlersOf(listener, node.broker.services)
+  const handlers = handlersOf(listener, node.services)
   const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
   return upgradeAnswer((socket) => {
     const state = handlers.open(withPeer(socket, peer))

@@ -3,7 +3,6 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { banValue } from "../../access/bans/Ban.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Ban } from "../../manage/bans/api.ts"
 import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../platform/regex/parseRegex.ts"
@@ -12,7 +11,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import { badRequest, type EmqxFault } from "./EmqxFault.ts"
 import { quoted, textParameter } from "./parameters.ts"
 import { bansInForce } from "../../manage/bans/handlers.ts"
-import { runInSlices } from "../../manage/server/ManagedNode.ts"
+import { type ManagedNode, runInSlices } from "../../manage/server/ManagedNode.ts"
 
 /** EMQX's names for the kinds of bans. */
 export const banKinds: ReadonlyMap<string, Ban["kind"]> = new Map([
@@ -31,12 +30,12 @@ const like = "like_"
 const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
 
 export const filteredBans = (
-  node: AdminNode,
+  node: ManagedNode,
   query: URLSearchParams
 ): Effect.Effect<ReadonlyArray<Ban>, EmqxFault> =>
   Effect.gen(function* () {
     const [filter, other] = filters.filter((name) => query.has(name))
-    if (filter === undefined) return bansInForce(node.broker)
+    if (filter === undefined) return bansInForce(node)
     if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
     const given = (yield* textParameter(query, filter)) ?? ""
     const kind = banKinds.get(filter)
@@ -45,12 +44,11 @@ export const filteredBans = (
       if (value === undefined && kind === "address") {
         return yield* badRequest(`${filter}: ${quoted(given)} is no address.`)
       }
-      return bansInForce(node.broker).filter((ban) => ban.kind === kind && ban.value === value)
+      return bansInForce(node).filter((ban) => ban.kind === kind && ban.value === value)
     }
     const regex = regexOf(given)
     if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
-    const found = yield* runInSlices(node.broker, () =>
-      matching(bansInForce(node.broker), filter.slice(like.length), regex))
+    const found = yield* runInSlices(node, () => matching(bansInForce(node), filter.slice(like.length), regex))
     return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
   })
 

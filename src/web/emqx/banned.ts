@@ -1,7 +1,6 @@
 // EMQX's endpoints for bans.
 import { Effect, Schema } from "effect"
 import { banValue } from "../../access/bans/Ban.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Ban } from "../../manage/bans/api.ts"
 import { banKinds, emqxKindOf, filteredBans } from "./banFilter.ts"
 import { badRequest, EmqxFault, notFound } from "./EmqxFault.ts"
@@ -9,6 +8,7 @@ import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, timeOf } from "./parameters.ts"
 import { addBan, bansInForce, removeBan } from "../../manage/bans/handlers.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const Time = Schema.Union([Schema.String, Schema.Finite])
 const NewBan = Schema.Struct({
@@ -48,7 +48,7 @@ const timeIn = (field: string, given: string | number): Effect.Effect<number, Em
   )
 }
 
-export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
+export const bannedRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
   {
     path: "/banned",
     methods: {
@@ -64,14 +64,14 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
           const since = at === null ? undefined : yield* timeIn("at", at)
           const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
           const value = banValue(kind, who)
-          const known = bansInForce(node.broker).find((one) => one.kind === kind && one.value === value)
+          const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
           if (known !== undefined) {
             const message = `There is a ban of ${as} ${who} already.`
             // EMQX answers 400 here, unlike for users.
             return yield* new EmqxFault({ status: 400, code: "ALREADY_EXISTS", message })
           }
           return Response.json(
-            asEmqx(yield* addBan(node.broker, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
+            asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
           )
         })
     }
@@ -82,7 +82,7 @@ export const bannedRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
       DELETE: ({ names: [as = "", who = ""] }) =>
         Effect.gen(function* () {
           const kind = yield* kindOf(as)
-          if (!(yield* removeBan(node.broker, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
+          if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
           return noContent()
         })
     }

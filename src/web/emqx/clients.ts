@@ -1,6 +1,5 @@
 // EMQX's endpoints for clients: the list of clients, one client, and its disconnection.
 import { Effect } from "effect"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { CallerFacts } from "../../manage/Caller.ts"
 import type { Client, ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSession } from "../../manage/sessions/api.ts"
@@ -15,6 +14,7 @@ import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked, pageOf } from "./pages.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 const maximumNames = 100
 
@@ -33,14 +33,14 @@ export const askAboutClient = <A>(
   )
 }
 
-export const clientsRoutes = (node: AdminNode, ask: AskApi, settings: () => Settings): ReadonlyArray<EmqxRoute> => {
+export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Settings): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
   const askAbout = <A>(caller: CallerFacts, method: string, clientId: string) =>
     askAboutClient<A>(ask, caller, method, clientId)
   const shown = (caller: CallerFacts, clientId: string) =>
     Effect.map(
       askAbout<ClientDetails>(caller, "GET", clientId),
-      (reply) => clientDetails(reply.body, nameOf(reply.node ?? node.name))
+      (reply) => clientDetails(reply.body, nameOf(reply.node ?? nodeName(node)))
     )
   const listed = ({ caller, query }: EmqxRequest, filter: ClientFilter) =>
     Effect.gen(function* () {
@@ -48,8 +48,8 @@ export const clientsRoutes = (node: AdminNode, ask: AskApi, settings: () => Sett
       const isAway = filter.state === "disconnected"
       const asEmqx = (row: Client | ListedSession) =>
         "peer" in row
-          ? connectedClient(row, nameOf(row.node ?? node.name))
-          : absentClient(row, nameOf(row.node ?? node.name))
+          ? connectedClient(row, nameOf(row.node ?? nodeName(node)))
+          : absentClient(row, nameOf(row.node ?? nodeName(node)))
       const found = yield* pageOfList<Client | ListedSession>(ask, caller, {
         name: isAway ? "sessions" : "clients",
         filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
@@ -83,11 +83,11 @@ export const clientsRoutes = (node: AdminNode, ask: AskApi, settings: () => Sett
           Effect.gen(function* () {
             if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
             const of = yield* Effect.catch(
-              Effect.map(askAbout<ClientDetails>(caller, "GET", name), (reply) => reply.node ?? node.name),
+              Effect.map(askAbout<ClientDetails>(caller, "GET", name), (reply) => reply.node ?? nodeName(node)),
               // A client that is away may come back to this node.
-              (fault) => fault.status === 404 ? Effect.succeed(node.name) : fault
+              (fault) => fault.status === 404 ? Effect.succeed(nodeName(node)) : fault
             )
-            const isHere = nameOf(of) === nameOf(node.name)
+            const isHere = nameOf(of) === nameOf(nodeName(node))
             yield* ask(caller, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
             return noContent()
           })

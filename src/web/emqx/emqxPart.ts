@@ -1,8 +1,7 @@
 // The endpoints below /api/v5 that existing tools call, with the requests and answers of EMQX. They have no logic of
-// their own: each asks AdminNode or /api/v1. docs/compatible-api.md lists them.
+// their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
 // Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { type ApiHandler, Author, type CallerFacts, refusalOf, rolesOfMethod } from "../../manage/Caller.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -20,11 +19,12 @@ import { rulesRoutes } from "./rules.ts"
 import { subscriptionsRoutes } from "./subscriptions.ts"
 import { unsupported } from "./unsupported.ts"
 import { usersRoutes } from "./users.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const prefix = "/api/v5"
 
 export interface EmqxParts extends LoginParts {
-  readonly node: AdminNode
+  readonly node: ManagedNode
   readonly log: EventLog
   /** Answers /api/v1 for all nodes of the cluster. */
   readonly api: ApiHandler

@@ -2,15 +2,15 @@
 import { Effect } from "effect"
 import { loadavg } from "node:os"
 import { combinedStatus, type Counts, type JointStatus, type Status } from "../../manage/node/api.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { AskApi } from "./askApi.ts"
 import { notFound } from "./EmqxFault.ts"
 import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
 import { MessageRates } from "./MessageRates.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
-export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
   const all = ({ caller }: EmqxRequest) =>
     Effect.map(ask<typeof JointStatus.Type>(caller, "GET", "/status"), ({ body }) => {
@@ -21,7 +21,7 @@ export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRou
       )
       return [
         // The load of other machines is not known here.
-        ...running.map((one) => ({ ...asEmqx(one), ...(one.node === nameOf(node.name) ? loads() : {}) })),
+        ...running.map((one) => ({ ...asEmqx(one), ...(one.node === nameOf(nodeName(node)) ? loads() : {}) })),
         ...[...missing].map((name) => ({ node: name, node_status: "stopped" }))
       ]
     })
@@ -35,7 +35,7 @@ export const nodesRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRou
       // Only valid node names get here. Any other name has already caused an error.
       let known = rates.get(name)
       if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))
-      const { families } = yield* Effect.promise(recordersOf(node.broker).metrics.read)
+      const { families } = yield* Effect.promise(recordersOf(node).metrics.read)
       const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
       return Response.json({
         connections: status.sessions,

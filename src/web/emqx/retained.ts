@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { withoutPayloads } from "../../manage/Caller.ts"
 import type { Invalid, Refused } from "../../manage/faults.ts"
 import type { ListedRetained } from "../../manage/retained/api.ts"
@@ -14,7 +13,7 @@ import { foundAnswer, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
 import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } from "../../manage/retained/handlers.ts"
-import { showsPayloads } from "../../manage/server/ManagedNode.ts"
+import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 
 const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({
   // Messages have no identifier in this broker. This one changes with the message of a topic.
@@ -35,7 +34,7 @@ const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Ef
 
 const noMessage = (topic: string): EmqxFault => notFound(`There is no retained message for ${quoted(topic)}.`)
 
-export const retainedRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
+export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
   {
     path: "/mqtt/retainer/messages",
     methods: {
@@ -49,7 +48,7 @@ export const retainedRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<Emqx
       DELETE: ({ query }) =>
         Effect.gen(function* () {
           yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
-          yield* orBadRequest(removeAllRetained(node.broker, { filter: "#" }, "any"))
+          yield* orBadRequest(removeAllRetained(node, { filter: "#" }, "any"))
           return noContent()
         })
     }
@@ -60,11 +59,11 @@ export const retainedRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<Emqx
       // As in EMQX, a filter stands for the first message that it matches.
       GET: ({ caller, names: [filter = ""] }) =>
         Effect.gen(function* () {
-          if (!showsPayloads(node.broker, caller.role)) {
+          if (!showsPayloads(node, caller.role)) {
             return yield* new EmqxFault({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
           }
-          const topic = yield* firstRetainedTopic(node.broker, yield* checkFilter(filter))
-          const message = topic === undefined ? undefined : showRetained(node.broker, topic)
+          const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
+          const message = topic === undefined ? undefined : showRetained(node, topic)
           if (message === undefined) return yield* noMessage(filter)
           const { payload, payload_encoding, truncated } = message
           const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
@@ -74,8 +73,8 @@ export const retainedRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<Emqx
       DELETE: ({ names: [filter = ""] }) =>
         Effect.gen(function* () {
           const isFound = hasWildcard(yield* checkFilter(filter))
-            ? (yield* orBadRequest(removeAllRetained(node.broker, { filter }, "any"))).matching > 0
-            : yield* removeRetained(node.broker, filter)
+            ? (yield* orBadRequest(removeAllRetained(node, { filter }, "any"))).matching > 0
+            : yield* removeRetained(node, filter)
           return isFound ? noContent() : yield* noMessage(filter)
         })
     }

@@ -4,13 +4,13 @@
 import { Effect, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { NewRule } from "../../manage/accessRules/api.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { alreadyExists, badRequest, type EmqxFault, faultOf, notFound } from "./EmqxFault.ts"
 import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter } from "./parameters.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const path = "/authorization/sources/built_in_database/rules"
 
@@ -29,7 +29,7 @@ const noSource = notFound(
 /** The kinds of owners in the order in which their rules are asked. */
 const order = ["client", "user", "all"] as const
 
-export const rulesRoutes = (node: AdminNode): ReadonlyArray<EmqxRoute> => [
+export const rulesRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
   ...ownedRoutes(node, "users", "user", "username"),
   ...ownedRoutes(node, "clients", "client", "clientid"),
   {
@@ -51,7 +51,7 @@ const everybody: RuleOwner = { kind: "all", name: "" }
 
 /** `key` is the field with the name of the user or client. */
 const ownedRoutes = (
-  node: AdminNode,
+  node: ManagedNode,
   folder: string,
   kind: "user" | "client",
   key: "username" | "clientid"
@@ -119,18 +119,18 @@ const ownedRoutes = (
 }
 
 /** The caller must learn that a rule has no effect, or it would rely on the rule. */
-const ifAsked = (node: AdminNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
+const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
   Object.fromEntries(
     Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [
       method,
-      (asked) => Effect.suspend(() => asksBuiltInRules(node.broker) ? handler(asked) : noSource)
+      (asked) => Effect.suspend(() => asksBuiltInRules(node) ? handler(asked) : noSource)
     ])
   )
 
 /** Returns the rules of each user or client that has some. */
-const allRules = (node: AdminNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
+const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
   const found = new Map<string, Array<EmqxRule>>()
-  for (const { rule } of listRules(node.broker)) {
+  for (const { rule } of listRules(node)) {
     const owner = ownerOf(rule)
     if (owner?.kind !== kind) continue
     const known = found.get(owner.name)
@@ -140,8 +140,8 @@ const allRules = (node: AdminNode, kind: RuleOwner["kind"]): ReadonlyMap<string,
   return found
 }
 
-const rulesOf = (node: AdminNode, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
-  listRules(node.broker).flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
+const rulesOf = (node: ManagedNode, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
+  listRules(node).flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
 
 const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
   one?.kind === other.kind && one.name === other.name
@@ -169,23 +169,23 @@ const rulesAtATime = 100
 
 /** Adds the rules of many users or clients. If they do not all fit, none is added. */
 const addAll = (
-  node: AdminNode,
+  node: ManagedNode,
   kind: RuleOwner["kind"],
   entries: ReadonlyArray<Owned>
 ): Effect.Effect<void, EmqxFault> => {
   const tables = entries.flatMap((one) => one.tables)
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
-    const added = listRules(node.broker).filter(({ rule }) => {
+    const added = listRules(node).filter(({ rule }) => {
       const owner = ownerOf(rule)
       return owner?.kind === kind && names.has(owner.name)
     })
-    return changeRules(node.broker, added.map(({ number }) => number), [])
+    return changeRules(node, added.map(({ number }) => number), [])
   })
   return Effect.gen(function* () {
     for (let at = 0; at < tables.length; at += rulesAtATime) {
       const before = firstAfter(node, kind)
-      yield* changeRules(node.broker, [], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
+      yield* changeRules(node, [], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
     }
   }).pipe(
     Effect.tapError(() => Effect.ignore(removeAdded)),
@@ -194,25 +194,25 @@ const addAll = (
 }
 
 /** Returns the number of the first rule that EMQX would ask after all rules of this kind. */
-const firstAfter = (node: AdminNode, kind: RuleOwner["kind"]): number | undefined => {
+const firstAfter = (node: ManagedNode, kind: RuleOwner["kind"]): number | undefined => {
   const later = order.slice(order.indexOf(kind) + 1)
-  return listRules(node.broker).find(({ rule }) => {
+  return listRules(node).find(({ rule }) => {
     const owner = ownerOf(rule)
     return later.some((one) => one === owner?.kind)
   })?.number
 }
 
 const replaceRules = (
-  node: AdminNode,
+  node: ManagedNode,
   owner: RuleOwner,
   wanted: ReadonlyArray<EmqxRule>
 ): Effect.Effect<void, EmqxFault> =>
   Effect.gen(function* () {
     const tables = yield* checkRules(owner, wanted)
-    const former = listRules(node.broker).filter(({ rule }) => isSame(ownerOf(rule), owner))
+    const former = listRules(node).filter(({ rule }) => isSame(ownerOf(rule), owner))
     const before = firstAfter(node, owner.kind)
     yield* Effect.mapError(
-      changeRules(node.broker, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
+      changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
       faultOf
     )
   })

@@ -1,6 +1,5 @@
 // EMQX's lists of subscriptions: of all clients, and of one.
 import { Effect } from "effect"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
@@ -12,14 +11,15 @@ import { nodeNames } from "./nodeNames.ts"
 import { foundAnswer, type ListSource, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 /** The list of one client has no pages. */
 const mostOfClient = 10_000
 
-export const subscriptionsRoutes = (node: AdminNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
   const nameOf = nodeNames(node)
   const asEmqx = (one: ListedSubscription) => ({
-    node: nameOf(one.node ?? node.name),
+    node: nameOf(one.node ?? nodeName(node)),
     topic: one.topic_filter,
     clientid: one.client_id,
     qos: one.qos,

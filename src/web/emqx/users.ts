@@ -1,7 +1,6 @@
 // Implements EMQX's endpoints for the users of its built-in database. They use the built-in users of this broker.
 import { Effect, Schema } from "effect"
 import type { KeptUser } from "../../manage/users/api.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { Refused } from "../../manage/faults.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ImportedUser } from "./csvUsers.ts"
@@ -11,6 +10,7 @@ import { NewUser, readImport } from "./readImport.ts"
 import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
 import { textParameter, truthParameter } from "./parameters.ts"
 import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const path = "/authentication/password_based:built_in_database"
 
@@ -23,10 +23,10 @@ const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser
 
 const noUser = (name: string): EmqxFault => notFound(`There is no user ${name}.`)
 
-export const usersRoutes = (node: AdminNode, log: EventLog): ReadonlyArray<EmqxRoute> => {
+export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<EmqxRoute> => {
   const shown = (name: string): Effect.Effect<Response, EmqxFault> =>
     Effect.suspend(() => {
-      const user = findUser(node.broker, name)
+      const user = findUser(node, name)
       return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
     })
   return [
@@ -37,7 +37,7 @@ export const usersRoutes = (node: AdminNode, log: EventLog): ReadonlyArray<EmqxR
         POST: ({ request }) =>
           Effect.gen(function* () {
             const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
-            yield* addUser(node.broker, { name, password, superuser })
+            yield* addUser(node, { name, password, superuser })
             return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
           })
       }
@@ -52,11 +52,11 @@ export const usersRoutes = (node: AdminNode, log: EventLog): ReadonlyArray<EmqxR
             if (superuser === undefined && password === undefined) {
               return yield* badRequest("The body has neither password nor is_superuser.")
             }
-            if (!(yield* changeUser(node.broker, name, { password, superuser }))) return yield* noUser(name)
+            if (!(yield* changeUser(node, name, { password, superuser }))) return yield* noUser(name)
             return yield* shown(name)
           }),
         DELETE: ({ names: [name = ""] }) =>
-          Effect.flatMap(removeUser(node.broker, name), (found) => found ? Effect.sync(noContent) : noUser(name))
+          Effect.flatMap(removeUser(node, name), (found) => found ? Effect.sync(noContent) : noUser(name))
       }
     },
     {
@@ -84,30 +84,30 @@ export const usersRoutes = (node: AdminNode, log: EventLog): ReadonlyArray<EmqxR
 }
 
 /** A user that exists already gets the new password. */
-const imported = (node: AdminNode, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxFault> =>
+const imported = (node: ManagedNode, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxFault> =>
   Effect.gen(function* () {
     const { is_superuser: superuser = false, password, user_id: name } = row
-    if (findUser(node.broker, name) === undefined) {
-      return yield* Effect.as(addUser(node.broker, { name, password, superuser }), "success" as const)
+    if (findUser(node, name) === undefined) {
+      return yield* Effect.as(addUser(node, { name, password, superuser }), "success" as const)
     }
-    return (yield* changeUser(node.broker, name, { password, superuser })) ? "override" : yield* noUser(name)
+    return (yield* changeUser(node, name, { password, superuser })) ? "override" : yield* noUser(name)
   })
 
 const usersAtATime = 1_000
 
-const listed = (node: AdminNode, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxFault> =>
+const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxFault> =>
   Effect.gen(function* () {
     const from = (asked.page - 1) * asked.limit
     const like = (yield* textParameter(query, "like_user_id")) ?? ""
     const superuser = yield* truthParameter(query, "is_superuser")
     if (like === "" && superuser === undefined) {
-      const page = listUsers(node.broker, "", asked.limit, from)
+      const page = listUsers(node, "", asked.limit, from)
       return pageAnswer(page.users.map(asEmqx), asked, page.total)
     }
     const found: Array<KeptUser> = []
     let count = 0
     for (let skip = 0;; skip += usersAtATime) {
-      const some = listUsers(node.broker, "", usersAtATime, skip).users
+      const some = listUsers(node, "", usersAtATime, skip).users
       for (const user of some) {
         if (!user.name.includes(like) || (superuser !== undefined && user.superuser !== superuser)) continue
         if (count >= from && found.length < asked.limit) found.push(user)

@@ -1,20 +1,20 @@
 // Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names.
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
 import { askMembers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies } from "../../metrics/combineFamilies.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { nodeNames } from "../emqx/nodeNames.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
 /** `own` are the metrics of this node. A node that does not answer is left out. */
 export const clusterMetrics = async (
-  node: AdminNode,
+  node: ManagedNode,
   own: ReadonlyArray<Family>
 ): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
-  const nodes = node.broker.clusteredNode?.otherNodes
+  const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.members().filter((name) => !nodes.workers.includes(name) && !nodes.isDead(name)) ?? []
   const { answers } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
-  const byNode = new Map([[nodeNames(node)(node.name), own]])
+  const byNode = new Map([[nodeNames(node)(nodeName(node)), own]])
   for (const { answer, node: name } of answers) byNode.set(name, answer.families)
   return byNode
 }

@@ -3,7 +3,6 @@
 // Invariant: only the callers that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
 import { isLoopback } from "../../access/addresses.ts"
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
 import type { Family } from "../../metrics/Family.ts"
@@ -16,6 +15,7 @@ import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
 import { emqxAuth, emqxDataIntegration, emqxStats, type StatsFacts } from "./emqxFamilies.ts"
 import { nodeMetrics } from "./nodeMetrics.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** Shows the metrics under other names. */
 type Form = (families: ReadonlyArray<Family>, facts: StatsFacts) => ReadonlyArray<Family>
@@ -29,7 +29,7 @@ const emqxForms: ReadonlyMap<string, Form> = new Map([
 const modes = ["node", "all_nodes_aggregated", "all_nodes_unaggregated"] as const
 
 /** `settings` returns the settings in force. */
-export const metricsPart = (node: AdminNode, settings: () => Settings): SitePart => {
+export const metricsPart = (node: ManagedNode, settings: () => Settings): SitePart => {
   const metrics = nodeMetrics(node)
   /** The highest values of this node, of the sum of all nodes, and of each of them. */
   const highest = new Map<string, Map<string, number>>()
@@ -40,7 +40,7 @@ export const metricsPart = (node: AdminNode, settings: () => Settings): SitePart
       return form(families, { highest: values, isWholeCluster, listeners: settings().listeners })
     }
     const own = await metrics()
-    const nodes = node.broker.clusteredNode?.otherNodes
+    const nodes = node.clusteredNode?.otherNodes
     const isAlone = nodes?.members().every((name) => nodes.workers.includes(name)) ?? true
     if (mode === "node") return shown(own, mode, isAlone)
     const all = await clusterMetrics(node, own)

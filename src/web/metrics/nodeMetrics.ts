@@ -1,18 +1,18 @@
 // Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
 // answers over HTTP.
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
 import { askWorkers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies, type WorkerFamilies } from "../../metrics/combineFamilies.ts"
 import { type Family, gauge } from "../../metrics/Family.ts"
 import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 export type NodeMetrics = () => Promise<ReadonlyArray<Family>>
 
-export const nodeMetrics = (node: AdminNode): NodeMetrics => {
-  const metrics = recordersOf(node.broker).metrics.read
-  const nodes = node.broker.clusteredNode?.otherNodes
+export const nodeMetrics = (node: ManagedNode): NodeMetrics => {
+  const metrics = recordersOf(node).metrics.read
+  const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.workers ?? []
   if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]
   let totals: WorkerTotals | undefined

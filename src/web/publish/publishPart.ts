@@ -1,11 +1,11 @@
 // Answers the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than the
 // message itself. The code for the paths of older programs is loaded at their first request.
-import type { AdminNode } from "../../admin/AdminNode.ts"
 import { publishers } from "../../manage/messages/api.ts"
 import { publishRequest } from "../../manage/messages/handlers.ts"
 import type { ApiHandler } from "../../manage/Caller.ts"
 import type { HttpSettings } from "../../config/Settings.ts"
 import type { SitePart } from "../SiteRequest.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 /** `http.legacy_publish` turns these off. */
 const legacyPaths: ReadonlySet<string> = new Set([
@@ -18,7 +18,7 @@ const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publ
 
 /** `api` refuses callers that may not publish. */
 export const publishPart = (
-  node: AdminNode,
+  node: ManagedNode,
   api: ApiHandler,
   settings: () => Pick<HttpSettings, "legacyPublish" | "maxBody">
 ): SitePart =>
@@ -30,11 +30,11 @@ export const publishPart = (
       found instanceof Response
         ? found
         : publishers.includes(found.role)
-        ? publishRequest(node.broker, request, found)
+        ? publishRequest(node, request, found)
         : api(request, found)
     )
   }
   return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().legacyPublish)
-    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node.broker, settings().maxBody))
+    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node, settings().maxBody))
     : undefined
 }

@@ -147,7 +147,9 @@ it("the rates are those between two questions, and questions in quick succession
 
 it("the workers of a node have the name of the node, and nodes with similar names keep theirs", () => {
   const nameOf = (workers: ReadonlyArray<string>) =>
-    nodeNames({ name: "m-1@h", cluster: { nodes: { workers } } } as unknown as Parameters<typeof nodeNames>[0])
+    nodeNames(
+      { clusteredNode: { otherNodes: { self: "m-1@h", workers } } } as unknown as Parameters<typeof nodeNames>[0]
+    )
   assert.deepStrictEqual(["m-1@h", "m-2@h", "m-3@h"].map(nameOf(["m-2@h"])), ["m@h", "m@h", "m-3@h"])
   assert.deepStrictEqual(["m-1@h", "m-2@h"].map(nameOf([])), ["m-1@h", "m-2@h"])
 })
