@@ -41,6 +41,7 @@ import { startTelemetry } from "./telemetry/startTelemetry.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
+import { recordersOf } from "../manage/server/recorders.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
