@@ -36,7 +36,7 @@ export const FrameKind = {
   ForwardPosition: 0x32,
   SessionGaps: 0x33,
   Gaps: 0x34,
-  GapsTold: 0x35,
+  AllGapsReported: 0x35,
   GapsFilled: 0x36,
   EarlyCopy: 0x37,
   /** Directory and take-over. 0x40 to 0x5f */
@@ -52,7 +52,7 @@ export const FrameKind = {
   FencePassed: 0x49,
   Question: 0x4a,
   QuestionAnswer: 0x4b,
-  Told: 0x4c,
+  AllAnnounced: 0x4c,
   SessionEnded: 0x4d,
   Offer: 0x4e,
   OfferRefused: 0x4f,

@@ -8,7 +8,7 @@ import type { Subscription } from "../router/Subscriber.ts"
 import type { AwaitingPubrel } from "./AwaitingPubrel.ts"
 import type { OutgoingAliases } from "./outgoing/OutgoingAliases.ts"
 import type { Outlet } from "./outgoing/Outlet.ts"
-import type { SessionDeparture } from "./move/RemoteSessions.ts"
+import type { Readout } from "./move/RemoteSessions.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { Translation } from "./Translation.ts"
 
@@ -129,7 +129,7 @@ export type SessionCommand =
    * The client has connected to another node, and the session moves there. The reply is null if the session ends
    * instead, because there is nothing to move.
    */
-  | { readonly _tag: "Depart"; readonly reply: (departure: SessionDeparture | null) => void }
+  | { readonly _tag: "Depart"; readonly reply: (readout: Readout | null) => void }
   /** Runs one step of a move between nodes in the session's turn. */
   | { readonly _tag: "Step"; readonly run: () => void }
   /** The session ends now. Its client is disconnected with this reason. */

@@ -29,7 +29,7 @@ import {
 import { DurableState, userNameColumn } from "./DurableState.ts"
 import { type HeldAnswer, HeldAnswers } from "./HeldAnswers.ts"
 import { Inbox } from "./Inbox.ts"
-import { type DepartingSession, Departure } from "./move/Departure.ts"
+import { type DepartingSession, SessionReadout } from "./move/SessionReadout.ts"
 import { type SessionHead, type SessionState, takenOverElsewhere } from "./move/RemoteSessions.ts"
 import { type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
@@ -674,7 +674,7 @@ export class Session extends Actor
    * The client has connected to another node [MQTT-3.1.4-2] [MQTT5-3.1.4-3]. Returns null if nothing of the session
    * outlives its connection.
    */
-  private depart(): Departure | null {
+  private depart(): SessionReadout | null {
     const { clientId, connection, services } = this
     const { counters, scheduler } = services
     if (connection !== null && this.isOfClient) counters.sessions_taken_over_total++
@@ -697,7 +697,7 @@ export class Session extends Actor
     this.save()
     this.setTimer()
     will?.arm(services, clientId, scheduler.now, Infinity)
-    return new Departure(this, services)
+    return new SessionReadout(this, services)
   }
 
   /** The other node has not taken the session, so it stays here. */

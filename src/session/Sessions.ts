@@ -15,8 +15,8 @@ import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import type { ClientConnection, ConnectionEvent, SessionCommand } from "./ClientConnection.ts"
 import {
   type Claimed,
+  type Readout,
   type RemoteSessions,
-  type SessionDeparture,
   type SessionState,
   takenOverElsewhere
 } from "./move/RemoteSessions.ts"
@@ -43,7 +43,7 @@ export type SessionsMessage =
     readonly _tag: "Yield"
     readonly clientId: string
     readonly end: boolean
-    readonly reply: (departure: SessionDeparture | null) => void
+    readonly reply: (readout: Readout | null) => void
   }
   /** Another node wants the session for this user (userDigest.ts). */
   | {
@@ -240,7 +240,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
    * The client has connected to another node. The reply is null if there is nothing to move. With `end`, the session
    * only has to end here.
    */
-  yieldTo(clientId: string, end: boolean, reply: (departure: SessionDeparture | null) => void): void {
+  yieldTo(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
     if (!this.cast({ _tag: "Yield", clientId, end, reply })) reply(null)
   }
 
@@ -611,7 +611,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
     })
   }
 
-  private yieldUp(clientId: string, end: boolean, reply: (departure: SessionDeparture | null) => void): void {
+  private yieldUp(clientId: string, end: boolean, reply: (readout: Readout | null) => void): void {
     const session = this.byClientId.get(clientId)
     if (session === undefined || session.isFinished) return reply(null)
     this.remove(clientId)
@@ -625,7 +625,7 @@ export class Sessions extends MailboxActor<SessionsMessage> implements SessionOw
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     }
     this.departing.add(session)
-    session.command({ _tag: "Depart", reply: (departure) => departure === null ? ended() : reply(departure) })
+    session.command({ _tag: "Depart", reply: (readout) => readout === null ? ended() : reply(readout) })
   }
 
   private runWith(clientId: string, run: (move: SessionMove | undefined) => void): void {

@@ -216,11 +216,11 @@ describe("Directory", () => {
         one === member
       ).length
     assert.strictEqual(b.directory.table.size, owed("b"))
-    assert.isTrue(b.directory.view.hasTold("a"))
-    assert.isFalse(c.directory.view.hasTold("a"))
+    assert.isTrue(b.directory.view.hasAnnounced("a"))
+    assert.isFalse(c.directory.view.hasAnnounced("a"))
     network.congest("a", "c", false)
     network.advance(3_000)
-    assert.isTrue(c.directory.view.hasTold("a"))
+    assert.isTrue(c.directory.view.hasAnnounced("a"))
     assert.deepStrictEqual([c.directory.table.size, total(all)], [owed("c"), 30_000])
     assert.strictEqual(
       c.directory.table.tokenOf("client-29999"),

@@ -5,7 +5,7 @@ import { readWantedQuestion } from "../../src/cluster/sessions/Confirmations.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
-import type { SessionDeparture } from "../../src/session/move/RemoteSessions.ts"
+import type { Readout } from "../../src/session/move/RemoteSessions.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const routes = { epoch: 1, version: 7 }
@@ -26,7 +26,7 @@ const departing = (...others: ReadonlyArray<string>) => {
       said.push(`part${late ? " late" : ""}${last ? " last" : ""}`)
     }
   })
-  const departure: SessionDeparture = {
+  const readout: Readout = {
     head: {
       row: { clientId: "c", expiryMillis: 1, expiresAt: 1, connected: false, will: null },
       subscriptions: [],
@@ -62,7 +62,7 @@ const departing = (...others: ReadonlyArray<string>) => {
     absent: () => new Set(),
     isBlocked: () => false,
     connectionAtRisk: () => 0,
-    detach: (_, __, reply) => reply(departure),
+    detach: (_, __, reply) => reply(readout),
     onStep: () => {},
     holdAgain: (clientId) => said.push(`${clientId} stays`),
     onEnded: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
@@ -73,7 +73,7 @@ const departing = (...others: ReadonlyArray<string>) => {
   departures.order(order)
   network.advance(10)
   const take = () => said.splice(0)
-  return { network, departure, departures, options, take }
+  return { network, readout, departures, options, take }
 }
 
 describe("Departures", () => {
@@ -108,7 +108,7 @@ describe("Departures", () => {
   })
 
   it("a missing fence does not delay the move, and the copy relays messages until it arrives", () => {
-    const { departure, departures, network, take } = departing("c")
+    const { readout, departures, network, take } = departing("c")
     take()
     departures.taken("c", 9, routes)
     network.advance(10)
@@ -123,7 +123,7 @@ describe("Departures", () => {
     departures.tick(network.now + 2_000)
     network.advance(10)
     assert.deepStrictEqual(take(), ["asks c for 7"], "nothing has come: nothing is sent")
-    departure.hasUnread = true
+    readout.hasUnread = true
     departures.tick(network.now + 60_000)
     network.advance(10)
     assert.deepStrictEqual(take(), ["asks c for 7", "mark", "part late last"], "a message has come")

@@ -169,7 +169,7 @@ class Node {
     if (message.qos > 0) {
       const sequence = this.forwarder.nextSequence()
       const storeFirst = message.qos === 2
-      const kept = { message, target: toRoutes, level, sequence, given: undefined, forward: null, storeFirst }
+      const kept = { message, target: toRoutes, level, sequence, recipients: undefined, forward: null, storeFirst }
       return this.forwarder.keep(stream, kept) ?? forward
     }
     this.forwarder.loose(stream, message, toRoutes)

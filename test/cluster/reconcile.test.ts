@@ -1,7 +1,7 @@
 // The limits and times of facts, receipts and copied wills, which the runs of the simulator are too small to reach.
 import { describe, expect, it } from "vitest"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
-import { ClientFacts } from "../../src/cluster/sessions/reconcile/ClientFacts.ts"
+import { ReplicatedFacts } from "../../src/cluster/sessions/reconcile/ReplicatedFacts.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
 import { WillExecutor } from "../../src/cluster/sessions/reconcile/WillExecutor.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -20,12 +20,12 @@ const journalOf = (rows: Map<string, Uint8Array>) => ({
   deleteRecordLazily: (_, key) => rows.delete(key)
 })
 
-describe("ClientFacts", () => {
+describe("ReplicatedFacts", () => {
   const nodeOf = (network: MemoryNetwork, name: string, mostFacts = 100_000) => {
     const [bus, rows, counts] = [busOf(network, name), new Map(), new Counters()]
     const clock = new HybridClock(() => network.now)
     const quiet = { post: () => {}, onNews: () => {} }
-    const facts = new ClientFacts({
+    const facts = new ReplicatedFacts({
       bus,
       clock,
       counts,

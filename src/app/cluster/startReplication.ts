@@ -16,7 +16,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
-import { factKind } from "../../cluster/sessions/reconcile/ClientFacts.ts"
+import { factKind } from "../../cluster/sessions/reconcile/ReplicatedFacts.ts"
 import { receiptsKind, StoredReceipts } from "../../session/move/Receipts.ts"
 
 const digestMillis = 10_000

@@ -140,7 +140,7 @@ export interface PeerMessage {
   /** The place of the message in the streams of all peers. */
   readonly sequence: number
   /** The numbers of all nodes that get the message because they have a matching filter; undefined: not known. */
-  readonly given: ReadonlyArray<number> | undefined
+  readonly recipients: ReadonlyArray<number> | undefined
   /** Set if the publisher already waits for another peer. Null: it waits for none. */
   readonly forward: Forward | null
   /** The message is first stored with the other changes of its publisher's turn. Then it is sent to the peer. */
@@ -156,7 +156,7 @@ export class Entry extends Run implements Position {
   /** The first message of the run. */
   readonly message: Message
   /** The numbers of the nodes that got the message when it was published; undefined: not known. */
-  readonly given: ReadonlyArray<number> | undefined
+  readonly recipients: ReadonlyArray<number> | undefined
   readonly level: RouteLevel
   /** When the entry was queued, in ms. */
   readonly at: number
@@ -172,7 +172,7 @@ export class Entry extends Run implements Position {
     level: RouteLevel,
     at: number,
     forward: Forward | null,
-    given: ReadonlyArray<number> | undefined
+    recipients: ReadonlyArray<number> | undefined
   ) {
     super(message, target)
     this.epoch = position.epoch
@@ -181,12 +181,12 @@ export class Entry extends Run implements Position {
     this.level = level
     this.at = at
     this.forward = forward
-    this.given = given
+    this.recipients = recipients
   }
 
   /** As `extend`, but only for the next position, and only if the message goes to the same nodes. */
-  follows(message: Message, target: Target, sequence: number, given: ReadonlyArray<number> | undefined): boolean {
-    return sequence === this.sequence + this.count && given === this.given && this.extend(message, target)
+  follows(message: Message, target: Target, sequence: number, recipients: ReadonlyArray<number> | undefined): boolean {
+    return sequence === this.sequence + this.count && recipients === this.recipients && this.extend(message, target)
   }
 
   /** Changes the position of an entry that was copied to fill a gap. */

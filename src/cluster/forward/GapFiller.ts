@@ -61,13 +61,13 @@ const idsATime = 500
 const busyAtMost = 3_000
 
 export class GapFiller implements BusPart, MembersListener {
-  readonly kinds = [FrameKind.Gaps, FrameKind.GapsTold]
+  readonly kinds = [FrameKind.Gaps, FrameKind.AllGapsReported]
   private readonly options: GapFillerOptions
   private readonly pending = new Map<string, Array<Gap>>()
   private readonly jobs = new Map<string, Job>()
   private busySince = 0
   /** Peers that have reported all their gaps since their link came up. */
-  private readonly told = new Set<string>()
+  private readonly reporters = new Set<string>()
   /** The gaps that were filled, by peer and id. The value is true if the peer has reported the gap on this link. */
   private readonly filled = new Map<string, Map<string, boolean>>()
 
@@ -83,7 +83,7 @@ export class GapFiller implements BusPart, MembersListener {
 
   /** Returns true if the peer has reported all its gaps and they are filled. */
   isDone(peer: string): boolean {
-    return this.told.has(peer) && !this.isFilling(peer)
+    return this.reporters.has(peer) && !this.isFilling(peer)
   }
 
   /**
@@ -182,13 +182,13 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   private copy(job: Job, source: string, entry: Entry): void {
-    const { given } = entry
-    if (given === undefined || !entry.target.routes || !entry.isOwed) return
+    const { recipients } = entry
+    if (recipients === undefined || !entry.target.routes || !entry.isOwed) return
     const { bus, deliverTo, journal, matches, names, topics } = this.options
     const number = names.numberOf(source)
     for (let at = entry.start, place = entry.sequence; at < entry.end; place++) {
       const { buffer, end, epoch, expiresAt, publisher, receivedAt, shape } = entry
-      const owed = job.groups.filter((group) => isMissing(group, number, given, entry, { epoch, sequence: place }))
+      const owed = job.groups.filter((group) => isMissing(group, number, recipients, entry, { epoch, sequence: place }))
       if (owed.length === 0 && entry.count === 1) return
       const message = packetAt(buffer, at, end, shape, publisher, receivedAt, expiresAt, topics)
       at = message.end
@@ -203,13 +203,13 @@ export class GapFiller implements BusPart, MembersListener {
         const last = job.copies[job.copies.length - 1]
         if (
           index === 0 && last?.isStored === isStored && last.entry.epoch === epoch &&
-          last.entry.forward === entry.forward && last.entry.follows(message, target, place, given)
+          last.entry.forward === entry.forward && last.entry.follows(message, target, place, recipients)
         ) continue
         const { forward } = entry
         if (forward !== null) forward.open++
         // Further copies with the same position get a new one when they are inserted.
         const position = { epoch, sequence: place }
-        const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, given)
+        const copy = new Entry(position, message, target, RouteLevel.Durable, this.options.now(), forward, recipients)
         job.copies.push({ entry: copy, isStored })
         if (entry.storedIn <= journal.committed) job.sendable.add(copy)
       }
@@ -277,7 +277,7 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   linkDown({ name }: Pick<Peer, "name">): void {
-    this.told.delete(name)
+    this.reporters.delete(name)
     this.pending.delete(name)
     const job = this.jobs.get(name)
     if (job === undefined) return
@@ -287,7 +287,7 @@ export class GapFiller implements BusPart, MembersListener {
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
     if (kind === FrameKind.Gaps) return this.fill(name, readGaps(bytes, this.options.bus.self.name))
-    this.told.add(name)
+    this.reporters.add(name)
     // If the peer has not reported a gap again, it knows that the gap is filled.
     for (const [id, again] of this.filledBy(name)) if (!again) this.forget(name, id)
     this.options.forwarder.wake()
@@ -309,15 +309,17 @@ export class GapFiller implements BusPart, MembersListener {
 const isMissing = (
   { stays }: Group,
   source: number,
-  given: ReadonlyArray<number>,
+  recipients: ReadonlyArray<number>,
   entry: Position,
   place: Position
 ): boolean => {
   const now = stays[stays.length - 1]?.number
   // If the message was addressed to several former nodes of these sessions, only the last of those nodes counts.
-  const from = stays.findLast(({ number, until }) => number !== now && given.includes(number) && isAfter(entry, until))
+  const from = stays.findLast(({ number, until }) =>
+    number !== now && recipients.includes(number) && isAfter(entry, until)
+  )
   if (from?.number !== source) return false
   return !stays.some(({ after, number, until }) =>
-    given.includes(number) && isAfter(place, after) && !isAfter(place, until)
+    recipients.includes(number) && isAfter(place, after) && !isAfter(place, until)
   )
 }

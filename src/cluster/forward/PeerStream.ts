@@ -141,7 +141,10 @@ export class PeerStream {
   }
 
   /** Returns the Forward to wait for, or null if the message is dropped and counted. */
-  push({ forward, given, level, message, sequence, storeFirst, target }: PeerMessage, now: number): Forward | null {
+  push(
+    { forward, recipients, level, message, sequence, storeFirst, target }: PeerMessage,
+    now: number
+  ): Forward | null {
     if (this.isDown && level < RouteLevel.Durable) {
       this.counts.forward_dropped_dead_total++
       return null
@@ -153,7 +156,7 @@ export class PeerStream {
       if (
         last !== undefined && last.level === level && last.storedIn === 0 && last.forward !== null &&
         isAfter(last, this.sentTo) &&
-        (forward === null || forward === last.forward) && last.follows(message, target, sequence, given)
+        (forward === null || forward === last.forward) && last.follows(message, target, sequence, recipients)
       ) {
         this.sequence = sequence
         this.messages++
@@ -165,7 +168,7 @@ export class PeerStream {
     const waited = forward ?? new Forward()
     waited.open++
     this.sequence = sequence
-    const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, given)
+    const entry = new Entry({ epoch: this.epoch, sequence }, message, target, level, now, waited, recipients)
     if (this.messages === 0) this.silentSince = now
     this.add(entry)
     // Once the publisher's packet identifier is on disk, a crash of this node must not lose or repeat the QoS 2

@@ -66,7 +66,7 @@ export class SessionGaps implements BusPart, MembersListener {
    * For sessions that have left: the origins that the next node knows already. Late messages for the session still
    * follow it.
    */
-  private readonly told = new Map<string, ReadonlySet<string>>()
+  private readonly knownOrigins = new Map<string, ReadonlySet<string>>()
   /** Frames for nodes that sessions have gone to. */
   private seen: Array<{ readonly to: string; readonly bytes: Uint8Array }> = []
   /**
@@ -109,7 +109,7 @@ export class SessionGaps implements BusPart, MembersListener {
   cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<Place> | null): void {
     const { now, others, reached } = this.options
     this.entered.delete(clientId)
-    this.told.delete(clientId)
+    this.knownOrigins.delete(clientId)
     if (this.entered.size >= mostEntered) {
       for (const oldest of this.entered.keys()) {
         this.entered.delete(oldest)
@@ -131,9 +131,9 @@ export class SessionGaps implements BusPart, MembersListener {
   leaves(clientId: string, fenced: ReadonlySet<string>, to: string): void {
     const { bus, others, reached } = this.options
     const origins = new Map<string, ReadonlyArray<Stay>>()
-    const told = this.told.get(clientId)
+    const known = this.knownOrigins.get(clientId)
     for (const name of others()) {
-      if (fenced.has(name) || told?.has(name) === true || name === to || name === bus.self.name) continue
+      if (fenced.has(name) || known?.has(name) === true || name === to || name === bus.self.name) continue
       origins.set(name, [{ node: bus.self.name, after: nowhere, until: reached(name) }])
     }
     for (const [origin, gaps] of this.gaps) {
@@ -155,8 +155,8 @@ export class SessionGaps implements BusPart, MembersListener {
     const origins = this.leaving.get(clientId)
     if (origins === undefined) return
     this.leaving.delete(clientId)
-    if (this.told.size >= mostEntered) this.told.clear()
-    this.told.set(clientId, new Set([...this.told.get(clientId) ?? [], ...origins.keys()]))
+    if (this.knownOrigins.size >= mostEntered) this.knownOrigins.clear()
+    this.knownOrigins.set(clientId, new Set([...this.knownOrigins.get(clientId) ?? [], ...origins.keys()]))
     this.seen.push({ to, bytes: writeSeen({ clientId, origins }).slice() })
     for (const gaps of this.gaps.values()) {
       const gap = gaps.get(clientId)
@@ -253,7 +253,7 @@ export class SessionGaps implements BusPart, MembersListener {
       if (!bus.send(origin, FrameKind.Gaps, bytes)) return
       telling.at = next
     }
-    if (telling.ends && !bus.send(origin, FrameKind.GapsTold, writeIds([]))) return
+    if (telling.ends && !bus.send(origin, FrameKind.AllGapsReported, writeIds([]))) return
     this.telling.delete(origin)
   }
 

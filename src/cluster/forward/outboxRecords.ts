@@ -36,7 +36,7 @@ const layout = 2
 const notKnown = 0xffff
 
 export const outboxValue = (entry: Entry, names: NodeNames): Uint8Array => {
-  const { buffer, count, end, expiresAt, given, level, publisher, receivedAt, shape, start, target } = entry
+  const { buffer, count, end, expiresAt, recipients, level, publisher, receivedAt, shape, start, target } = entry
   const writer = new RecordWriter(end - start + 128)
   writer.uint8(layout)
   writer.uint8(level)
@@ -49,8 +49,8 @@ export const outboxValue = (entry: Entry, names: NodeNames): Uint8Array => {
   writer.text(publisher)
   writer.uint16(target.groups.length)
   for (const key of target.groups) writer.text(key)
-  writer.uint16(given?.length ?? notKnown)
-  for (const number of given ?? []) writer.text(names.nameOf(number))
+  writer.uint16(recipients?.length ?? notKnown)
+  for (const number of recipients ?? []) writer.text(names.nameOf(number))
   writer.data(buffer.subarray(start, end))
   return writer.finish()
 }
@@ -84,11 +84,11 @@ const readEntry = (
   let groups = noGroupKeys
   for (let left = reader.uint16(); left > 0; left--) groups = [...groups, reader.text()]
   const count = version === 1 ? notKnown : reader.uint16()
-  const given = count === notKnown ? undefined : Array.from({ length: count }, () => names.numberOf(reader.text()))
+  const recipients = count === notKnown ? undefined : Array.from({ length: count }, () => names.numberOf(reader.text()))
   const packets = reader.data()
   const buffer = Buffer.from(packets.buffer, packets.byteOffset, packets.byteLength)
   const message = packetAt(buffer, 0, buffer.length, shape, publisher, receivedAt, expiresAt, topics)
-  const entry = new Entry(position, message, { routes, groups, hops }, level, now, null, given)
+  const entry = new Entry(position, message, { routes, groups, hops }, level, now, null, recipients)
   entry.end = buffer.length
   entry.count = messages
   entry.storedIn = -1

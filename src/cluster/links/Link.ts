@@ -119,7 +119,7 @@ export class Link {
   private inboxed = 0
   private paused = false
   private handled = 0
-  private told = 0
+  private creditedUpTo = 0
   private writtenBefore = 0
   private lastSpoke: number
 
@@ -197,7 +197,7 @@ export class Link {
       this.paused = false
       this.socket.resume()
     }
-    if (this.handled - this.told >= this.ours.window / 4) this.tellCredit()
+    if (this.handled - this.creditedUpTo >= this.ours.window / 4) this.tellCredit()
     const more = left <= 0 && this.phase !== "closed"
     if (this.gone && !more && this.phase !== "closed") this.close(this.reason, now)
     if (this.phase === "up" && this.peer !== undefined && this.queue.takeRoom()) parts.writable?.(this.peer)
@@ -404,7 +404,7 @@ export class Link {
   }
 
   private tellCredit(): void {
-    this.told = this.handled
+    this.creditedUpTo = this.handled
     if (this.queue.push(FrameKind.Credit, new BodyWriter(8).uint64(this.handled).written())) this.owner.unflushed(this)
   }
 

@@ -161,8 +161,8 @@ export const proofOf = (secret: string, role: Role, hello: Buffer, answer: Buffe
 export const sealingKeyOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>
   digestOf(secret, `${role} key`, hello, answer)
 
-export const isProof = (given: Buffer, expected: Buffer): boolean =>
-  given.length === expected.length && timingSafeEqual(given, expected)
+export const isProof = (received: Buffer, expected: Buffer): boolean =>
+  received.length === expected.length && timingSafeEqual(received, expected)
 
 /** The highest version that both nodes support. Undefined if there is none. */
 export const agreedVersion = (ours: Versions, theirs: Versions): number | undefined => {

@@ -17,7 +17,7 @@ export class ClusterTime implements BusPart {
   private readonly steady: () => number
   /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
   private offset = -Infinity
-  private told = -Infinity
+  private reportedOffset = -Infinity
 
   /** Both clocks return ms. */
   constructor(bus: Bus, system: () => number, steady: () => number) {
@@ -52,8 +52,8 @@ export class ClusterTime implements BusPart {
 
   tick(): void {
     this.now()
-    if (Math.abs(this.offset - this.told) <= leastStepMillis) return
-    this.told = this.offset
+    if (Math.abs(this.offset - this.reportedOffset) <= leastStepMillis) return
+    this.reportedOffset = this.offset
     for (const peer of this.bus.peers.values()) this.linkUp(peer)
   }
 }

@@ -413,7 +413,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       const level = levels[index]
       if (node === undefined || level === undefined) continue
       const { forward } = result
-      if (this.send(node, { message, target: toRoutes, level, sequence, given: nodes, forward, storeFirst })) {
+      if (this.send(node, { message, target: toRoutes, level, sequence, recipients: nodes, forward, storeFirst })) {
         result.receivers++
       }
     }
@@ -492,7 +492,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       const sequence = message.qos === 0 ? 0 : this.forwarder.nextSequence()
       const { forward } = result
       const level = RouteLevel.Durable
-      if (this.send(node, { message, target, level, sequence, given: undefined, forward, storeFirst })) {
+      if (this.send(node, { message, target, level, sequence, recipients: undefined, forward, storeFirst })) {
         result.receivers += groups.length
       }
     }
@@ -532,7 +532,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       target,
       level,
       sequence,
-      given: undefined,
+      recipients: undefined,
       forward: null,
       storeFirst: true
     })

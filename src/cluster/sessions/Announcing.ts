@@ -151,7 +151,7 @@ export class Announcing {
       listener.at = at
       left--
     }
-    if (listener.tellsAll && !bus.send(peer, FrameKind.Told, writeNames(view.names))) return left
+    if (listener.tellsAll && !bus.send(peer, FrameKind.AllAnnounced, writeNames(view.names))) return left
     this.listeners.delete(peer)
     return left
   }

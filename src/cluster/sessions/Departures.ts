@@ -2,7 +2,7 @@
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
+import type { Readout } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
@@ -15,7 +15,7 @@ import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
 import type { DepartureAction, Move } from "./step.ts"
 
-interface Leaving extends Move {
+interface Departure extends Move {
   wanted: Wanted
   /** The member that has given the order. Undefined: this node. */
   readonly by: string | undefined
@@ -24,7 +24,7 @@ interface Leaving extends Move {
   /** The answer of the other node, until the order is considered again. */
   isStillWanted: boolean | undefined
   /** Both are null until the session is detached from the registry. */
-  departure: SessionDeparture | null
+  readout: Readout | null
   sender: SessionSender | null
   /** A confirmation can arrive before the other node reports that it has the session. */
   readonly fenced: Set<string>
@@ -46,7 +46,7 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   /** True while the session cannot leave, for example because parts of it are still arriving. */
   readonly isBlocked: (clientId: string) => boolean
   /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
-  readonly detach: (clientId: string, ends: boolean, reply: (departure: SessionDeparture | null) => void) => void
+  readonly detach: (clientId: string, ends: boolean, reply: (readout: Readout | null) => void) => void
   /** Asks the member to confirm as soon as it knows these routes of the other node. */
   readonly ask: (member: string, move: Move, routes: SetVersion) => void
   /**
@@ -80,14 +80,14 @@ const mostRelays = 20_000
 const firstAskMillis = 100
 const longestAskMillis = 10_000
 
-const isPending = ({ phase }: Leaving): boolean =>
+const isPending = ({ phase }: Departure): boolean =>
   phase === "ordered" || phase === "asking" || phase === "waiting" || phase === "unreachable"
 
-const isClaimed = ({ wanted }: Leaving): boolean => wanted === Wanted.State || wanted === Wanted.Idle
+const isClaimed = ({ wanted }: Departure): boolean => wanted === Wanted.State || wanted === Wanted.Idle
 
 export class Departures {
   private readonly options: DeparturesOptions
-  private readonly moves: Moves<Leaving>
+  private readonly moves: Moves<Departure>
 
   constructor(options: DeparturesOptions) {
     this.options = options
@@ -115,8 +115,8 @@ export class Departures {
 
   /** True if a session that the client may resume has left the registry, and the other node has not confirmed it. */
   isSending(clientId: string): boolean {
-    return this.moves.of(clientId).some(({ departure, phase }) =>
-      (phase === "detaching" || phase === "sending") && departure?.head.row.outdated !== true
+    return this.moves.of(clientId).some(({ readout, phase }) =>
+      (phase === "detaching" || phase === "sending") && readout?.head.row.outdated !== true
     )
   }
 
@@ -143,7 +143,7 @@ export class Departures {
       isStillWanted: undefined,
       phase: "ordered",
       deadline: 0,
-      departure: null,
+      readout: null,
       sender: null,
       fenced: new Set(),
       unfenced: new Set(),
@@ -237,7 +237,7 @@ export class Departures {
       else if (move.phase === "unreachable") {
         if (!members.present.includes(move.peer)) moves.fire(move, "peer dead")
       } else if (move.phase === "lingering") {
-        if (move.departure?.hasUnread === true) moves.fire(move, "message")
+        if (move.readout?.hasUnread === true) moves.fire(move, "message")
       } else if (now >= move.deadline) {
         // A session that has ended in the meantime does not report its return.
         moves.fire(
@@ -248,7 +248,7 @@ export class Departures {
     }
   }
 
-  private of(clientId: string, token: number): ReadonlyArray<Leaving> {
+  private of(clientId: string, token: number): ReadonlyArray<Departure> {
     return this.moves.of(clientId).filter((move) => move.token === token && move.sender !== null)
   }
 
@@ -256,7 +256,7 @@ export class Departures {
     return this.options.isBlocked(clientId) || this.has(clientId)
   }
 
-  private consider(move: Leaving): void {
+  private consider(move: Departure): void {
     const { moves, options: { bus, directory } } = this
     const { clientId, isStillWanted, peer, token, wanted } = move
     move.isStillWanted = undefined
@@ -271,12 +271,12 @@ export class Departures {
   }
 
   /** True if the order would close a connection, although the other node may not want the session any more. */
-  private isDoubtful({ clientId, peer }: Leaving): boolean {
+  private isDoubtful({ clientId, peer }: Departure): boolean {
     const { bus, connectionAtRisk } = this.options
     return reconciles(bus.peers.get(peer)) && connectionAtRisk(clientId) > 0
   }
 
-  private checkFences(move: Leaving): void {
+  private checkFences(move: Departure): void {
     if (move.phase !== "fencing" && move.phase !== "lingering") return
     const { absent, bus } = this.options
     for (const name of move.unfenced) {
@@ -287,21 +287,21 @@ export class Departures {
   }
 
   /** An absent member also fills the gap by itself. So the session must be able to recognise what it gets twice. */
-  private mayAwaitAbsent({ clientId, departure, peer, relaysUntil }: Leaving): boolean {
+  private mayAwaitAbsent({ clientId, readout, peer, relaysUntil }: Departure): boolean {
     const { bus, now } = this.options
     if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > mostRelays) return false
     // A copy of the session of a bridge would look like a second bridge.
-    return departure?.head.received !== undefined && kindOf(clientId) !== "bridge" &&
+    return readout?.head.received !== undefined && kindOf(clientId) !== "bridge" &&
       reconciles(bus.peers.get(peer))
   }
 
-  private awaitsOnlyAbsent({ unfenced }: Leaving): boolean {
+  private awaitsOnlyAbsent({ unfenced }: Departure): boolean {
     for (const name of unfenced) if (this.options.bus.peers.has(name)) return false
     return true
   }
 
   /** The request of the other node may not have reached a member. */
-  private askAgain(move: Leaving, now: number): void {
+  private askAgain(move: Departure, now: number): void {
     if (move.unfenced.size === 0) return
     const { ask, bus } = this.options
     for (const name of move.unfenced) if (bus.peers.has(name)) ask(name, move, move.routes)
@@ -311,7 +311,7 @@ export class Departures {
 
   // --- actions -----------------------------------------------------------------------------------------------------
 
-  private actions(): Record<DepartureAction, (move: Leaving) => void> {
+  private actions(): Record<DepartureAction, (move: Departure) => void> {
     const { absent, bus, detach, directory, gaps, holdAgain, now, onEnded, post } = this.options
     return {
       consider: (move) => this.consider(move),
@@ -332,15 +332,15 @@ export class Departures {
         const { clientId } = move
         move.wanted = Wanted.Merge
         directory.gaveUp(clientId)
-        detach(clientId, false, (departure) => departure?.abort(() => {}))
+        detach(clientId, false, (readout) => readout?.abort(() => {}))
       },
       detach: (move) => {
         directory.gaveUp(move.clientId)
-        detach(move.clientId, move.wanted === Wanted.End, (departure) =>
+        detach(move.clientId, move.wanted === Wanted.End, (readout) =>
           post(() => {
-            move.departure = departure
-            if (departure === null) return this.moves.fire(move, "no session")
-            move.sender = new SessionSender(this.options, move, departure, () => this.moves.progressed(move))
+            move.readout = readout
+            if (readout === null) return this.moves.fire(move, "no session")
+            move.sender = new SessionSender(this.options, move, readout, () => this.moves.progressed(move))
             this.moves.fire(move, "detached")
           }))
       },
@@ -352,40 +352,40 @@ export class Departures {
         }
       },
       awaitFences: (move) => {
-        const { departure, fenced, peer, unfenced } = move
+        const { readout, fenced, peer, unfenced } = move
         // This node knows the routes of the other one now, so messages that are published here go there.
         fenced.add(here).add(peer)
-        departure?.accepts((origin) => !fenced.has(origin))
+        readout?.accepts((origin) => !fenced.has(origin))
         for (const name of [...bus.peers.keys(), ...absent()]) if (!fenced.has(name)) unfenced.add(name)
         move.deadline = move.askAt = now() + fenceMillis
         this.checkFences(move)
       },
       beginRelay: (move) => {
-        const { clientId, departure, fenced, peer, unfenced } = move
+        const { clientId, readout, fenced, peer, unfenced } = move
         move.relaysUntil = now() + relayMillis
-        departure?.accepts((origin) => unfenced.has(origin))
+        readout?.accepts((origin) => unfenced.has(origin))
         gaps?.leaves(clientId, new Set([...fenced, ...[...unfenced].filter((name) => bus.peers.has(name))]), peer)
       },
       sendLate: ({ sender }) => sender?.sendLate(),
       linger: (move) => {
         gaps?.hasLeft(move.clientId, move.peer)
-        move.departure?.lingers()
+        move.readout?.lingers()
         this.checkFences(move)
       },
-      sendLast: ({ clientId, departure, fenced, peer, sender }) => {
-        departure?.seal()
+      sendLast: ({ clientId, readout, fenced, peer, sender }) => {
+        readout?.seal()
         gaps?.leaves(clientId, fenced, peer)
         sender?.sendLate()
       },
       endCopy: (move) => {
-        const { clientId, departure, peer } = move
+        const { clientId, readout, peer } = move
         gaps?.hasLeft(clientId, peer)
-        departure?.finish((batch) => onEnded(move, departure.session, batch))
+        readout?.finish((batch) => onEnded(move, readout.session, batch))
       },
       takeBack: (move) => {
         move.sender?.stop()
         gaps?.stayed(move.clientId)
-        move.departure?.abort(() => post(() => this.moves.fire(move, "returned")))
+        move.readout?.abort(() => post(() => this.moves.fire(move, "returned")))
       },
       // The node that has claimed a session reports the end of the move itself.
       report: ({ by, clientId, token, wanted }) => {

@@ -75,7 +75,7 @@ export class Directory implements BusPart, DirectoryOrders {
     FrameKind.ClaimAnswer,
     FrameKind.Yield,
     FrameKind.Announce,
-    FrameKind.Told,
+    FrameKind.AllAnnounced,
     FrameKind.Release,
     FrameKind.Settled,
     FrameKind.Question,
@@ -125,7 +125,7 @@ export class Directory implements BusPart, DirectoryOrders {
         const holder = table.holder(clientId)
         return (holder !== undefined && holder !== claimant) || table.isMoving(clientId)
       },
-      isTold: () => this.announcing.done && view.isTold
+      haveAllAnnounced: () => this.announcing.done && view.haveAllAnnounced
     })
     this.announcing = new Announcing({
       bus,
@@ -243,13 +243,13 @@ export class Directory implements BusPart, DirectoryOrders {
 
   private question(question: Question, node: string): void {
     if (node === this.self) this.onQuestion(question)
-    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.tell(question, true)
+    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.answerQuestion(question, true)
   }
 
   private onQuestion(question: Question): void {
     const { clientId, mark, passedOn } = question
     if (passedOn || this.held.has(clientId)) {
-      return this.options.judge(clientId, mark, (may) => this.tell(question, may))
+      return this.options.judge(clientId, mark, (may) => this.answerQuestion(question, may))
     }
     // Like a claim, the question waits until a node has announced the session.
     this.waitingClaims.whenKnown(clientId, question.claimant, () => this.passOn(question))
@@ -259,17 +259,17 @@ export class Directory implements BusPart, DirectoryOrders {
     const { claimant, clientId } = question
     const holder = this.table.holder(clientId)
     if (holder === undefined || holder === this.self || holder === claimant || !this.reachable(holder)) {
-      return this.tell(question, true)
+      return this.answerQuestion(question, true)
     }
     this.question({ ...question, passedOn: true }, holder)
   }
 
-  private tell({ claimant, request }: Question, may: boolean): void {
-    if (claimant === this.self) this.onTold(request, may)
+  private answerQuestion({ claimant, request }: Question, may: boolean): void {
+    if (claimant === this.self) this.onQuestionAnswer(request, may)
     else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer({ request, may }))
   }
 
-  private onTold(request: number, may: boolean): void {
+  private onQuestionAnswer(request: number, may: boolean): void {
     if (may) return this.sendClaim(request)
     this.claims.take(request)?.done({ token: 0, from: "", refused: true })
   }
@@ -417,14 +417,14 @@ export class Directory implements BusPart, DirectoryOrders {
         return this.onQuestion(readQuestion(body))
       case FrameKind.QuestionAnswer: {
         const { may, request } = readQuestionAnswer(body)
-        return this.onTold(request, may)
+        return this.onQuestionAnswer(request, may)
       }
       case FrameKind.Yield:
         return this.yielding({ ...readYield(body), by: peer.name })
       case FrameKind.Announce:
         return this.onAnnounce(peer.name, body)
-      case FrameKind.Told:
-        if (this.view.tell(peer.name, readNames(body))) this.table.confirmed(peer.name)
+      case FrameKind.AllAnnounced:
+        if (this.view.announced(peer.name, readNames(body))) this.table.confirmed(peer.name)
         return this.waitingClaims.look()
       case FrameKind.Release:
         return readHoldings(body).forEach(({ clientId, token }) => this.table.release(clientId, peer.name, token))
@@ -547,7 +547,7 @@ export class Directory implements BusPart, DirectoryOrders {
       this.table.announce(clientId, peer, token, now)
       this.reassigned.look(clientId)
     }
-    if (!this.view.hasTold(peer)) this.waitingClaims.heard()
+    if (!this.view.hasAnnounced(peer)) this.waitingClaims.heard()
     this.waitingClaims.look()
   }
 }

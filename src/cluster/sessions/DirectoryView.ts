@@ -12,7 +12,7 @@ const steadyMillis = 3_000
 /** After a change of the members, the reports of the peers may be out of date for this long, in ms. */
 const newsMillis = 500
 
-interface Told {
+interface Announcement {
   readonly names: ReadonlyArray<string>
   readonly at: number
   covered: boolean
@@ -33,7 +33,7 @@ export class DirectoryView {
   private readonly options: DirectoryViewOptions
   private readonly startedAt: number
   private changedAt: number
-  private readonly told = new Map<string, Told>()
+  private readonly announcements = new Map<string, Announcement>()
 
   constructor(options: DirectoryViewOptions) {
     this.options = options
@@ -51,7 +51,7 @@ export class DirectoryView {
     if (names.length === this.names.length && names.every((name, at) => name === this.names[at])) return false
     this.names = names
     this.changedAt = this.options.now()
-    for (const told of this.told.values()) told.covered = this.covers(told.names)
+    for (const announcement of this.announcements.values()) announcement.covered = this.covers(announcement.names)
     return true
   }
 
@@ -59,31 +59,31 @@ export class DirectoryView {
    * The peer has announced all its sessions, based on this list of members. Returns true if this includes all client
    * ids for which this node is responsible.
    */
-  tell(peer: string, names: ReadonlyArray<string>): boolean {
+  announced(peer: string, names: ReadonlyArray<string>): boolean {
     const covered = this.covers(names)
-    this.told.set(peer, { names, at: this.options.now(), covered })
+    this.announcements.set(peer, { names, at: this.options.now(), covered })
     return covered
   }
 
   /** Returns true if the peer has announced all client ids for which this node is responsible. */
-  hasTold(peer: string): boolean {
-    return this.told.get(peer)?.covered === true
+  hasAnnounced(peer: string): boolean {
+    return this.announcements.get(peer)?.covered === true
   }
 
   /** True if all peers see the same members as this node. Otherwise they may announce a session to another member. */
   get isShared(): boolean {
     if (this.options.now() - this.changedAt < newsMillis) return false
     return [...this.options.bus.peers.keys()].every((peer) =>
-      this.hasTold(peer) && this.told.get(peer)?.names.length === this.names.length
+      this.hasAnnounced(peer) && this.announcements.get(peer)?.names.length === this.names.length
     )
   }
 
   forget(peer: string): void {
-    this.told.delete(peer)
+    this.announcements.delete(peer)
   }
 
   /** True if all nodes have announced their sessions here, as far as this node can know. */
-  get isTold(): boolean {
+  get haveAllAnnounced(): boolean {
     const { bus: { peers }, expectsPeers, members } = this.options
     const now = this.options.now()
     if (now - this.startedAt < startMillis) {
@@ -94,9 +94,9 @@ export class DirectoryView {
       }
     }
     for (const name of peers.keys()) {
-      const told = this.told.get(name)
-      if (told === undefined) return false
-      if (!told.covered && now - Math.max(told.at, this.changedAt) < steadyMillis) return false
+      const announcement = this.announcements.get(name)
+      if (announcement === undefined) return false
+      if (!announcement.covered && now - Math.max(announcement.at, this.changedAt) < steadyMillis) return false
     }
     return true
   }

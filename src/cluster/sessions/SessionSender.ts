@@ -1,7 +1,7 @@
 // Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { kindOf } from "../../config/sessionIds.ts"
-import type { SessionDeparture } from "../../session/move/RemoteSessions.ts"
+import type { Readout } from "../../session/move/RemoteSessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { type Bus, FrameKind, reconciles } from "../Bus.ts"
 import { forProtocol1, sessionFrame, type SessionPart } from "./sessionFrames.ts"
@@ -36,7 +36,7 @@ export class SessionSender {
   isDone = false
   private readonly options: SessionSenderOptions
   private readonly move: Move
-  private readonly departure: SessionDeparture
+  private readonly readout: Readout
   private readonly onProgress: () => void
   /** The part that is being sent. Its entries from `at` on are not sent yet. */
   private part: SessionPart | null = null
@@ -47,22 +47,22 @@ export class SessionSender {
   /** Null: the sender does not wait for room. */
   private pause: { readonly late: boolean; readonly until: number } | null = null
 
-  constructor(options: SessionSenderOptions, move: Move, departure: SessionDeparture, onProgress: () => void) {
+  constructor(options: SessionSenderOptions, move: Move, readout: Readout, onProgress: () => void) {
     this.options = options
     this.move = move
-    this.departure = departure
+    this.readout = readout
     this.onProgress = onProgress
   }
 
   sendSession(): void {
-    const { head } = this.departure
+    const { head } = this.readout
     this.begin({ head, subscriptions: head.subscriptions, last: false })
   }
 
   /** Sends the messages that have come since the last round. */
   sendLate(): void {
     this.isDone = false
-    this.departure.mark()
+    this.readout.mark()
     this.read(true)
   }
 
@@ -111,11 +111,11 @@ export class SessionSender {
   }
 
   private partOf(content: Partial<SessionPart>): SessionPart {
-    return { ...noSession(this.move), none: false, session: this.departure.session, ...content }
+    return { ...noSession(this.move), none: false, session: this.readout.session, ...content }
   }
 
   private read(late: boolean): void {
-    this.departure.read((deliveries: ReadonlyArray<StoredDelivery>, more) =>
+    this.readout.read((deliveries: ReadonlyArray<StoredDelivery>, more) =>
       this.options.post(() => this.begin({ deliveries, late, last: !more }))
     )
   }

@@ -15,7 +15,7 @@ export interface WaitingClaimsOptions {
   /** Returns true if a node other than the claimant has the session. */
   readonly isKnown: (clientId: string, claimant: string) => boolean
   /** Returns true if all nodes have announced their sessions. */
-  readonly isTold: () => boolean
+  readonly haveAllAnnounced: () => boolean
 }
 
 interface Waiting {
@@ -44,22 +44,22 @@ export class WaitingClaims {
    * time.
    */
   whenKnown(clientId: string, claimant: string, run: () => void): void {
-    const { isKnown, isTold, now } = this.options
-    if (isKnown(clientId, claimant) || isTold()) return run()
+    const { isKnown, haveAllAnnounced, now } = this.options
+    if (isKnown(clientId, claimant) || haveAllAnnounced()) return run()
     this.waiting.push({ clientId, claimant, since: now(), run })
   }
 
   look(): void {
     if (this.waiting.length === 0) return
-    const { claimMillis, isKnown, isTold, now } = this.options
+    const { claimMillis, isKnown, haveAllAnnounced, now } = this.options
     const at = now()
     // The answer has to arrive before the claimant stops waiting.
     const most = at - this.heardAt < progressMillis ? Math.max(waitMillis, claimMillis * 0.9) : waitMillis
-    const toldAll = isTold()
+    const isComplete = haveAllAnnounced()
     const { waiting } = this
     this.waiting = []
     for (const one of waiting) {
-      if (toldAll || at - one.since >= most || isKnown(one.clientId, one.claimant)) one.run()
+      if (isComplete || at - one.since >= most || isKnown(one.clientId, one.claimant)) one.run()
       else this.waiting.push(one)
     }
   }

@@ -40,8 +40,8 @@ export interface SessionState extends SessionHead {
   readonly isPartial?: boolean
 }
 
-/** A session that leaves this node (Departure.ts). A session that has ended does not answer. */
-export interface SessionDeparture {
+/** A session that leaves this node (SessionReadout.ts). A session that has ended does not answer. */
+export interface Readout {
   readonly head: SessionHead
   /** The number of the session in the store. 0: no store has it. */
   readonly session: number

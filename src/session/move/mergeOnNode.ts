@@ -3,7 +3,7 @@
 // or ends before that, the older one goes back to the registry.
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Session } from "../Session.ts"
-import type { SessionDeparture, SessionState } from "./RemoteSessions.ts"
+import type { Readout, SessionState } from "./RemoteSessions.ts"
 
 export interface MergeOnNode {
   readonly older: Session
@@ -18,31 +18,31 @@ export const mergeOnNode = ({ isCurrent, merge, newer, older }: MergeOnNode): vo
   const { journal, settings } = older.services
   const inNewer = (run: () => void) => newer.command({ _tag: "Step", run })
 
-  const mergePage = (departure: SessionDeparture, isFirst: boolean): void =>
-    departure.read((deliveries, more) => {
-      if (!isCurrent()) return departure.abort(() => {})
-      const from = { node: settings.node.name, session: departure.session }
-      merge({ ...departure.head, deliveries, from, isPartial: more }, (batch) =>
+  const mergePage = (readout: Readout, isFirst: boolean): void =>
+    readout.read((deliveries, more) => {
+      if (!isCurrent()) return readout.abort(() => {})
+      const from = { node: settings.node.name, session: readout.session }
+      merge({ ...readout.head, deliveries, from, isPartial: more }, (batch) =>
         whenCommitted(journal, batch, () => {
           // The newer session may have got its subscriptions only with the first page.
-          const readsAgain = isFirst && departure.head.received !== undefined
+          const readsAgain = isFirst && readout.head.received !== undefined
           if (readsAgain) {
-            if (!isCurrent()) return departure.abort(() => {})
-            departure.seal()
-            departure.mark()
+            if (!isCurrent()) return readout.abort(() => {})
+            readout.seal()
+            readout.mark()
           }
-          if (more || readsAgain) return mergePage(departure, false)
+          if (more || readsAgain) return mergePage(readout, false)
           inNewer(() => {
             if (!newer.move.awaitsNode) newer.move.release()
           })
-          departure.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => newer.move.forgetTaken(from))))
+          readout.finish((ended) => whenCommitted(journal, ended, () => inNewer(() => newer.move.forgetTaken(from))))
         }))
     })
 
   older.command({
     _tag: "Depart",
-    reply: (departure) => {
-      if (departure !== null) mergePage(departure, true)
+    reply: (readout) => {
+      if (readout !== null) mergePage(readout, true)
     }
   })
 }

@@ -11,7 +11,7 @@ import type { BusPart, Members } from "../../Bus.ts"
 import { type HybridClock, stampsIn } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
-import { ClientFacts } from "./ClientFacts.ts"
+import { ReplicatedFacts } from "./ReplicatedFacts.ts"
 import { Consultation } from "./Consultation.ts"
 import { WillCopies } from "./WillCopies.ts"
 import { WillExecutor } from "./WillExecutor.ts"
@@ -36,7 +36,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   /** The cluster has to run these, before the directory. */
   readonly parts: ReadonlyArray<BusPart>
   readonly absences: Absences
-  readonly facts: ClientFacts
+  readonly facts: ReplicatedFacts
   readonly consultation: Consultation
   readonly receipts: ReceiptKeepers
   readonly placeOf: Reconciler["placeOf"]
@@ -48,7 +48,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.placeOf = options.placeOf
     const { services: { counters, journal, settings: { cluster } }, sessions } = options
     const absences = this.absences = new Absences(options)
-    const facts = this.facts = new ClientFacts({
+    const facts = this.facts = new ReplicatedFacts({
       ...options,
       journal,
       counts: counters,

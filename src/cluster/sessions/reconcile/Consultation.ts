@@ -4,7 +4,7 @@
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../../Bus.ts"
 import type { Absences } from "./Absences.ts"
-import type { ClientFacts } from "./ClientFacts.ts"
+import type { ReplicatedFacts } from "./ReplicatedFacts.ts"
 
 const longestMillis = 3_000
 /** Without a tick for this long, the process was paused, and its clients may have gone to other nodes. In ms. */
@@ -17,7 +17,7 @@ export interface ConsultationOptions {
   readonly bus: Bus
   readonly members: Pick<Members, "status">
   readonly absences: Pick<Absences, "absent" | "missesMembers">
-  readonly facts: Pick<ClientFacts, "hasTold">
+  readonly facts: Pick<ReplicatedFacts, "hasSentAll">
   readonly now: () => number
 }
 
@@ -119,8 +119,9 @@ export class Consultation implements BusPart {
   }
 
   private answer(peer: string, round: number): void {
-    if (this.options.facts.hasTold(peer) && this.send(peer, FrameKind.FactsAnswer, round)) this.questions.delete(peer)
-    else this.questions.set(peer, round)
+    if (this.options.facts.hasSentAll(peer) && this.send(peer, FrameKind.FactsAnswer, round)) {
+      this.questions.delete(peer)
+    } else this.questions.set(peer, round)
   }
 
   private send(peer: string, kind: FrameKind, round: number): boolean {

@@ -11,7 +11,7 @@ import type { SessionCommand } from "../ClientConnection.ts"
 import { type DurableState, userNameColumn } from "../DurableState.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
-import type { SessionDeparture, SessionHead } from "./RemoteSessions.ts"
+import type { Readout, SessionHead } from "./RemoteSessions.ts"
 import type { SessionMove } from "./SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
@@ -23,7 +23,7 @@ const smallPage = 128
 const largePage = 1_024
 const longQueue = 10_000
 
-/** The session, as its departure sees it. */
+/** The session, as its readout sees it. */
 export interface DepartingSession extends Subscriber {
   readonly clientId: string
   readonly userName: string | null | undefined
@@ -52,7 +52,7 @@ export interface DepartingSession extends Subscriber {
 }
 
 /** Each method runs in the session's turn. A session that has ended does not answer. */
-export class Departure implements SessionDeparture {
+export class SessionReadout implements Readout {
   readonly head: SessionHead
   readonly session: number
   private readonly departing: DepartingSession

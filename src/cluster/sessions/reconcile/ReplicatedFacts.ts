@@ -29,7 +29,7 @@ interface Backlog {
   readonly standsIn: Map<string, boolean>
 }
 
-export interface ClientFactsOptions {
+export interface ReplicatedFactsOptions {
   readonly bus: Bus
   readonly journal: Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
   readonly clock: HybridClock
@@ -49,16 +49,16 @@ const factsPerTick = 10_000
 
 const nothing: ClientFact = { node: "", token: 0, endedBefore: 0, willsBefore: 0 }
 
-export class ClientFacts implements BusPart {
+export class ReplicatedFacts implements BusPart {
   readonly kinds = [FrameKind.Facts]
-  private readonly options: ClientFactsOptions
+  private readonly options: ReplicatedFactsOptions
   /** In the order of their last changes here. */
   private readonly facts = new Map<string, KeptFact>()
   private readonly unsent = new Set<string>()
   private readonly backlogs = new Map<string, Backlog>()
   private readonly body = new BodyWriter()
 
-  constructor(options: ClientFactsOptions) {
+  constructor(options: ReplicatedFactsOptions) {
     this.options = options
   }
 
@@ -99,7 +99,7 @@ export class ClientFacts implements BusPart {
   }
 
   /** True if all facts for this peer have been sent. */
-  hasTold(peer: string): boolean {
+  hasSentAll(peer: string): boolean {
     this.flush()
     return !this.backlogs.has(peer)
   }
