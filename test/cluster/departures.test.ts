@@ -54,18 +54,22 @@ const departing = (...others: ReadonlyArray<string>) => {
   const options = {
     bus: a,
     members: { present: ["a", "b", ...others] },
-    ask: (peer, _, { version }) => said.push(`asks ${peer} for ${version}`),
     now: () => network.now,
     moveMillis: 2_000,
     post: (task) => task(),
     directory: { announce: () => {}, carriedOut: () => {}, gaveUp: () => {}, tokenOf: () => 4 },
     absent: () => new Set(),
     isBlocked: () => false,
-    connectionAtRisk: () => 0,
-    detach: (_, __, reply) => reply(readout),
     onStep: () => {},
-    holdAgain: (clientId) => said.push(`${clientId} stays`),
-    onEnded: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
+    local: {
+      connectionAtRisk: () => 0,
+      detach: (_, __, reply) => reply(readout),
+      hold: (clientId) => said.push(`${clientId} stays`)
+    },
+    signals: {
+      askFence: (peer, _, { version }) => said.push(`asks ${peer} for ${version}`),
+      ended: ({ peer: to }, session, group) => said.push(`${session} ended in ${group} for ${to}`)
+    }
   }
   const departures = new Departures(options)
   a.add({ kinds: [], linkUp: () => {}, linkDown: ({ name }) => departures.linkDown(name), receive: () => {} })
@@ -95,7 +99,7 @@ describe("Departures", () => {
     const asked = []
     let connection = 5
     Object.assign(options.bus.peers.get("b"), { version: 2 })
-    options.connectionAtRisk = () => connection
+    options.local.connectionAtRisk = () => connection
     options.bus.send = (_, kind, body) => {
       if (kind === FrameKind.AskWanted) asked.push(readWantedQuestion(Buffer.from(body)).connection)
     }

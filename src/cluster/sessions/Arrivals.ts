@@ -10,9 +10,11 @@ import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Bus } from "../Bus.ts"
 import type { Directory } from "./Directory.ts"
+import type { LocalSessions } from "./LocalSessions.ts"
+import type { MoveSignals } from "./MoveSignals.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import type { SessionPart } from "./sessionFrames.ts"
-import type { ArrivalAction, Move } from "./step.ts"
+import type { ArrivalAction, Move, MoveName } from "./step.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const fenceMillis = 1_000
@@ -39,8 +41,6 @@ interface Arrival extends Move {
   answer: ((claimed: Claimed) => void) | null
 }
 
-type MoveName = Pick<Move, "clientId" | "peer" | "token">
-
 /** The id under which the registry has the session. It differs only if a node of an earlier version sends it. */
 const sessionIdIn = ({ clientId, head }: MoveName & Partial<Pick<Arrival, "head">>): string =>
   head ? sessionIdOfRow(head.row) : clientId
@@ -52,18 +52,10 @@ export interface ArrivalsOptions extends MovesOptions {
   readonly journal: Journal
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** The session is on disk here. Asks all peers to confirm, and tells the former holder. */
-  readonly fence: (move: Move, merges: boolean) => void
-  /** The late messages are on disk here, so the former holder may end its session. */
-  readonly lateTaken: (move: MoveName) => void
-  /** The former holder has to take its session back. */
-  readonly refuse: (move: MoveName) => void
+  readonly local: Pick<LocalSessions, "hasEnded" | "hold">
+  readonly signals: Pick<MoveSignals, "fence" | "lateTaken" | "refuse">
   /** True if the session has moved on to another node, or is about to. */
   readonly hasMovedOn: (clientId: string) => boolean
-  /** True if the client has ended the session that had this token. */
-  readonly hasEnded: (clientId: string, token: number) => boolean
-  /** The session is in the registry, but no client has claimed it. */
-  readonly adopted: (clientId: string) => void
 }
 
 export class Arrivals {
@@ -146,7 +138,7 @@ export class Arrivals {
     if (late) return this.onLate(name, part)
     let move = this.of(name).find(({ phase }) => phase === "receiving")
     // This is the rest of a session that took too long.
-    if (move === undefined && head === null && !none) return this.options.refuse(name)
+    if (move === undefined && head === null && !none) return this.options.signals.refuse(name)
     move ??= this.expect(name)
     this.moves.progressed(move)
     move.session = session
@@ -186,7 +178,7 @@ export class Arrivals {
   installed(name: MoveName): void {
     const move = this.of(name).find(({ phase }) => phase === "installing")
     if (move !== undefined) this.moves.fire(move, "stored")
-    else this.options.refuse(name)
+    else this.options.signals.refuse(name)
   }
 
   /** The member confirms that this node gets all messages for the session from now on. */
@@ -213,11 +205,11 @@ export class Arrivals {
 
   /** Takes a session for which no client has connected. */
   adopt(state: SessionState, token: number): void {
-    const { adopted, journal, post, sessions } = this.options
+    const { journal, local, post, sessions } = this.options
     const { clientId } = state.row
     const sessionId = sessionIdOfRow(state.row)
     sessions.adopt({ ...state, row: { ...state.row, clientId: sessionId } }, (batch) => {
-      post(() => adopted(sessionId))
+      post(() => local.hold(sessionId))
       whenCommitted(journal, batch, () => post(() => this.installed({ clientId, token, peer: state.from.node })))
     })
   }
@@ -245,7 +237,7 @@ export class Arrivals {
 
   /** A complete session waits for the answer to a claim, because it may be the session that was claimed. */
   private checkComplete(move: Arrival): void {
-    const { directory, hasEnded } = this.options
+    const { directory, local } = this.options
     const { answer, clientId, head, isComplete, phase } = move
     if (phase !== "receiving" || !isComplete) return
     if (answer === null && directory.isClaiming(clientId) && move.token > directory.tokenOf(clientId)) {
@@ -254,7 +246,7 @@ export class Arrivals {
     }
     this.moves.fire(
       move,
-      head === null ? "no session" : hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : "complete"
+      head === null ? "no session" : local.hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : "complete"
     )
   }
 
@@ -265,28 +257,28 @@ export class Arrivals {
 
   /** Late messages may also come after the move, while the former holder relays them. */
   private onLate(name: MoveName, { deliveries, last, session }: SessionPart): void {
-    const { hasEnded, hasMovedOn, journal, lateTaken, post, refuse, sessions } = this.options
+    const { hasMovedOn, journal, local, post, sessions, signals } = this.options
     const { clientId, peer, token } = name
     const taken = (batch: number) => {
       if (!last) return
       whenCommitted(journal, batch, () =>
         post(() => {
-          lateTaken(name)
+          signals.lateTaken(name)
           for (const move of this.of(name)) this.moves.fire(move, "late stored")
         }))
     }
     for (const move of this.of(name)) if (move.phase === "catching up") this.moves.progressed(move)
-    if (hasEnded(clientId, token)) return taken(0)
+    if (local.hasEnded(clientId, token)) return taken(0)
     const isSettled = !this.has(clientId)
     sessions.with(sessionIdIn(this.of(name)[0] ?? name), (found) => {
       // If the session has ended in the meantime, its late messages are not needed.
       if (found === undefined) {
-        return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? refuse(name) : taken(0))
+        return post(() => deliveries.length > 0 && hasMovedOn(clientId) ? signals.refuse(name) : taken(0))
       }
       // The session here may belong to another user. So the other node has to send its copy again, with the head that
       // names the user.
       if (isSettled && deliveries.length > 0 && !found.hasTaken({ node: peer, session })) {
-        return post(() => refuse(name))
+        return post(() => signals.refuse(name))
       }
       found.arrive({ node: peer, session }, deliveries, taken)
       if (isSettled) found.release()
@@ -296,7 +288,7 @@ export class Arrivals {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   private actions(): Record<ArrivalAction, (move: Arrival) => void> {
-    const { bus, directory, fence, now, refuse, sessions } = this.options
+    const { bus, directory, now, sessions, signals } = this.options
     return {
       install: (move) => {
         const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
@@ -310,11 +302,11 @@ export class Arrivals {
         answer?.({ _tag: "Granted", token, state: null })
         this.adopt(state, token)
       },
-      refuse,
+      refuse: (move) => signals.refuse(move),
       giveUp: () => void this.late++,
       fence: (move) => {
         for (const name of bus.peers.keys()) move.unfenced.add(name)
-        fence(move, move.merges === true)
+        signals.fence(move, move.merges === true)
       },
       awaitFences: (move) => {
         move.deadline = now() + fenceMillis

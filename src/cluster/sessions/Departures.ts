@@ -10,6 +10,8 @@ import { writeWantedQuestion } from "./Confirmations.ts"
 import type { Directory } from "./Directory.ts"
 import type { Yield } from "./directoryFrames.ts"
 import { Wanted } from "./DirectoryTable.ts"
+import type { LocalSessions } from "./LocalSessions.ts"
+import type { MoveSignals } from "./MoveSignals.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender, type SessionSenderOptions } from "./SessionSender.ts"
@@ -45,25 +47,8 @@ export interface DeparturesOptions extends MovesOptions, SessionSenderOptions {
   readonly absent: () => ReadonlySet<string>
   /** True while the session cannot leave, for example because parts of it are still arriving. */
   readonly isBlocked: (clientId: string) => boolean
-  /** Takes the session out of the registry, or ends it. `reply` gets null if there is nothing to move. */
-  readonly detach: (clientId: string, ends: boolean, reply: (readout: Readout | null) => void) => void
-  /** Asks the member to confirm as soon as it knows these routes of the other node. */
-  readonly ask: (member: string, move: Move, routes: SetVersion) => void
-  /**
-   * Returns the token of the connection that an order would close. A CONNECT that waits for its claim counts too. 0:
-   * there is none, or the cluster is settled.
-   */
-  readonly connectionAtRisk: (clientId: string) => number
-  /** Tells the other node that the client has connected here after its claim. */
-  readonly tellNewer: (move: Move) => void
-  /** Another node has a newer session of this client. */
-  readonly onNewer: (clientId: string) => void
-  /** Returns true if the client is connected here. Then this node holds its client id with a new token. */
-  readonly keepIfConnected: (clientId: string) => boolean
-  /** The session stays here, if it has not ended. */
-  readonly holdAgain: (clientId: string) => void
-  /** The session has ended here. After `batch` it will not be sent again. */
-  readonly onEnded: (move: Move, session: number, batch: number) => void
+  readonly local: LocalSessions
+  readonly signals: Pick<MoveSignals, "askFence" | "ended">
 }
 
 /** Stands for this node as the origin of messages. */
@@ -174,7 +159,7 @@ export class Departures {
     for (const move of this.moves.of(clientId)) {
       if (move.phase !== "asking" || move.peer !== peer || move.token !== token) continue
       // The answer does not hold for a later connection.
-      if (this.options.connectionAtRisk(clientId) === move.askedAbout) move.isStillWanted = isStillWanted
+      if (this.options.local.connectionAtRisk(clientId) === move.askedAbout) move.isStillWanted = isStillWanted
       this.moves.fire(move, "answered")
     }
   }
@@ -262,18 +247,18 @@ export class Departures {
     move.isStillWanted = undefined
     if (this.isBlocked(clientId)) return moves.fire(move, "blocked")
     const sparesClient = wanted === Wanted.Idle || isStillWanted === false
-    if (sparesClient && this.options.keepIfConnected(clientId)) return moves.fire(move, "overruled")
+    if (sparesClient && this.options.local.keepIfConnected(clientId)) return moves.fire(move, "overruled")
     // A client may still wait for its session, even if it has connected here after its claim.
     if (!isClaimed(move) && token < directory.tokenOf(clientId)) return moves.fire(move, "overruled")
     if (isStillWanted === undefined && this.isDoubtful(move)) return moves.fire(move, "doubtful")
-    if (wanted === Wanted.Merge) this.options.onNewer(clientId)
+    if (wanted === Wanted.Merge) this.options.local.cancelOutdatedWill(clientId)
     moves.fire(move, wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link")
   }
 
   /** True if the order would close a connection, although the other node may not want the session any more. */
   private isDoubtful({ clientId, peer }: Departure): boolean {
-    const { bus, connectionAtRisk } = this.options
-    return reconciles(bus.peers.get(peer)) && connectionAtRisk(clientId) > 0
+    const { bus, local } = this.options
+    return reconciles(bus.peers.get(peer)) && local.connectionAtRisk(clientId) > 0
   }
 
   private checkFences(move: Departure): void {
@@ -303,8 +288,8 @@ export class Departures {
   /** The request of the other node may not have reached a member. */
   private askAgain(move: Departure, now: number): void {
     if (move.unfenced.size === 0) return
-    const { ask, bus } = this.options
-    for (const name of move.unfenced) if (bus.peers.has(name)) ask(name, move, move.routes)
+    const { bus, signals } = this.options
+    for (const name of move.unfenced) if (bus.peers.has(name)) signals.askFence(name, move, move.routes)
     move.askAt = now + move.askMillis
     move.askMillis = Math.min(longestAskMillis, move.askMillis * 2)
   }
@@ -312,16 +297,16 @@ export class Departures {
   // --- actions -----------------------------------------------------------------------------------------------------
 
   private actions(): Record<DepartureAction, (move: Departure) => void> {
-    const { absent, bus, detach, directory, gaps, holdAgain, now, onEnded, post } = this.options
+    const { absent, bus, directory, gaps, local, now, post, signals } = this.options
     return {
       consider: (move) => this.consider(move),
       askWanted: (move) => {
         const { clientId, peer, token, wanted } = move
-        const connection = move.askedAbout = this.options.connectionAtRisk(clientId)
+        const connection = move.askedAbout = local.connectionAtRisk(clientId)
         const question = { clientId, token, connection, isForClaim: wanted !== Wanted.Merge }
         bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
       },
-      tellNewer: this.options.tellNewer,
+      tellNewer: (move) => local.tellNewer(move),
       sendNone: (move) => {
         bus.send(move.peer, FrameKind.SessionPart, sessionFrame(noSession(move), 0, now()).body)
         // If this node has a newer session, the responsible member has to learn of it.
@@ -332,11 +317,11 @@ export class Departures {
         const { clientId } = move
         move.wanted = Wanted.Merge
         directory.gaveUp(clientId)
-        detach(clientId, false, (readout) => readout?.abort(() => {}))
+        local.detach(clientId, false, (readout) => readout?.abort(() => {}))
       },
       detach: (move) => {
         directory.gaveUp(move.clientId)
-        detach(move.clientId, move.wanted === Wanted.End, (readout) =>
+        local.detach(move.clientId, move.wanted === Wanted.End, (readout) =>
           post(() => {
             move.readout = readout
             if (readout === null) return this.moves.fire(move, "no session")
@@ -380,7 +365,7 @@ export class Departures {
       endCopy: (move) => {
         const { clientId, readout, peer } = move
         gaps?.hasLeft(clientId, peer)
-        readout?.finish((batch) => onEnded(move, readout.session, batch))
+        readout?.finish((batch) => signals.ended(move, readout.session, batch))
       },
       takeBack: (move) => {
         move.sender?.stop()
@@ -391,7 +376,7 @@ export class Departures {
       report: ({ by, clientId, token, wanted }) => {
         if (wanted === Wanted.Merge) directory.carriedOut(clientId, token, by)
       },
-      holdAgain: ({ clientId }) => holdAgain(clientId)
+      holdAgain: ({ clientId }) => local.hold(clientId)
     }
   }
 }

@@ -1,25 +1,25 @@
 // Moves sessions to the nodes where their clients connect. Claims of the registry go to the directory. Sessions of
 // other nodes arrive in parts (Arrivals.ts), and sessions of this node leave when another node claims them
-// (Departures.ts). The registry calls it as RemoteSessions in its own turns. Frames and time-outs arrive in the
-// cluster's turns.
+// (Departures.ts). The registry calls the methods of RemoteSessions in its own turn. They read, or post their work,
+// except that `attached` and `ended` first note their change. All other code runs in the cluster's turns.
 // Invariants: every claim is answered, with the session if it arrives in time. A session leaves only when all of its
 // parts have arrived here.
 import type { Claimed, ClaimRequest, RemoteSessions, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
+import { type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Arrivals } from "./Arrivals.ts"
-import { Confirmations, readWantedQuestion } from "./Confirmations.ts"
+import { Confirmations, readWantedQuestion, type WantedQuestion } from "./Confirmations.ts"
 import { Departures } from "./Departures.ts"
 import type { Directory } from "./Directory.ts"
 import { readNames, writeNames, type Yield } from "./directoryFrames.ts"
 import { Wanted } from "./DirectoryTable.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
+import { LocalSessions } from "./LocalSessions.ts"
+import { MoveSignals, type MoveSignalsOptions } from "./MoveSignals.ts"
 import { PeerRoundTrips } from "./PeerRoundTrips.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
 import type { Move, MoveEvent, Phase } from "./step.ts"
@@ -37,28 +37,19 @@ const movedRemembered = 10_000
 const mostSearches = 4
 /** No session has this id. A fence with it only asks whether the peer has handled the messages before it. */
 const noSessionId = ""
-const nowhere: SetVersion = { epoch: 0, version: 0 }
 const nobody: ReadonlySet<string> = new Set()
 
-export interface TakeoverOptions {
-  readonly bus: Bus
+export interface TakeoverOptions extends MoveSignalsOptions {
   readonly members: Pick<Members, "present">
   readonly sessions: Sessions
-  readonly journal: Journal
   /** ms since 1970. */
   readonly now: () => number
   /** The longest time that a step of the other node may take. */
   readonly moveMillis: number
   /** Runs the task in a turn of the cluster. Returns false if the mailbox is full. */
   readonly post: (task: () => void) => boolean
-  /**
-   * Sends all changed subscriptions of this node to the peers. Returns the version of the routes that they have then.
-   */
-  readonly flushRoutes: () => SetVersion
   /** Returns true if this node knows this version of a peer's routes. */
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
-  /** Calls `run` in a turn of the cluster, when all current messages for this peer have been sent. */
-  readonly afterMessages: (peer: string, run: () => void) => void
   /** Gets a call for each session that arrives or leaves. */
   readonly gaps?: Pick<SessionGaps, "cameIn" | "hasLeft" | "leaves" | "stayed">
   /** True if this node takes no sessions without their clients. */
@@ -97,6 +88,8 @@ export class Takeover implements BusPart, RemoteSessions {
   private readonly arrivals: Arrivals
   private readonly confirmations: Confirmations
   private readonly unlisted: UnlistedSessions
+  private readonly local: LocalSessions
+  private readonly signals: MoveSignals
   private leaving: HandOver | null = null
   /** True while this node leaves the cluster. Its copies of sessions cannot wait for absent members. */
   hasHandedOver = false
@@ -107,125 +100,80 @@ export class Takeover implements BusPart, RemoteSessions {
   private readonly ending = new Set<string>()
   /** Client ids whose sessions have left this node recently. */
   private readonly movedOn = new Set<string>()
-  private readonly body = new BodyWriter(1024)
 
   constructor(options: TakeoverOptions, makeDirectory: (onYield: (order: Yield) => void) => Directory) {
     this.options = options
-    const { bus, journal, reconciler, sessions } = options
-    const post = (task: () => void) => this.post(task)
-    const directory = this.directory = makeDirectory((order) => this.onYield(order))
-    const shared = { ...options, directory, post, onStep: this.onStep.bind(this) }
-    const holdAgain = (clientId: string) => {
-      const session = sessions.get(clientId)
-      if (session !== undefined) directory.keeps(clientId, session.rank)
-    }
-    this.roundTrips = new PeerRoundTrips(bus, (peer, number) =>
-      post(() =>
-        options.afterMessages(peer, () => {
-          if (!this.say(peer, FrameKind.Fence, noSessionId, number, bus.self.name)) {
-            this.roundTrips.answered(peer, number)
-          }
-        })
-      ))
-    this.arrivals = new Arrivals({
-      ...shared,
-      fence: (move, merges) => this.fence(move, merges),
-      lateTaken: ({ clientId, peer, token }) => this.sayTaken(peer, clientId, token, nowhere),
-      refuse: ({ clientId, peer, token }) => {
-        reconciler?.facts.remind(peer, clientId)
-        this.say(peer, FrameKind.LateRefused, clientId, token, "")
-      },
-      hasMovedOn: (clientId) => this.movedOn.has(clientId) || this.departures.knows(clientId),
-      hasEnded: (clientId, token) => token < (reconciler?.facts.get(clientId).endedBefore ?? 0),
-      adopted: holdAgain
-    })
-    this.confirmations = new Confirmations({
-      self: bus.self.name,
-      sessions,
-      directory,
-      arrivals: this.arrivals,
-      answer: (peer, { clientId, token }, isWanted) =>
-        this.say(peer, isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, clientId, token, "")
-    })
+    const { bus, sessions } = options
+    const self = bus.self.name
+    const post = this.post.bind(this)
+    const directory = this.directory = makeDirectory(this.onYield.bind(this))
+    const local = this.local = new LocalSessions({ ...options, directory, self })
+    const signals = this.signals = new MoveSignals({ ...options, post })
+    const shared = { ...options, directory, local, signals, post, onStep: this.onStep.bind(this) }
+    const arrivals = this.arrivals = new Arrivals({ ...shared, hasMovedOn: this.hasMovedOn.bind(this) })
     this.departures = new Departures({
       ...shared,
-      absent: () => this.hasHandedOver ? nobody : reconciler?.absences.absent ?? nobody,
-      isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustConsult(clientId),
-      connectionAtRisk: (clientId) => {
-        if (reconciler?.absences.isUnsettled !== true) return 0
-        const session = sessions.get(clientId)
-        if (session?.connected === true && session.isOfClient) return session.token
-        // The registry may serve a waiting CONNECT just before it gets the order.
-        return sessions.isClaiming(clientId) ? directory.tokenOf(clientId) : 0
-      },
-      tellNewer: ({ clientId, peer }) => {
-        const session = sessions.get(clientId)
-        if (session?.connected !== true || !session.isOfClient) return
-        reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
-        reconciler?.facts.remind(peer, clientId)
-      },
-      // A crash can bring back a session that had just ended. If the client moved before the crash, no fact marks the
-      // will as outdated. So this cancels the will. A durable session needs nothing here, because the merge drops its
-      // will.
-      onNewer: (clientId) => {
-        const session = sessions.get(clientId)
-        if (session?.expiryMillis === 0) session.returned()
-      },
-      keepIfConnected: (clientId) => {
-        const session = sessions.get(clientId)
-        if (session?.connected !== true || !session.isOfClient || this.leaving !== null) return false
-        // The directory names the wrong node until it has the new token.
-        reconciler?.absences.trouble()
-        return directory.raise(clientId) > 0
-      },
-      detach: (clientId, ends, reply) =>
-        sessions.yieldTo(
-          clientId,
-          ends,
-          (departure) => sessions.services.pendingEnds.after(clientId, () => reply(departure))
-        ),
-      ask: (member, { clientId, peer, token }, { epoch, version }) => {
-        const body = this.body.reset().uint64(token).text(clientId).text(peer).uint64(epoch).uint64(version).written()
-        bus.send(member, FrameKind.AskFence, body)
-      },
-      holdAgain,
-      onEnded: ({ clientId, peer }, session, batch) =>
-        whenCommitted(journal, batch, () => post(() => this.say(peer, FrameKind.SessionEnded, clientId, session, "")))
+      absent: this.absent.bind(this),
+      isBlocked: this.isBlocked.bind(this)
     })
+    this.confirmations = new Confirmations({
+      self,
+      sessions,
+      directory,
+      arrivals,
+      answer: this.answerWanted.bind(this)
+    })
+    this.roundTrips = new PeerRoundTrips(bus, this.askRoundTrip.bind(this))
     this.unlisted = new UnlistedSessions({
-      clientIds: () => sessions.clientIds(),
-      isKnown: (clientId) =>
-        directory.holds(clientId) || directory.isClaiming(clientId) || this.arrivals.has(clientId) ||
-        this.departures.has(clientId) || this.departures.isOrdered(clientId) || this.ending.has(clientId),
-      hold: holdAgain
+      clientIds: sessions.clientIds.bind(sessions),
+      isKnown: this.isKnown.bind(this),
+      hold: local.hold.bind(local)
     })
+  }
+
+  // --- questions of the parts --------------------------------------------------------------------------------------
+
+  private hasMovedOn(clientId: string): boolean {
+    return this.movedOn.has(clientId) || this.departures.knows(clientId)
+  }
+
+  private absent(): ReadonlySet<string> {
+    return this.hasHandedOver ? nobody : this.options.reconciler?.absences.absent ?? nobody
+  }
+
+  private isBlocked(clientId: string): boolean {
+    return this.arrivals.has(clientId) || this.local.mustConsult(clientId)
+  }
+
+  /** True if the directory has the client id, or will learn of it when a claim, a move or an end is complete. */
+  private isKnown(clientId: string): boolean {
+    const { arrivals, departures, directory } = this
+    return directory.holds(clientId) || directory.isClaiming(clientId) || arrivals.has(clientId) ||
+      departures.has(clientId) || departures.isOrdered(clientId) || this.ending.has(clientId)
+  }
+
+  private answerWanted(peer: string, { clientId, token }: WantedQuestion, isWanted: boolean): void {
+    this.signals.send(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, { clientId, peer, token })
+  }
+
+  private askRoundTrip(peer: string, token: number): void {
+    const { afterMessages, bus } = this.options
+    this.post(() =>
+      afterMessages(peer, () => {
+        const isSent = this.signals.send(FrameKind.Fence, { clientId: noSessionId, peer, token }, bus.self.name)
+        if (!isSent) this.roundTrips.answered(peer, token)
+      })
+    )
   }
 
   private onStep({ clientId, phase }: Move, from: Phase, event: MoveEvent): void {
     this.onTransition?.(clientId, from, event)
     if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.trouble()
-    if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
+    if (event === "failed" && (from === "installing" || from === "catching up")) this.local.outdateCopies(clientId)
     if (event === "detached") this.moved(clientId)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
-  }
-
-  /**
-   * The former node may have failed before it marked its copy as outdated. This fact marks the copy when that node
-   * returns.
-   */
-  private outdateCopies(clientId: string): void {
-    const { bus, reconciler, sessions } = this.options
-    const session = sessions.get(clientId)
-    if (session?.isOfClient !== true || session.isOutdated) return
-    reconciler?.facts.record(clientId, { node: bus.self.name, token: session.token })
-  }
-
-  /** True if this node has a session of the client, and still waits for its peers' facts about that client. */
-  private mustConsult(clientId: string): boolean {
-    const { reconciler, sessions } = this.options
-    return reconciler?.consultation.isOpen === true && sessions.get(clientId)?.isOfClient === true
   }
 
   /** True if the session is moving and may be missing from the registries of both nodes. */
@@ -253,7 +201,9 @@ export class Takeover implements BusPart, RemoteSessions {
   // --- the registry's side -----------------------------------------------------------------------------------------
 
   holds(clientId: string): boolean {
-    if (!this.directory.isSureOf(clientId) || this.ending.has(clientId) || this.mustConsult(clientId)) return false
+    if (!this.directory.isSureOf(clientId) || this.ending.has(clientId) || this.local.mustConsult(clientId)) {
+      return false
+    }
     // If there is a session here already, an arriving one is merged into it.
     const session = this.options.sessions.get(clientId)
     return session === undefined ? !this.arrivals.has(clientId) : !session.isOutdated
@@ -299,7 +249,7 @@ export class Takeover implements BusPart, RemoteSessions {
       else directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, answered(0))
     }
     this.post(() => {
-      if (this.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {
+      if (this.local.mustConsult(clientId) || reconciler?.consultation.followsPause === true) {
         reconciler?.consultation.afterwards(ask)
       } else ask()
     })
@@ -412,8 +362,7 @@ export class Takeover implements BusPart, RemoteSessions {
       case FrameKind.AskFence: {
         const routes = { epoch: reader.uint64(), version: reader.uint64() }
         if (!this.options.knowsRoutes(from, routes)) return
-        const { afterMessages } = this.options
-        return afterMessages(peer.name, () => this.say(peer.name, FrameKind.FencePassed, clientId, token, peer.name))
+        return this.signals.passFence({ clientId, peer: peer.name, token }, peer.name)
       }
       case FrameKind.SessionEnded: {
         const { sessions } = this.options
@@ -429,16 +378,15 @@ export class Takeover implements BusPart, RemoteSessions {
   private onPart(peer: string, part: SessionPart): void {
     this.arrivals.onPart(peer, part)
     if (!asksForRoom(part) || this.options.journal.isFull) return
-    this.say(peer, FrameKind.SessionRoom, part.clientId, part.token, "")
+    this.signals.send(FrameKind.SessionRoom, { clientId: part.clientId, peer, token: part.token })
   }
 
   private onFence(peer: string, clientId: string, token: number, from: string): void {
-    const { afterMessages, bus } = this.options
     // The former node and the present node of the session both get the confirmation, after all messages that were sent
     // to them before.
     for (const name of [from, peer]) {
-      if (name === bus.self.name) this.departures.fencePassed(peer, clientId, token)
-      else afterMessages(name, () => this.say(name, FrameKind.FencePassed, clientId, token, from))
+      if (name === this.options.bus.self.name) this.departures.fencePassed(peer, clientId, token)
+      else this.signals.passFence({ clientId, peer: name, token }, from)
     }
   }
 
@@ -461,24 +409,6 @@ export class Takeover implements BusPart, RemoteSessions {
     this.unlisted.tick(now)
   }
 
-  private fence({ clientId, peer: from, token }: Move, merges: boolean): void {
-    const { afterMessages, bus, flushRoutes } = this.options
-    const routes = flushRoutes()
-    const subscribedAt = this.options.sessions.get(clientId)?.subscribedAt ?? null
-    this.options.gaps?.cameIn(clientId, merges, subscribedAt)
-    for (const name of bus.peers.keys()) this.say(name, FrameKind.Fence, clientId, token, from)
-    afterMessages(from, () => this.sayTaken(from, clientId, token, routes))
-  }
-
-  private sayTaken(peer: string, clientId: string, token: number, { epoch, version }: SetVersion): void {
-    const body = this.body.reset().uint64(token).text(clientId).text("").uint64(epoch).uint64(version).written()
-    this.options.bus.send(peer, FrameKind.SessionTaken, body)
-  }
-
-  private say(peer: string, kind: FrameKind, clientId: string, token: number, from: string): boolean {
-    return this.options.bus.send(peer, kind, this.body.reset().uint64(token).text(clientId).text(from).written())
-  }
-
   // --- a session goes ----------------------------------------------------------------------------------------------
 
   private onYield(order: Yield): void {
@@ -495,6 +425,7 @@ export class Takeover implements BusPart, RemoteSessions {
    */
   handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"]): void {
     const { bus, moveMillis, now, sessions } = this.options
+    this.local.areOffered = true
     this.leaving = new HandOver({
       clientIds: sessions.clientIds(),
       takers,
@@ -504,6 +435,7 @@ export class Takeover implements BusPart, RemoteSessions {
       offerMillis: moveMillis,
       done: (result) => {
         this.leaving = null
+        this.local.areOffered = false
         done(result)
       }
     })

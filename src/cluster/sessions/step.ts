@@ -67,6 +67,8 @@ export interface Move {
   readonly unfenced: Set<string>
 }
 
+export type MoveName = Pick<Move, "clientId" | "peer" | "token">
+
 export interface Step {
   readonly phase: Phase
   readonly actions: ReadonlyArray<MoveAction>
