@@ -1,6 +1,6 @@
 // The interface through which the parts of the cluster (membership, routes, forwarder, directory, replicas) exchange
 // frames with other nodes. Links.ts implements it over TCP, and test/cluster/MemoryBus.ts in memory. Plain code, called
-// in the turns of the cluster's actors.
+// in the cluster's turns. Other turns only read `peers` and `self`.
 // Invariants: while a link is up, frames to one peer arrive once and in order. Only frames of links and membership may
 // overtake others. After a broken link, parts get `linkDown` and then `linkUp`, and no earlier frame arrives after
 // that.

@@ -14,6 +14,7 @@ import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
+import { invariant } from "../otp/invariant.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import type { FollowedClient } from "../session/PacketFollower.ts"
@@ -344,6 +345,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
         return this.publishing(session).onPubrel(decodeAcknowledgement(this.reader, this.version))
       case PacketType.Subscribe:
       case PacketType.Unsubscribe:
+        invariant(this.request === null, "a request is answered before the next packet is read")
         this.phase = Phase.Waiting
         this.request = new FilterRequest(this, session, this.incoming, this.reader)
         if (!this.hasRequested) this.request.joinBatch()
@@ -406,6 +408,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private onAttached(session: SessionHandle, sessionPresent: boolean): void {
     const { attempt, services: { settings } } = this
     if (attempt === null) return
+    invariant(this.session === null, "a connection gets one session and one CONNACK")
     this.session = session
     this.phase = Phase.Connected
     this.enhanced = attempt.enhanced

@@ -1,5 +1,5 @@
 // Asks the access rules for one connection. Some answers have to be fetched, for example from an HTTP service. This
-// class has the Permissions and the packet that waits for them. Owned by the connection, or by a SessionClient.
+// class has the Permissions and the packet that waits for them. A Connection or a SessionClient owns it.
 // Invariants: only one packet waits, and the connection reads nothing while it waits, so packets stay in order. The
 // packet is handled in a turn of the connection, and never after the connection has ended.
 import type { Permissions } from "../access/rules/Permissions.ts"

@@ -1,7 +1,8 @@
 // The session of one client: its subscriptions, the messages for the client, its will and its expiry. It may outlive
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
-// its end. Invariant: at most one connection is attached, and only the session changes this state.
+// its end. In its own turn the registry also sets up a session, and calls `returned`, `outdate` and `forget`.
+// Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
 import { isOfClient, kindOf, type SessionKind } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -535,6 +536,7 @@ export class Session extends Actor
    * are read.
    */
   restore(stored: StoredSession, subscriptions: ReadonlyArray<Subscription>, committedAt: number): void {
+    invariant(this.durable === null && this.connection === null, "only a new session is restored")
     const { row } = stored
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
     this.userName = row.userName
@@ -703,6 +705,7 @@ export class Session extends Actor
   /** The other node has not taken the session, so it stays here. */
   stay(done: () => void): void {
     const { move } = this
+    invariant(move.isLeaving, "only a session that was leaving can stay")
     move.isLeaving = move.isLingering = false
     this.willChanges()
     this.setTimer()
@@ -714,6 +717,7 @@ export class Session extends Actor
    * messages. Returns the batch of its end.
    */
   departed(): number {
+    invariant(this.isLeaving, "a session ends without its will only if it has moved")
     this.services.counters.sessions_moved_out_total++
     this.lastWill = null
     this.services.log.history.record(this.clientId, { event: "session_left" })

@@ -1,5 +1,5 @@
 // Tells the log, the events of the client and the counters how a session ended and what was lost with it. The session
-// calls this in its last turn.
+// calls this when it ends.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { SessionServices } from "./SessionServices.ts"
 

@@ -1,11 +1,12 @@
 // Sends messages to other nodes and receives theirs: a PeerStream for each node that gets messages, a Reception for
-// each that sends them. Plain code that runs in turns of the cluster's actor; only `keep` and `loose` run in the
-// publisher's turn, and they only queue. Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have
-// it. It is kept on disk if a session is durable. The peer takes each message once. The messages of one publisher stay
-// in order.
+// each that sends them. Plain code in the cluster's turns. A publisher's turn takes a position and queues its message
+// (`nextSequence`, `stream`, `keep`, `loose`), and sessions and the management API read positions and sizes.
+// Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have it. It is kept on disk if a session is
+// durable. The peer takes each message once. The messages of one publisher stay in order.
 import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -326,6 +327,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const reception = this.reception(name)
     const { changes } = this.journal
     let numbered = false
+    invariant(this.origin === null, "the messages of one peer are delivered at a time")
     this.origin = name
     try {
       readMessages(body, topics, now(), {

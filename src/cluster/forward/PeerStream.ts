@@ -3,6 +3,7 @@
 // publishing, so nothing changes its order; a message leaves the disk only when the peer has it, or when it is dropped
 // and counted.
 import type { Message } from "../../mqtt/Message.ts"
+import { invariant } from "../../otp/invariant.ts"
 import { Forward } from "../../router/Forward.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
@@ -149,6 +150,7 @@ export class PeerStream {
       this.counts.forward_dropped_dead_total++
       return null
     }
+    invariant(sequence > this.sequence, "the positions in a stream grow")
     const size = message.end - message.start
     const isStored = storeFirst && this.journal.enabled
     if (!isStored && this.next < this.entries.length && this.fits(size)) {
@@ -351,6 +353,7 @@ export class PeerStream {
    * Sends all messages that may be sent now; if `closed`, only QoS 0. Returns true if an entry waits for the journal.
    */
   pump(bus: Bus, writer: BodyWriter, now: number, closed: boolean): boolean {
+    invariant(this.first <= this.next && this.next <= this.entries.length, "a stream sends only entries that it keeps")
     let waits = false
     if (this.ready && !closed) {
       while (this.next < this.entries.length && !waits) {
@@ -517,7 +520,8 @@ export class PeerStream {
     if (this.next < this.first) this.next = this.first
     if (this.secured < this.first) this.secured = this.first
     if (this.kept < this.first) this.kept = this.first
-    if (entry !== undefined) this.release(entry)
+    invariant(entry !== undefined, "an entry leaves its stream once")
+    this.release(entry)
     if (this.first < closeGapFrom && this.first < this.entries.length) return
     if (this.first * 2 < this.entries.length) return
     this.entries = this.entries.slice(this.first)
@@ -530,6 +534,7 @@ export class PeerStream {
   private release(entry: Entry): void {
     this.messages -= entry.count
     this.bytes -= entry.bytes
+    invariant(this.messages > 0 || this.bytes === 0, "a stream without messages has no bytes")
     if (entry.isStored) this.journal.deleteRecordLazily(outboxKind, outboxKey(this.peer, entry))
     const { forward } = entry
     entry.forward = null

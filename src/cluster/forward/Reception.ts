@@ -1,6 +1,7 @@
 // How far the stream of one peer has arrived here, and up to which position this node may acknowledge it. Plain state
 // of the Forwarder. Invariants: each message is taken once; it is acknowledged only after the batch with its deliveries
 // and its position is committed.
+import { invariant } from "../../otp/invariant.ts"
 import type { Forward } from "../../router/Forward.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"
@@ -93,6 +94,7 @@ export class Reception {
       count++
     }
     if (count === 0) return undefined
+    invariant(!isAfter(this.acknowledged, this), "a node acknowledges only messages that it has taken")
     this.waiting.splice(0, count)
     return this.acknowledged
   }

@@ -2,6 +2,7 @@
 // only store the bytes and wake the cluster, which calls `work`.
 // Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
+import { BrokenInvariant } from "../../otp/invariant.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -415,6 +416,8 @@ export class Link {
   }
 
   private broken(fault: unknown): void {
+    // This is a defect of this node, and the other node must not get the blame.
+    if (fault instanceof BrokenInvariant) throw fault
     const detail = fault instanceof Error ? fault.message : String(fault)
     if (this.phase === "up") {
       this.owner.misunderstood(this, detail)

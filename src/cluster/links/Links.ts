@@ -7,6 +7,7 @@ import type { ClusterSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Scheduler, Task } from "../../otp/Scheduler.ts"
+import { invariant } from "../../otp/invariant.ts"
 import { type ClientTls, connect } from "../../platform/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
@@ -356,6 +357,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       before.close("another link to the same node", this.options.scheduler.now)
       this.closed(before, parts)
     }
+    invariant(!this.peers.has(peer.name), "the parts learn that a link is down before the next one is up")
     this.newcomers.remove(link)
     this.byName.set(peer.name, link)
     this.peers.set(peer.name, peer)

@@ -440,7 +440,8 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     this.placed = undefined
     setPlace(message, place)
     // The positions in a stream must grow, and another message may have been queued in between.
-    return place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
+    const isOwn = forwarder.origin === null
+    return isOwn && place?.sequence === forwarder.lastSequence ? place.sequence : forwarder.nextSequence()
   }
 
   fillGap(message: Message, clientIds: ReadonlySet<string>, place: Place | undefined): void {

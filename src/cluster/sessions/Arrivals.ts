@@ -3,6 +3,7 @@
 // adopted without a client. Owned by Takeover. Invariants: each claim is answered once. The former holder gets a
 // confirmation only for data that is on disk here.
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Claimed, SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
@@ -292,7 +293,7 @@ export class Arrivals {
     return {
       install: (move) => {
         const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
-        if (head === null) return
+        invariant(head !== null && move.isComplete, "only a complete session is installed")
         move.answer = null
         move.deliveries = []
         move.merges ??= sessions.get(sessionIdIn(move)) !== undefined
@@ -305,6 +306,7 @@ export class Arrivals {
       refuse: (move) => signals.refuse(move),
       giveUp: () => void this.late++,
       fence: (move) => {
+        invariant(move.answer === null, "a claim is answered before its session is confirmed")
         for (const name of bus.peers.keys()) move.unfenced.add(name)
         signals.fence(move, move.merges === true)
       },

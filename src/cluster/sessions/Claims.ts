@@ -1,6 +1,7 @@
 // The claims of this node that are not answered yet, with the member that was asked and the deadline. Plain state.
 // Invariants: a claim is removed once, when it is answered. If its member is out of reach, the claim goes to the member
 // that is responsible now.
+import { invariant } from "../../otp/invariant.ts"
 import type { Wanted } from "./DirectoryTable.ts"
 
 export interface Granted {
@@ -108,7 +109,8 @@ export class Claims {
     const claim = this.claims.get(request)
     if (claim === undefined) return undefined
     this.claims.delete(request)
-    const left = (this.counts.get(claim.clientId) ?? 1) - 1
+    const left = (this.counts.get(claim.clientId) ?? 0) - 1
+    invariant(left >= 0, "each open claim is counted for its client id")
     if (left > 0) this.counts.set(claim.clientId, left)
     else this.counts.delete(claim.clientId)
     return claim

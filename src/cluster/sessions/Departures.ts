@@ -2,6 +2,7 @@
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Readout } from "../../session/move/RemoteSessions.ts"
 import { FrameKind, type Members, reconciles } from "../Bus.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
@@ -68,6 +69,9 @@ const longestAskMillis = 10_000
 const isPending = ({ phase }: Departure): boolean =>
   phase === "ordered" || phase === "asking" || phase === "waiting" || phase === "unreachable"
 
+/** True while the session is on its way, until the other node has both the session and its late messages. */
+const isUnderWay = (move: Departure): boolean => !isPending(move) && move.phase !== "lingering"
+
 const isClaimed = ({ wanted }: Departure): boolean => wanted === Wanted.State || wanted === Wanted.Idle
 
 export class Departures {
@@ -93,9 +97,8 @@ export class Departures {
     return [...this.moves.all].filter(({ relaysUntil }) => relaysUntil > 0).length
   }
 
-  /** True while the session is on its way, until the other node has both the session and its late messages. */
   has(clientId: string): boolean {
-    return this.moves.of(clientId).some((move) => !isPending(move) && move.phase !== "lingering")
+    return this.moves.of(clientId).some(isUnderWay)
   }
 
   /** True if a session that the client may resume has left the registry, and the other node has not confirmed it. */
@@ -320,6 +323,8 @@ export class Departures {
         local.detach(clientId, false, (readout) => readout?.abort(() => {}))
       },
       detach: (move) => {
+        const others = this.moves.of(move.clientId).filter((other) => other !== move)
+        invariant(!others.some(isUnderWay), "a session leaves for one node at a time")
         directory.gaveUp(move.clientId)
         local.detach(move.clientId, move.wanted === Wanted.End, (readout) =>
           post(() => {
@@ -357,15 +362,17 @@ export class Departures {
         move.readout?.lingers()
         this.checkFences(move)
       },
-      sendLast: ({ clientId, readout, fenced, peer, sender }) => {
+      sendLast: ({ clientId, readout, fenced, peer, sender, unfenced }) => {
+        invariant(unfenced.size === 0, "a copy takes messages while it waits for a member")
         readout?.seal()
         gaps?.leaves(clientId, fenced, peer)
         sender?.sendLate()
       },
       endCopy: (move) => {
-        const { clientId, readout, peer } = move
+        const { clientId, readout, peer, sender } = move
+        invariant(readout !== null && sender?.isDone === true, "a session ends here only after all of it was sent")
         gaps?.hasLeft(clientId, peer)
-        readout?.finish((batch) => signals.ended(move, readout.session, batch))
+        readout.finish((batch) => signals.ended(move, readout.session, batch))
       },
       takeBack: (move) => {
         move.sender?.stop()

@@ -3,6 +3,7 @@
 // its table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
 // the registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does
 // not answer, this node serves the client, and announces the session as soon as there is a link.
+import { invariant } from "../../otp/invariant.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer, reconciles } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
 import { Announcing } from "./Announcing.ts"
@@ -302,6 +303,7 @@ export class Directory implements BusPart, DirectoryOrders {
    * newer.
    */
   restored(sessions: Iterable<{ readonly clientId: string; readonly token: number }>): void {
+    invariant(this.sureFrom < 0, "the sessions of the store are taken once")
     const { clock } = this.options
     for (const { clientId, token } of sessions) {
       clock.observe(token)

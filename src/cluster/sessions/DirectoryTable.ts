@@ -3,6 +3,7 @@
 // the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the newest
 // waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if its node
 // has gone or did not announce it again. `sweep` removes void entries later, in slices.
+import { invariant } from "../../otp/invariant.ts"
 import type { HybridClock } from "../HybridClock.ts"
 
 /** The part of the session that the claimant needs from the former holder. */
@@ -280,6 +281,8 @@ export class DirectoryTable {
     { now, to, token, wanted }: { to: string; token: number; wanted: Wanted; now: number },
     claim?: Claim
   ): void {
+    invariant(!this.moves.has(clientId), "a client id has at most one move at a time")
+    invariant(from !== to, "a session moves between two nodes")
     this.moves.set(clientId, {
       from,
       to,

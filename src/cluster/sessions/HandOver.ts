@@ -2,6 +2,7 @@
 // number at a time. That member claims it as if the client had connected there. So clients that connect in the meantime
 // are served as usual. Plain code in the cluster's turns. Invariant: a session that no member takes stays here on disk
 // and is counted.
+import { invariant } from "../../otp/invariant.ts"
 import { rendezvous } from "./rendezvous.ts"
 
 /** How many sessions are offered at the same time. */
@@ -72,6 +73,7 @@ export class HandOver {
   }
 
   private offer(clientId: string, attempt: number): void {
+    invariant(!this.offered.has(clientId), "a session is offered to one member at a time")
     const { now, offerMillis, takers } = this.options
     const there = takers()
     for (let at = attempt; there.length > 0 && at <= attempts; at++) {

@@ -1,5 +1,6 @@
 // The records of the sessions that move in one direction. It applies `step` to them and runs the actions.
 // Invariant: a move has its new phase before its actions run, and it is removed when it is done.
+import { invariant } from "../../otp/invariant.ts"
 import { type Move, type MoveAction, type MoveEvent, type Phase, step } from "./step.ts"
 
 export interface MovesOptions {
@@ -44,6 +45,7 @@ export class Moves<M extends Move> {
   fire(move: M, event: MoveEvent): void {
     const next = step(move, event)
     if (next === undefined) return
+    invariant(this.all.has(move), "only a move that is under way changes its phase")
     const from = move.phase
     move.phase = next.phase
     this.progressed(move)

@@ -1,6 +1,7 @@
 // Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { kindOf } from "../../config/sessionIds.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { Readout } from "../../session/move/RemoteSessions.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { type Bus, FrameKind, reconciles } from "../Bus.ts"
@@ -61,6 +62,7 @@ export class SessionSender {
 
   /** Sends the messages that have come since the last round. */
   sendLate(): void {
+    invariant(this.isDone, "a round of pages begins after the last frame of the round before")
     this.isDone = false
     this.readout.mark()
     this.read(true)
@@ -121,6 +123,7 @@ export class SessionSender {
   }
 
   private begin(content: Partial<SessionPart>): void {
+    invariant(this.part === null, "the parts of a session are sent one after the other")
     const part = this.partOf(content)
     this.part = reconciles(this.options.bus.peers.get(this.move.peer)) ? part : forProtocol1(part)
     this.at = 0

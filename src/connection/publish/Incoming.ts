@@ -1,7 +1,7 @@
 // The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
 // publishes it and acknowledges it. It also makes sure that a QoS 2 message is published once. Plain code, owned by one
-// Connection, or by a bridge's PeerConnection, and called inside its turn. Invariant: acknowledgements leave in the
-// order of the packets that they answer [MQTT-4.6.0-2] [MQTT-4.6.0-3].
+// Connection or by the PeerConnection of a bridge, and called inside its turn.
+// Invariant: acknowledgements leave in the order of the packets that they answer [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision, Subject } from "../../access/rules/Rule.ts"
 import { unmountedTopic } from "../../access/rules/unmountedTopic.ts"

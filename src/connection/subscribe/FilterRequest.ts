@@ -6,6 +6,7 @@
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import { PacketType, type ProtocolVersion, type Subscribe, type Unsubscribe } from "../../mqtt/Packet.ts"
 import { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
+import { invariant } from "../../otp/invariant.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
 import { requestAnswer } from "../answers.ts"
@@ -86,6 +87,7 @@ export class FilterRequest {
   }
 
   private ask(): void {
+    invariant(this.isRead, "the session gets nothing before the whole packet was read")
     const { connection } = this
     this.asksMore = this.done + filtersAsked < countOf(this.decoder.packet)
     const packet = this.portion ??= portionOf(this.decoder.packet, this.done)

@@ -1,6 +1,7 @@
 // Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
 // session gets this part when it begins to move, or when another node sends something for it. Without a cluster, no
-// session has this part. The methods run in the session's turn.
+// session has this part. The methods run in the session's turn, but the registry sets up an arriving session in its
+// own turn, and the cluster renews and ends receipts in its turn.
 // Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
 import type { Place } from "../../router/RemoteRoutes.ts"

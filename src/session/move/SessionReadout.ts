@@ -51,7 +51,7 @@ export interface DepartingSession extends Subscriber {
   stay(done: () => void): void
 }
 
-/** Each method runs in the session's turn. A session that has ended does not answer. */
+/** The cluster or the registry calls the methods. They post steps to the session, which does not answer after its end. */
 export class SessionReadout implements Readout {
   readonly head: SessionHead
   readonly session: number

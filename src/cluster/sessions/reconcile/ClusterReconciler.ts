@@ -1,4 +1,5 @@
 // Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
+// The registry and the sessions call the methods of Reconciler in their own turns.
 // Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
 import type { Message } from "../../../mqtt/Message.ts"
 import type { Place } from "../../../router/RemoteRoutes.ts"
