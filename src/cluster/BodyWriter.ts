@@ -93,10 +93,6 @@ export class BodyWriter {
   }
 
   /** Overwrites the number at `offset`. Used for a count that is only known at the end. */
-  overwriteUint16(offset: number, value: number): void {
-    this.view.setUint16(offset, value)
-  }
-
   overwriteUint32(offset: number, value: number): void {
     this.view.setUint32(offset, value)
   }

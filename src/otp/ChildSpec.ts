@@ -24,8 +24,6 @@ export interface ChildSpec {
    * life.
    */
   readonly start: Actor | Effect.Effect<unknown, unknown, Scope.Scope>
-  /** Time limit for the end of a life. Default: 5,000 for a worker; for a supervisor, as long as its children need. */
-  readonly shutdownMillis?: number
   /** Returns the children of this child for the tree, at most `limit`. */
   readonly inspect?: (limit: number) => Pick<TreeNode, "children" | "omitted">
 }
@@ -52,7 +50,7 @@ export interface CrashReport {
   readonly defect: unknown
   /**
    * restarted: immediately. restart-later: after delayMillis. ended: it will not be restarted. gave-up: too many
-   * restarts, so the supervisor ends too. abandoned: the child did not end within its shutdownMillis, and nobody waits
+   * restarts, so the supervisor ends too. abandoned: the child did not end within its time limit, and nobody waits
    * for it any longer.
    */
   readonly action: "restarted" | "restart-later" | "ended" | "gave-up" | "abandoned"

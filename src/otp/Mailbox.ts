@@ -11,8 +11,6 @@ const none: ReadonlyArray<never> = []
 
 export class Mailbox<M> {
   readonly capacity: number
-  /** Number of messages rejected because the mailbox was full. */
-  rejected = 0
 
   // Created with the first message: in a broker with many idle connections most mailboxes never get one.
   private waiting: Array<M> | undefined = undefined
@@ -33,19 +31,9 @@ export class Mailbox<M> {
   /** Returns false if the mailbox is full. The message is then not stored. */
   offer(message: M): boolean {
     const waiting = this.waiting
-    if (waiting === undefined) {
-      if (this.capacity < 1) {
-        this.rejected++
-        return false
-      }
-      this.waiting = [message]
-      return true
-    }
-    if (waiting.length >= this.capacity) {
-      this.rejected++
-      return false
-    }
-    waiting.push(message)
+    if (this.size >= this.capacity) return false
+    if (waiting === undefined) this.waiting = [message]
+    else waiting.push(message)
     return true
   }
 
@@ -81,11 +69,6 @@ export class Mailbox<M> {
     const rest = batch.slice(from)
     if (rest.length === 0) return
     this.waiting = this.waiting === undefined ? rest : rest.concat(this.waiting)
-  }
-
-  /** Returns the waiting messages, oldest first, without removing them. */
-  peekAll(): ReadonlyArray<M> {
-    return this.waiting ?? none
   }
 
   clear(): void {

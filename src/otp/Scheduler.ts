@@ -47,9 +47,8 @@ export class Scheduler {
    * gets work.
    */
   now: number
-  /** Counters for statistics. */
+  /** The clock sees from this whether the broker is idle. */
   turns = 0
-  tasks = 0
 
   readonly clock: SteadyClock
   readonly runningTask = new RunningTask()
@@ -259,7 +258,6 @@ export class Scheduler {
   /** Returns how long the task took, in ms. */
   private runTask(task: Task): number {
     const started = this.now
-    this.tasks++
     this.current = task
     this.runningTask.set(task)
     this.isLate = false

@@ -7,11 +7,7 @@
 const sameMillis = 1_000
 
 export class SteadyClock {
-  private base: number
-
-  constructor(at = Date.now()) {
-    this.base = at - performance.now()
-  }
+  private base = Date.now() - performance.now()
 
   readonly now = (): number => Math.floor(this.base + performance.now())
 

@@ -46,7 +46,8 @@ export class IntensityExceeded extends Data.TaggedError("IntensityExceeded")<{
   }
 }
 
-const defaultShutdownMillis = 5000
+/** The time limit for the end of a worker. A supervisor takes as long as its children need. */
+const shutdownMillis = 5000
 /** The event loop gets a turn after this many children have stopped together. A connection takes about 20 µs. */
 const endsPerTurn = 256
 
@@ -432,17 +433,16 @@ export class Supervisor {
   private awaitEnd(child: Child): Effect.Effect<void> {
     const fiber = child.fiber
     if (fiber === undefined) return Effect.void
-    const millis = child.spec.shutdownMillis ?? (child.spec.kind === "supervisor" ? Infinity : defaultShutdownMillis)
     const end = Effect.asVoid(Fiber.await(fiber))
-    if (millis === Infinity) return end
+    if (child.spec.kind === "supervisor") return end
     return Effect.timeoutOrElse(end, {
-      duration: millis,
+      duration: shutdownMillis,
       orElse: () =>
         Effect.sync(() => {
           if (child.fiber !== fiber) return
           child.fiber = undefined
           child.status = "ended"
-          const late = Cause.die(new Error(`did not end within ${millis} ms`))
+          const late = Cause.die(new Error(`did not end within ${shutdownMillis} ms`))
           this.report(child, late, "abandoned", 0)
         })
     })

@@ -120,7 +120,7 @@ describe("Directory", () => {
     }
     network.advance(10)
     assert.strictEqual(total(all), 50)
-    assert.isTrue(all.every(({ directory }) => directory.table.moving === 0))
+    assert.isTrue(all.every(({ directory }) => directory.table["moves"].size === 0))
     for (let index = 0; index < 50; index++) b.directory.released(`client-${index}`)
     network.advance(10)
     assert.strictEqual(total(all), 0)
@@ -223,7 +223,7 @@ describe("Directory", () => {
     assert.isTrue(c.directory.view.hasAnnounced("a"))
     assert.deepStrictEqual([c.directory.table.size, total(all)], [owed("c"), 30_000])
     assert.strictEqual(
-      c.directory.table.tokenOf("client-29999"),
+      c.directory.table["entryOf"]("client-29999")?.token ?? 0,
       c.directory.table.holder("client-29999") === "a" ? 29_999 : 0
     )
   })

@@ -4,6 +4,8 @@ import { DirectoryTable, Wanted } from "../../src/cluster/sessions/DirectoryTabl
 import { HybridClock, millisOfStamp } from "../../src/cluster/HybridClock.ts"
 import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
 
+const tokenOf = (table: DirectoryTable, clientId: string): number => table["entryOf"](clientId)?.token ?? 0
+
 describe("HybridClock", () => {
   it("never goes back, follows the stamps of others, but ignores one that is a day ahead", () => {
     let now = 1_000_000_000_000
@@ -114,7 +116,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), ["d gives c to b, merge"])
     directory.settled("c", "b", 700, 0)
     directory.announce("c", "b", 700, 0)
-    assert.deepStrictEqual([take(), directory.moving], [[], 0])
+    assert.deepStrictEqual([take(), directory["moves"].size], [[], 0])
     assert.strictEqual(directory.holder("c"), "b")
     directory.release("c", "b", 500)
     assert.strictEqual(directory.size, 1, "an older token releases nothing")
@@ -132,7 +134,7 @@ describe("DirectoryTable", () => {
     assert.deepStrictEqual(take(), [])
     directory.settled("c", "b", 700, 0)
     assert.deepStrictEqual(take(), ["e#1 from b", "b gives c to e, state"])
-    directory.settled("c", "e", directory.tokenOf("c"), 0)
+    directory.settled("c", "e", tokenOf(directory, "c"), 0)
     assert.deepStrictEqual(take(), ["d gives c to e, merge"])
   })
 
@@ -159,7 +161,7 @@ describe("DirectoryTable", () => {
     directory.announce("c", "a", 500, 0)
     directory.announce("d", "b", 500, 0)
     directory.nodeGone("a", 0)
-    assert.deepStrictEqual([directory.holder("k0"), directory.tokenOf("k0"), directory.size], [undefined, 0, 102])
+    assert.deepStrictEqual([directory.holder("k0"), tokenOf(directory, "k0"), directory.size], [undefined, 0, 102])
     claim("b", 1)
     directory.announce("k1", "b", 400, 0)
     directory.release("k2", "a", 900)
@@ -180,9 +182,9 @@ describe("DirectoryTable", () => {
     claim("b", 1)
     claim("c", 1)
     take()
-    directory.settled("c", "c", directory.tokenOf("c"), 0)
+    directory.settled("c", "c", tokenOf(directory, "c"), 0)
     assert.deepStrictEqual(take(), [], "neither of the two")
-    directory.settled("c", "a", directory.tokenOf("c"), 0)
+    directory.settled("c", "a", tokenOf(directory, "c"), 0)
     assert.deepStrictEqual(take(), ["c#1 from b", "b gives c to c, state"])
   })
 

@@ -1,11 +1,12 @@
 // Links between nodes over real sockets, in one process: admission, delivery, and peers that are slow, silent, broken
 // or use another protocol.
 import { afterEach, assert, describe, it } from "@effect/vitest"
-import { Effect, Exit, Fiber } from "effect"
+import { Cause, Effect, Exit, Fiber } from "effect"
 import { connect, createServer, type Server, type Socket } from "node:net"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
 import { burstWrites } from "../../src/cluster/links/WritePacer.ts"
+import { invariant } from "../../src/otp/invariant.ts"
 import { LinkedNode, type LinkedOptions, until } from "./LinkedNode.ts"
 
 const nodes: Array<LinkedNode> = []
@@ -306,6 +307,17 @@ describe("Links", () => {
     assert.deepStrictEqual([a.seen, b.seen], [["down b", "up b v2"], ["down a", "up a v2"]])
     assert.isTrue(b.logged.some((line) => line.includes("invalid bytes: bad")))
     assert.strictEqual(b.counters.cluster_frames_bad_total, 1)
+  })
+
+  it("a broken invariant crashes the cluster's actor, and is not reported as an invalid frame", async () => {
+    const [a, b] = await pair()
+    const life = b.cluster.live(Effect.runFork)
+    const receive = () => invariant(false, "a rule")
+    b.cluster.add({ kinds: [FrameKind.Claim], linkUp: () => {}, linkDown: () => {}, receive })
+    a.links.send("b", FrameKind.Claim, text("x"))
+    const exit = await Effect.runPromise(Fiber.await(life))
+    assert.include(Exit.isFailure(exit) ? Cause.pretty(exit.cause) : "", "broken invariant: a rule")
+    assert.strictEqual(b.counters.cluster_frames_bad_total, 0)
   })
 
   it("a link is closed after five silent heartbeats, and stays open without other traffic", async () => {

@@ -23,7 +23,7 @@ describe("Newcomers", () => {
     assert.isUndefined(newcomers.add("a5", "a", 1_000))
     for (const one of ["a4", "a5"]) newcomers.spoke(one)
     assert.strictEqual(newcomers.add("a6", "a", 2_000), "a1", "all have spoken: the oldest")
-    assert.strictEqual(newcomers.size, 4)
+    assert.strictEqual(newcomers["slots"].size, 4)
   })
 
   it("a new connection has time to send its Hello, as long as others have slots", () => {
@@ -32,14 +32,14 @@ describe("Newcomers", () => {
     assert.strictEqual(newcomers.add(7, "a", 7), 1)
     assert.strictEqual(newcomers.add(8, "b", 8), 2)
     assert.strictEqual(newcomers.add(9, "a", 1_000), 3)
-    assert.strictEqual(newcomers.size, 6)
+    assert.strictEqual(newcomers["slots"].size, 6)
   })
 
   it("when all slots are taken, the network with the most connections loses its oldest", () => {
     const newcomers = new Newcomers<string>(10, 6)
     for (const one of ["a1", "b1", "b2", "b3", "c1", "c2"]) assert.isUndefined(newcomers.add(one, one.slice(0, 1), 0))
     assert.strictEqual(newcomers.add("d1", "d", 0), "b1")
-    assert.strictEqual(newcomers.size, 6)
+    assert.strictEqual(newcomers["slots"].size, 6)
   })
 })
 

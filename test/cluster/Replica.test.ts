@@ -104,6 +104,8 @@ const alike = (nodes: ReadonlyArray<Node>): void => {
   }
 }
 
+const keysOf = ({ stamps }): number => stamps.byKey.reduce((sum, bucket) => sum + bucket.size, 0)
+
 describe("RetainedReplica", () => {
   it("a message retained on one node is on all, and a deletion too", () => {
     const network = new MemoryNetwork()
@@ -177,10 +179,10 @@ describe("RetainedReplica", () => {
     nodes[0]?.publish("t", "1")
     nodes[0]?.publish("t", "")
     network.advance(rememberMillis - 100_000)
-    for (const { replica } of nodes) assert.strictEqual(replica.stamps.size, 1)
+    for (const { replica } of nodes) assert.strictEqual(keysOf(replica), 1)
     network.advance(200_000)
     for (const node of nodes) {
-      assert.strictEqual(node.replica.stamps.size, 0)
+      assert.strictEqual(keysOf(node.replica), 0)
       node.flushJournal()
       assert.strictEqual(node.records.size, 0)
     }

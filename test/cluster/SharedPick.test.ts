@@ -17,7 +17,7 @@ const setup = (
   const random = randomOf(7)
   const views = names.map((self) => {
     const others = names.filter((name) => name !== self)
-    const group = new RemoteGroup("$share/g/t", "g", "t")
+    const group = new RemoteGroup("$share/g/t", "t")
     others.forEach((name, number) => {
       const state = states[name] ?? 0
       if (state !== 0) group.set(number, state, false)

@@ -23,11 +23,11 @@ describe("UnlistedSessions", () => {
     }
     assert.deepStrictEqual(held, [])
     for (let now = 2_000; now < 4_000; now += 100) unlisted.tick(now)
-    assert.deepStrictEqual([held, unlisted.found], [["c4999"], 1])
+    assert.deepStrictEqual(held, ["c4999"])
     here.delete("c4999")
     known.delete("c4999")
     for (let now = 4_000; now < 9_000; now += 100) unlisted.tick(now)
-    assert.strictEqual(unlisted.found, 1)
+    assert.deepStrictEqual(held, ["c4999"])
   })
 })
 

@@ -30,7 +30,7 @@ describe("frames", () => {
         found.push(...cut(cutter))
       }
       assert.deepStrictEqual(found, expected, `in chunks of ${size}`)
-      assert.strictEqual(cutter.waiting, 0)
+      assert.strictEqual(cutter["bytes"], 0)
     }
   })
 
@@ -68,8 +68,7 @@ describe("bodies", () => {
       "c",
       true
     ])
-    writer.reset().uint16(0).uint32(0)
-    writer.overwriteUint16(0, 7)
+    writer.reset().uint16(7).uint32(0)
     writer.overwriteUint32(2, 8)
     assert.strictEqual(Buffer.from(writer.written()).toString("hex"), "000700000008")
   })

@@ -1,5 +1,6 @@
 // The routes of all nodes over a network in memory: whatever is lost, each node ends with an equal copy of each node's set.
 import { assert, describe, it } from "@effect/vitest"
+import { vi } from "vitest"
 import { type BusPart, FrameKind } from "../../src/cluster/Bus.ts"
 import { FilterHash, TopicHashTable } from "../../src/cluster/routes/TopicHashTable.ts"
 import { logLength } from "../../src/cluster/routes/AnnouncedFilters.ts"
@@ -29,15 +30,18 @@ interface Node {
   readonly bus: MemoryNode
   readonly filters: Filters
   readonly routes: RouteExchange
+  /** The number of complete sets that have arrived. */
+  readonly wholesReceived: () => number
 }
 
 const started = (network: MemoryNetwork, name: string, epoch: number, filters = new Filters()): Node => {
   const bus = network.node(name, epoch)
   const routes = new RouteExchange({ bus, own: filters })
   bus.add(routes)
+  const { mock } = vi.spyOn(routes.table, "sweep")
   routes.touchAll()
   routes.flush()
-  return { name, bus, filters, routes }
+  return { name, bus, filters, routes, wholesReceived: () => mock.calls.filter(([, all]) => !all).length }
 }
 
 const set = ({ filters, routes }: Node, key: string, state: number): void => {
@@ -144,14 +148,14 @@ describe("RouteExchange", () => {
     network.connect("a", "b")
     network.advance(2_000)
     expectEqual([a, b], "first")
-    assert.strictEqual(b.routes.wholesReceived, 1)
+    assert.strictEqual(b.wholesReceived(), 1)
     network.disconnect("a", "b")
     for (let index = 0; index < 100; index++) set(a, `t/${index}`, 0)
     const before = a.bus.sentBytes
     network.connect("a", "b")
     network.advance(1_000)
     expectEqual([a, b], "gap")
-    assert.strictEqual(b.routes.wholesReceived, 1)
+    assert.strictEqual(b.wholesReceived(), 1)
     assert.isBelow(a.bus.sentBytes - before, 3_000)
     network.disconnect("a", "b")
     for (let index = 0; index <= logLength; index++) set(a, `t/${index}`, index % 2 === 0 ? 2 : 3)
@@ -159,7 +163,7 @@ describe("RouteExchange", () => {
     network.connect("a", "b")
     network.advance(2_000)
     expectEqual([a, b], "long gap")
-    assert.strictEqual(b.routes.wholesReceived, 2)
+    assert.strictEqual(b.wholesReceived(), 2)
     network.kill("a")
     const again = started(network, "a", 2, a.filters)
     again.filters.states.delete("t/7")
@@ -167,7 +171,7 @@ describe("RouteExchange", () => {
     network.connect("a", "b")
     network.advance(2_000)
     expectEqual([again, b], "restart")
-    assert.strictEqual(b.routes.wholesReceived, 3)
+    assert.strictEqual(b.wholesReceived(), 3)
   })
 
   it("rows that change while the whole set is on its way arrive, and a set that breaks off is begun again", () => {
@@ -207,7 +211,7 @@ describe("RouteExchange", () => {
     if (books !== undefined) books.rows++
     network.advance(11_000)
     expectEqual([a, b], "digest")
-    assert.strictEqual(b.routes.wholesReceived, 2)
+    assert.strictEqual(b.wholesReceived(), 2)
     assert.strictEqual(b.routes.table.size, 2)
   })
 
@@ -224,7 +228,7 @@ describe("RouteExchange", () => {
     b.routes.memberChanged("a", "forgotten")
     assert.strictEqual(b.routes.table.size, 0)
     assert.strictEqual(given(b, "y"), "")
-    assert.deepStrictEqual([...b.routes.table.groups()], [])
+    assert.deepStrictEqual([...b.routes.table["groupsByKey"].values()], [])
   })
 
   it("a member from before the start gets all messages until its routes arrive", () => {

@@ -1,10 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Cause, Effect, Exit, Fiber } from "effect"
-import { TestClock } from "effect/testing"
 import { Actor } from "../../src/otp/Actor.ts"
-import { ActorEnded, CallTimeout, MailboxActor, MailboxFull } from "../../src/otp/MailboxActor.ts"
+import { MailboxActor } from "../../src/otp/MailboxActor.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { seeded, settle, settled, task } from "./turns.ts"
+import { countTasks, seeded, settle, settled, task } from "./turns.ts"
 
 class Counter extends Actor {
   inbox: Array<string> = []
@@ -48,11 +47,12 @@ describe("Actor", () => {
     Effect.gen(function* () {
       const { actor, scheduler } = counter()
       actor.live(Effect.runFork)
+      const tasks = countTasks(scheduler)
       for (const text of ["a", "b", "c"]) actor.tell(text)
       assert.isEmpty(actor.batches)
       yield* settled(scheduler)
       assert.deepStrictEqual(actor.batches, [["a", "b", "c"]])
-      assert.strictEqual(scheduler.tasks, 1)
+      assert.strictEqual(tasks(), 1)
       actor.tell("d")
       yield* settled(scheduler)
       assert.lengthOf(actor.batches, 2)
@@ -231,7 +231,6 @@ type Question =
 
 class Adder extends MailboxActor<Question> {
   sum = 0
-  kept: Array<(sum: number) => void> = []
   handled: Array<string> = []
 
   protected override handle(message: Question): void {
@@ -242,9 +241,6 @@ class Adder extends MailboxActor<Question> {
         return
       case "Sum":
         return message.reply(this.sum)
-      case "Keep":
-        this.kept.push(message.reply)
-        return
       case "Crash":
         throw new Error("bad question")
       case "Stop":
@@ -260,31 +256,17 @@ const adder = (capacity = 100) => {
 
 const add = (number: number): Question => ({ _tag: "Add", number })
 const crash: Question = { _tag: "Crash" }
-const sum = (reply: (sum: number) => void): Question => ({ _tag: "Sum", reply })
 
 describe("MailboxActor", () => {
-  it.effect("cast sends a message, and call also returns the answer", () =>
+  it.effect("cast sends a message, which the actor handles in its own turn", () =>
     Effect.gen(function* () {
-      const { actor } = adder()
+      const { actor, scheduler } = adder()
       actor.live(Effect.runFork)
       assert.isTrue(actor.cast(add(2)))
       actor.cast(add(3))
       assert.strictEqual(actor.sum, 0)
-      assert.strictEqual(yield* actor.call(sum, "1 second"), 5)
-    }))
-
-  it.effect("the caller of call continues outside the actor's stack", () =>
-    Effect.gen(function* () {
-      const { actor, scheduler } = adder()
-      actor.live(Effect.runFork)
-      const caller = yield* Effect.forkChild(
-        Effect.flatMap(actor.call(sum, "1 second"), () => Effect.sync(() => actor.handled.length)),
-        { startImmediately: true }
-      )
-      actor.cast(add(1))
-      actor.cast(add(2))
       yield* settled(scheduler)
-      assert.strictEqual(yield* Fiber.join(caller), 3)
+      assert.strictEqual(actor.sum, 5)
     }))
 
   it.effect("a full mailbox rejects messages, and its owner runs next", () =>
@@ -296,62 +278,21 @@ describe("MailboxActor", () => {
       assert.isTrue(actor.cast(add(1)))
       assert.isTrue(actor.cast(add(2)))
       assert.isFalse(actor.cast(add(3)))
-      const error = yield* Effect.flip(actor.call(sum, "1 second"))
-      assert.instanceOf(error, MailboxFull)
-      assert.strictEqual(error.message, "the mailbox of adder is full (2 messages)")
       yield* settled(scheduler)
       assert.strictEqual(handledBefore, 2)
       assert.strictEqual(actor.sum, 3)
-      assert.strictEqual(actor.mailbox.rejected, 2)
     }))
 
-  it.effect("call fails with CallTimeout if there is no answer, and ignores a late one", () =>
+  it.effect("a stopped actor drops its mailbox and takes no messages", () =>
     Effect.gen(function* () {
       const { actor, scheduler } = adder()
       actor.live(Effect.runFork)
-      const fiber = yield* Effect.forkChild(
-        Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
-        { startImmediately: true }
-      )
-      yield* settled(scheduler)
-      yield* TestClock.adjust("1999 millis")
-      assert.isUndefined(fiber.pollUnsafe())
-      yield* TestClock.adjust("1 millis")
-      const error = yield* Fiber.join(fiber)
-      assert.instanceOf(error, CallTimeout)
-      assert.strictEqual(error.message, "adder did not answer within 2000 ms")
-      for (const reply of actor.kept) reply(1)
-    }))
-
-  it.effect("an answer may come in a later batch", () =>
-    Effect.gen(function* () {
-      const { actor, scheduler } = adder()
-      actor.live(Effect.runFork)
-      const fiber = yield* Effect.forkChild(
-        actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds"),
-        { startImmediately: true }
-      )
-      yield* settled(scheduler)
-      for (const reply of actor.kept) reply(42)
-      assert.strictEqual(yield* Fiber.join(fiber), 42)
-    }))
-
-  it.effect("current and later callers get ActorEnded", () =>
-    Effect.gen(function* () {
-      const { actor, scheduler } = adder()
-      actor.live(Effect.runFork)
-      const waiting = yield* Effect.forkChild(
-        Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
-        { startImmediately: true }
-      )
       actor.cast({ _tag: "Stop" })
-      const behind = yield* Effect.forkChild(Effect.flip(actor.call(sum, "2 seconds")), { startImmediately: true })
+      actor.cast(add(1))
       yield* settled(scheduler)
-      assert.instanceOf(yield* Fiber.join(waiting), ActorEnded)
-      assert.instanceOf(yield* Fiber.join(behind), ActorEnded)
-      assert.instanceOf(yield* Effect.flip(actor.call(sum, "2 seconds")), ActorEnded)
       assert.isFalse(actor.cast(add(1)))
-      assert.deepStrictEqual(actor.handled, ["Keep", "Stop"])
+      assert.deepStrictEqual(actor.handled, ["Stop"])
+      assert.strictEqual(actor.mailbox.size, 0)
     }))
 
   it.effect("a message that causes a crash is lost, and the next life handles the others", () =>
@@ -359,7 +300,8 @@ describe("MailboxActor", () => {
       const { actor, scheduler } = adder()
       const fiber = actor.live(Effect.runFork)
       for (const message of [add(1), crash, add(10), crash, add(100)]) actor.cast(message)
-      const answer = yield* Effect.forkChild(actor.call(sum, "1 second"), { startImmediately: true })
+      let answer = 0
+      actor.cast({ _tag: "Sum", reply: (sum) => (answer = sum) })
       yield* settled(scheduler)
       assert.strictEqual(defectOf(yield* Fiber.await(fiber)), "Error: bad question")
       assert.strictEqual(actor.sum, 1)
@@ -375,22 +317,9 @@ describe("MailboxActor", () => {
 
       actor.live(Effect.runFork)
       yield* settled(scheduler)
-      assert.strictEqual(yield* Fiber.join(answer), 111)
+      assert.strictEqual(answer, 111)
       assert.strictEqual(actor.sum, 1111)
       assert.deepStrictEqual(actor.handled, ["Add", "Crash", "Add", "Crash", "Add", "Sum", "Add"])
-    }))
-
-  it.effect("a call fails at once if its message was taken by the crashed life", () =>
-    Effect.gen(function* () {
-      const { actor, scheduler } = adder()
-      actor.live(Effect.runFork)
-      const taken = yield* Effect.forkChild(
-        Effect.flip(actor.call<number>((reply) => ({ _tag: "Keep", reply }), "2 seconds")),
-        { startImmediately: true }
-      )
-      actor.cast(crash)
-      yield* settled(scheduler)
-      assert.instanceOf(yield* Fiber.join(taken), ActorEnded)
     }))
 
   it.effect("accepts messages again in the next life after a stop", () =>

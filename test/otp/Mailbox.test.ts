@@ -13,7 +13,7 @@ describe("Mailbox", () => {
     assert.isEmpty(mailbox.takeAll())
   })
 
-  it("has a limit, and counts rejected messages", () => {
+  it("has a limit", () => {
     const mailbox = new Mailbox<number>(2)
     assert.isTrue(mailbox.offer(1))
     assert.isFalse(mailbox.isFull)
@@ -21,7 +21,6 @@ describe("Mailbox", () => {
     assert.isTrue(mailbox.isFull)
     assert.isFalse(mailbox.offer(3))
     assert.isFalse(mailbox.offer(4))
-    assert.strictEqual(mailbox.rejected, 2)
     assert.deepStrictEqual(mailbox.takeAll(), [1, 2])
     assert.isTrue(mailbox.offer(5))
     assert.isFalse(new Mailbox<number>(0).offer(1))
@@ -76,7 +75,7 @@ describe("Mailbox", () => {
     mailbox.offer(5)
     mailbox.putBack(batch, 2)
     mailbox.release()
-    assert.deepStrictEqual(mailbox.peekAll(), [3, 4, 5])
+    assert.deepStrictEqual(mailbox["waiting"] ?? [], [3, 4, 5])
     assert.strictEqual(mailbox.size, 3)
     assert.deepStrictEqual(mailbox.takeAll(), [3, 4, 5])
     mailbox.putBack(mailbox.takeAll(), 0)
@@ -89,14 +88,12 @@ describe("Mailbox", () => {
       const capacity = 1 + random(100)
       const mailbox = new Mailbox<number>(capacity)
       let model: Array<number> = []
-      let refused = 0
       for (let step = 0; step < 200; step++) {
         const what = random(20)
         if (what < 17) {
           const fits = model.length < capacity
           assert.strictEqual(mailbox.offer(step), fits)
           if (fits) model.push(step)
-          else refused++
         } else if (what < 19) {
           const batch = mailbox.takeAll()
           assert.deepStrictEqual(batch, model)
@@ -113,9 +110,8 @@ describe("Mailbox", () => {
           model = []
         }
         assert.strictEqual(mailbox.size, model.length)
-        assert.deepStrictEqual(mailbox.peekAll(), model)
+        assert.deepStrictEqual(mailbox["waiting"] ?? [], model)
       }
-      assert.strictEqual(mailbox.rejected, refused)
     }
   })
 })

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { connect, createServer } from "node:net"
 import { Scheduler, type Task } from "../../src/otp/Scheduler.ts"
-import { loopTurn, seeded, settle, task } from "./turns.ts"
+import { countTasks, loopTurn, seeded, settle, task } from "./turns.ts"
 
 const recorder = () => {
   const log: Array<string> = []
@@ -26,6 +26,7 @@ describe("Scheduler", () => {
   it("runs further tasks in the same turn, then the flushes in reverse order", async () => {
     const scheduler = new Scheduler(stopped)
     const { log, logs } = recorder()
+    const tasks = countTasks(scheduler)
     scheduler.enqueueFlush(logs("flush"))
     scheduler.enqueue(task(() => {
       log.push("a")
@@ -40,7 +41,7 @@ describe("Scheduler", () => {
     await settle(scheduler)
     assert.deepStrictEqual(log, ["a", "a ends", "b", "a1", "a2", "flush of a", "flush"])
     assert.strictEqual(scheduler.turns, 1)
-    assert.strictEqual(scheduler.tasks, 4)
+    assert.strictEqual(tasks(), 4)
   })
 
   it("runs tasks of a flush in the next turn", async () => {

@@ -202,9 +202,9 @@ describe("strategies", () => {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor({ strategy: "one-for-all" })
       supervisor.startChild(journal.child("a"))
-      supervisor.startChild(journal.slowChild("stuck", { shutdownMillis: 300 }))
+      supervisor.startChild(journal.slowChild("stuck"))
       yield* journal.crash("a")
-      yield* TestClock.adjust("300 millis")
+      yield* TestClock.adjust("5 seconds")
       assert.deepStrictEqual(journal.news, ["+a", "+stuck", "-a", "+a", "+stuck"])
       yield* journal.letGo("stuck")
       yield* TestClock.adjust("1 minute")
@@ -522,17 +522,17 @@ describe("stopping", () => {
       const supervisor = yield* Scope.provide(journal.supervisor(), scope)
       supervisor.startChild(journal.child("a"))
       supervisor.startChild({
-        ...journal.child("stuck", "permanent", { shutdownMillis: 300 }),
+        ...journal.child("stuck"),
         start: Effect.uninterruptible(Effect.never)
       })
       const closing = yield* Effect.forkChild(Scope.close(scope, Exit.void), { startImmediately: true })
-      yield* TestClock.adjust("299 millis")
+      yield* TestClock.adjust("4999 millis")
       assert.deepStrictEqual(journal.news, ["+a"])
       yield* TestClock.adjust("1 millis")
       yield* Fiber.join(closing)
       assert.deepStrictEqual(journal.news, ["-a"])
       assert.deepStrictEqual(journal.actions, ["stuck abandoned"])
-      assert.match(journal.reports[0]?.cause ?? "", /did not end within 300 ms/)
+      assert.match(journal.reports[0]?.cause ?? "", /did not end within 5000 ms/)
     }))
 
   it.effect("the default time limit for a worker is 5 seconds", () =>
@@ -584,7 +584,7 @@ describe("stopping", () => {
       const journal = new Journal()
       const supervisor = yield* journal.supervisor()
       supervisor.startChild(journal.child("a"))
-      supervisor.startChild(journal.slowChild("slow", { shutdownMillis: Infinity }))
+      supervisor.startChild(journal.slowChild("slow", { kind: "supervisor" }))
       const fiber = yield* Effect.forkChild(supervisor.run, { startImmediately: true })
       yield* journal.crash("a")
       yield* journal.crash("a")

@@ -23,3 +23,14 @@ export const seeded = (seed: number) => {
     return ((mixed ^ (mixed >>> 14)) >>> 0) % below
   }
 }
+
+/** Returns a function that says how many tasks have run since this call. */
+export const countTasks = (scheduler: Scheduler): () => number => {
+  let count = 0
+  const runTask = scheduler["runTask"].bind(scheduler)
+  scheduler["runTask"] = (task) => {
+    count++
+    return runTask(task)
+  }
+  return () => count
+}

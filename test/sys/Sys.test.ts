@@ -16,6 +16,7 @@ import { ClientPresence } from "../../src/sys/clientPresence.ts"
 import type { Gauges } from "../../src/sys/Report.ts"
 import { Sys, type SysOptions } from "../../src/sys/Sys.ts"
 import { Recorder, subscription } from "../router/recorder.ts"
+import { countTasks } from "../otp/turns.ts"
 
 const node = "emqttd@127.0.0.1"
 const start = 1_000_000
@@ -166,12 +167,12 @@ describe("Sys", () => {
     Effect.gen(function* () {
       const { looks, pass, remote, scheduler, subscribe, take } = yield* started({ heartbeatMillis: 10_000 })
       yield* subscribe("#", "+/#")
-      const before = scheduler.tasks
+      const tasks = countTasks(scheduler)
       const looked = looks()
       yield* pass(60_000)
       assert.deepStrictEqual(take(), [])
       assert.deepStrictEqual(remote.sent, [])
-      assert.strictEqual(scheduler.tasks - before, 6)
+      assert.strictEqual(tasks(), 6)
       assert.strictEqual(looks() - looked, 6)
     }))
 

@@ -30,11 +30,6 @@ export class FrameCutter {
     this.bytes += chunk.length
   }
 
-  /** Bytes of incomplete frames. */
-  get waiting(): number {
-    return this.bytes
-  }
-
   /** Returns false if there is no complete frame. Throws FrameTooLong. */
   next(): boolean {
     if (this.bytes < frameHeaderBytes) return false

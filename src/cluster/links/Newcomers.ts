@@ -27,10 +27,6 @@ export class Newcomers<C> {
     this.inAll = inAll
   }
 
-  get size(): number {
-    return this.slots.size
-  }
-
   /** Returns the connection that must be closed to make room. */
   add(connection: C, network: string, now: number): C | undefined {
     const toClose = this.toClose(network, now)

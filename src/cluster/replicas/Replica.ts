@@ -55,9 +55,6 @@ const stampBytes = 9
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
   readonly stamps = new ReplicaStamps()
-  /** Changes of other nodes that were too old, and those that this node could not apply. */
-  stale = 0
-  refused = 0
   private readonly options: ReplicaOptions<A>
   private readonly fresh = new Map<string, Change<A>>()
   private readonly pending = new Map<string, Set<string>>()
@@ -232,12 +229,8 @@ export class Replica<A> implements BusPart {
   private onChange({ content, key, node, stamp }: Change<A>): void {
     const { clock, rememberMillis, take } = this.options
     const forgotten = content === null && stamp > 0 && millisOfStamp(stamp) + rememberMillis < clock.millis
-    if (!clock.observe(stamp) || forgotten || !this.stamps.isNews(key, { stamp, node })) {
-      this.stale++
-      return
-    }
+    if (!clock.observe(stamp) || forgotten || !this.stamps.isNews(key, { stamp, node })) return
     if (take(key, content)) this.set(key, { stamp, node }, content === null)
-    else this.refused++
   }
 
   private set(key: string, stamp: Stamp, deleted: boolean): void {

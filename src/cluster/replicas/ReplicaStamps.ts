@@ -20,7 +20,6 @@ export class ReplicaStamps {
   private readonly sums = new Uint32Array(bucketCount * 2)
   /** Number of deleted keys. */
   deleted = 0
-  size = 0
 
   get(key: string): (Stamp & { readonly deleted: boolean }) | undefined {
     return this.byKey[bucketOf(key)]?.get(key)
@@ -37,7 +36,6 @@ export class ReplicaStamps {
     const bucket = bucketOf(key)
     this.byKey[bucket]?.set(key, { stamp: stamp.stamp, node: stamp.node, deleted })
     this.count(bucket, key, stamp)
-    this.size++
     if (deleted) this.deleted++
   }
 
@@ -49,7 +47,6 @@ export class ReplicaStamps {
     this.byKey[bucket]?.delete(key)
     // The checksum uses exclusive or, so adding the same value again removes it.
     this.count(bucket, key, held)
-    this.size--
     if (held.deleted) this.deleted--
   }
 

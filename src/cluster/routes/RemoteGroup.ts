@@ -16,7 +16,6 @@ export interface NodeMembers {
 
 export class RemoteGroup {
   readonly key: string
-  readonly name: string
   readonly filter: string
   readonly nodes: Array<NodeMembers> = []
   /** The members of this node. Undefined: there are none. */
@@ -26,9 +25,8 @@ export class RemoteGroup {
   /** The node that SharedPick prefers with the strategy "sticky". -1: this node. */
   favourite: number | undefined = undefined
 
-  constructor(key: string, name: string, filter: string) {
+  constructor(key: string, filter: string) {
     this.key = key
-    this.name = name
     this.filter = filter
   }
 

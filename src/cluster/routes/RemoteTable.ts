@@ -101,10 +101,6 @@ export class RemoteTable {
     return this.groupsByKey.get(key)
   }
 
-  groups(): IterableIterator<RemoteGroup> {
-    return this.groupsByKey.values()
-  }
-
   /**
    * Sets the state of a row and returns the former one. State 0 removes the row. `marked` rows belong to a complete set
    * that is arriving.
@@ -235,7 +231,7 @@ export class RemoteTable {
       if (state === 0) return 0
       const parsed = groupOf(key)
       if (parsed === undefined) return 0
-      group = new RemoteGroup(key, parsed.name, parsed.filter)
+      group = new RemoteGroup(key, parsed.filter)
       this.groupsByKey.set(key, group)
       const of = this.groupsByFilter.get(parsed.filter)
       if (of === undefined) this.groupsByFilter.set(parsed.filter, { groups: [group] })

@@ -123,8 +123,6 @@ export class RouteExchange implements BusPart, MembersListener {
   private readonly gone = new Set<string>()
   private readonly writer = new RowsWriter()
   private nextDigests = 0
-  /** The number of complete sets that have arrived, for tests and status. */
-  wholesReceived = 0
 
   constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, own, table }: RoutesOptions) {
     this.bus = bus
@@ -471,7 +469,6 @@ export class RouteExchange implements BusPart, MembersListener {
     peer.durableRows = whole.durableRows
     peer.digest.a = whole.digest.a
     peer.digest.b = whole.digest.b
-    this.wholesReceived++
     this.tellOwed(peer)
     this.isNow(peer)
   }

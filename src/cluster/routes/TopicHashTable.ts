@@ -112,11 +112,6 @@ export class TopicHashTable {
     return this.rows
   }
 
-  /** The size of the tables, without the objects around them. */
-  get bytes(): number {
-    return this.shards.reduce((sum, shard) => sum + (shard === undefined ? 0 : shard.capacity * 12), 0)
-  }
-
   /** `state` is 1 to 127, and `node` is below 2^24. Returns the former state, or 0 if there was none. */
   set(hash: FilterHash, node: number, state: number, marked: boolean): number {
     const entry = ((node << 8) | (marked ? markBit : 0) | state) >>> 0

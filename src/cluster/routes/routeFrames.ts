@@ -5,7 +5,6 @@ import { Buffer } from "node:buffer"
 
 /** A set that needs more is sent in several frames. */
 export const frameBytes = 200 * 1024
-export const longestKey = 65_535 + 64
 
 /** Thrown for a body that no version of this broker would send. */
 export class FrameMalformed extends Error {

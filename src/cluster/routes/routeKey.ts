@@ -44,10 +44,6 @@ export class Digest {
     if (state !== 0) this.change(key, state, -1)
   }
 
-  clear(): void {
-    this.a = this.b = 0
-  }
-
   equals(other: { readonly a: number; readonly b: number }): boolean {
     return this.a === other.a && this.b === other.b
   }

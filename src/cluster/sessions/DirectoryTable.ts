@@ -103,10 +103,6 @@ export class DirectoryTable {
     return this.entries.size
   }
 
-  get moving(): number {
-    return this.moves.size
-  }
-
   isMoving(clientId: string): boolean {
     return this.moves.has(clientId)
   }
@@ -114,10 +110,6 @@ export class DirectoryTable {
   /** Returns the node that has the session. Undefined: no node has it. */
   holder(clientId: string): string | undefined {
     return this.entryOf(clientId)?.node.name
-  }
-
-  tokenOf(clientId: string): number {
-    return this.entryOf(clientId)?.token ?? 0
   }
 
   /** Includes the client ids of void entries. */

@@ -19,8 +19,6 @@ export interface UnlistedSessionsOptions {
 }
 
 export class UnlistedSessions {
-  /** The number of sessions that were found and held again. */
-  found = 0
   private readonly options: UnlistedSessionsOptions
   private left: Iterator<string> | null = null
   private looked = 0
@@ -38,7 +36,6 @@ export class UnlistedSessions {
       if (isKnown(clientId)) this.since.delete(clientId)
       else if (now - at >= unlistedMillis) {
         this.since.delete(clientId)
-        this.found++
         hold(clientId)
       }
     }

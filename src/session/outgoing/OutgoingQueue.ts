@@ -116,11 +116,6 @@ export class OutgoingQueue {
     return found
   }
 
-  /** The newest message. */
-  get last(): Delivery | undefined {
-    return this.items[this.items.length - 1]
-  }
-
   /** Removes and returns every message for which `gone` returns true, oldest first. */
   removeWhere(gone: (delivery: Delivery) => boolean): Array<Delivery> {
     const removed: Array<Delivery> = []

@@ -228,7 +228,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
       table.claim({ clientId, claimant: a.name, request: 0, wanted: 0 }, a.broker.services.scheduler.now)
     }, a.process)
     await world.advance(1_000)
-    assert.equal(table.moving, 0)
+    assert.equal(table.moves.size, 0)
   },
 
   "a message that the new node has passed still comes before the next one": async (stage) => {
