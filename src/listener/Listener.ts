@@ -127,10 +127,10 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
       if (this.connections.size === 0) return resume(Effect.void)
       this.onEmpty = [...this.onEmpty, () => resume(Effect.void)]
     })
-    const closeLeaving = Effect.sync(() => {
-      // A client that is still receiving its last bytes is left alone. Its connection has its own time limit.
-      for (const { socket } of [...this.leaving]) if (socket.bufferedBytes === 0) socket.destroy()
-    })
+    // A client that is still receiving its last bytes is left alone. Its connection has its own time limit.
+    const close = ({ socket }: Connection) => Effect.sync(() => socket.bufferedBytes === 0 && socket.destroy())
+    // Each socket is a step of the fiber, so the event loop gets its turns among 100,000 of them.
+    const closeLeaving = Effect.suspend(() => Effect.forEach([...this.leaving], close, { discard: true }))
     return Effect.raceFirst(isEmpty, Effect.forever(Effect.andThen(Effect.sleep(closingMillis), closeLeaving)))
   }
 
