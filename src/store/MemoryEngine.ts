@@ -12,6 +12,7 @@ import {
   type SessionRow,
   type SubscriptionRow
 } from "./Engine.ts"
+import { compareText } from "./log/SortedMap.ts"
 import { deliveryBytes } from "./records/rows.ts"
 
 interface Held {
@@ -188,19 +189,5 @@ class MemoryEngine implements Engine {
 
 const ascending = <Key extends number | string, Value>(rows: ReadonlyMap<Key, Value>, after: Key) =>
   [...rows].filter(([key]) => key > after).sort(([a], [b]) => a < b ? -1 : 1)
-
-/** Compares by UTF-8 bytes, as databases do. JavaScript's own order differs between surrogates and U+E000 or above. */
-const compareText = (one: string, other: string): number => {
-  const end = Math.min(one.length, other.length)
-  for (let index = 0; index < end; index++) {
-    const a = one.charCodeAt(index)
-    const b = other.charCodeAt(index)
-    if (a !== b) return inUtf8(a) - inUtf8(b)
-  }
-  return one.length - other.length
-}
-
-/** Surrogates are part of code points above all others, so they sort last. */
-const inUtf8 = (unit: number): number => unit >= 0xd800 && unit <= 0xdfff ? unit + 0x1_0000 : unit
 
 export const openMemory: OpenEngine = Effect.sync(() => new MemoryEngine())

@@ -16,7 +16,7 @@ export interface StoreReader extends
     | "stats"
   > {
   /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
-  readonly damaged: ReadonlyArray<string>
+  readonly damaged: ReadonlySet<string>
   /** Faults that the engine itself finds in its file, one line each. */
   readonly faults: Effect.Effect<ReadonlyArray<string>, StoreFailure>
 }

@@ -12,15 +12,15 @@ import { openSqlite } from "./sqlite/SqliteEngine.ts"
 export const storeFile = (dataDirectory: string): string => path.join(dataDirectory, "store.sqlite")
 
 export const openEngine = (
-  { ca, durability, engine, url }: StoreSettings,
+  { ca, durability, engine, maxBytes, url }: StoreSettings,
   dataDirectory: string,
   log: LogSink
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
-  if (engine === "sqlite") return openSqlite({ file: storeFile(dataDirectory), durability, log })
+  if (engine === "sqlite") return openSqlite({ file: storeFile(dataDirectory), durability, log, maxBytes })
   // Loaded only if it is needed.
   return Effect.flatMap(
     Effect.promise(() => import("./postgres/PostgresEngine.ts")),
-    ({ openPostgres }) => openPostgres({ url, ca, durability })
+    ({ openPostgres }) => openPostgres({ url, ca, durability, log })
   )
 }

@@ -95,7 +95,7 @@ describe("postgres", () => {
               `$$ BEGIN RAISE 'Auf dem Gerät geht gerade nichts' USING ERRCODE = '${code}'; END $$`
           )
           server.query(
-            `CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON ${schema}.session EXECUTE FUNCTION ${schema}.refuse()`
+            `CREATE OR REPLACE TRIGGER refuse BEFORE INSERT ON ${schema}.log EXECUTE FUNCTION ${schema}.refuse()`
           )
           const failure = yield* Effect.flip(engine.commit(changes({ sessions: [session(1)] }), 1))
           assert.deepStrictEqual([code, failure.kind], [code, kind])

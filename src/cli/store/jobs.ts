@@ -43,7 +43,7 @@ export const check = Effect.fnUntraced(function* (settings: Settings) {
     let rows = -1
     yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
     const own = yield* reader.faults
-    const damaged = reader.damaged.map((row) => `damaged row: ${row}`)
+    const damaged = [...reader.damaged].map((row) => `damaged row: ${row}`)
     return { description: reader.description, rows, faults: [...own, ...damaged] }
   })))
   if (faults.length === 0) return yield* Console.log(`ok: ${description}: ${rows} rows read`)
@@ -121,7 +121,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
       reader,
       (lines: ReadonlyArray<Line>) => writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
     )
-    return reader.damaged
+    return [...reader.damaged]
   })))
   if (damaged.length === 0) return
   return yield* exitWith(

@@ -2,7 +2,7 @@
 // again each time.
 // Invariant: each failure has one clear line, and a failed connection is never used again.
 import * as PgConnection from "@effect/sql-pg/PgConnection"
-import { Effect, Exit, Redacted, Scope, Semaphore } from "effect"
+import { type Duration, Effect, Exit, Redacted, Scope, Semaphore } from "effect"
 import { readFile } from "node:fs/promises"
 import { decodePem } from "../../config/decodeText.ts"
 import { trustSystemForSslMode } from "../../platform/systemAuthorities.ts"
@@ -38,12 +38,13 @@ export class PgConnector {
 
   /** Runs one piece of work at a time. */
   use<A>(
-    work: (connection: PgConnection.PgConnection) => Effect.Effect<A, SqlError | StoreFailure>
+    work: (connection: PgConnection.PgConnection) => Effect.Effect<A, SqlError | StoreFailure>,
+    within: Duration.Input = answerWithin
   ): Effect.Effect<A, StoreFailure> {
     return this.connected().pipe(
       Effect.flatMap(work),
       Effect.timeoutOrElse({
-        duration: answerWithin,
+        duration: within,
         orElse: () =>
           Effect.fail(storeFailure("unreachable", `store ${this.address.name}: no answer in ${answerWithin}`))
       }),

@@ -5,12 +5,10 @@
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import type { SqlError } from "effect/sql/SqlError"
-import { type StoreFailure, storeFailure } from "../Engine.ts"
+import { storeFailure } from "../Engine.ts"
 import { inUse, type Lease } from "./Lease.ts"
-import { migrationsFor, statementsFor, storeVersion } from "./schema.ts"
-
-type Step<A = void> = Effect.Effect<A, SqlError | StoreFailure>
+import { queueStatements, recordStatements, statementsFor, storeVersion } from "./schema.ts"
+import type { PgStep } from "./sql.ts"
 
 export interface WriterOptions {
   readonly schema: string
@@ -28,7 +26,7 @@ const lockKeys = "hashtext($1), 1883"
 const lockName = (schema: string) => [PgTypes.text(`emqttd ${schema}`)]
 
 /** The lock lasts as long as the connection. */
-const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+const lock = (connection: PgConnection, { name, schema }: WriterOptions): PgStep =>
   Effect.gen(function* () {
     // With these settings, the server closes the connection of a machine that lost power, and releases its lock.
     yield* connection.query("SET tcp_keepalives_idle = 10")
@@ -45,7 +43,7 @@ const lock = (connection: PgConnection, { name, schema }: WriterOptions): Step =
   })
 
 /** Returns the server process that has the lock. */
-const lockHolder = (connection: PgConnection, schema: string): Step<number | undefined> =>
+const lockHolder = (connection: PgConnection, schema: string): PgStep<number | undefined> =>
   Effect.gen(function* () {
     const { rows: [row] } = yield* connection.query(
       "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
@@ -57,7 +55,7 @@ const lockHolder = (connection: PgConnection, schema: string): Step<number | und
   })
 
 /** A frozen broker keeps its connection and so its lock. This closes the connection, unless the broker still runs. */
-const evictSilentHolder = (connection: PgConnection, { lease, schema }: WriterOptions): Step =>
+const evictSilentHolder = (connection: PgConnection, { lease, schema }: WriterOptions): PgStep =>
   Effect.gen(function* () {
     const pid = yield* lockHolder(connection, schema)
     if (pid === undefined) return
@@ -71,7 +69,7 @@ const evictSilentHolder = (connection: PgConnection, { lease, schema }: WriterOp
  * A pooler gives the connection to other clients after each transaction. So this only checks that no other broker has
  * the lock.
  */
-const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptions): PgStep =>
   Effect.gen(function* () {
     const pid = yield* lockHolder(connection, schema)
     if (pid === undefined) return
@@ -83,14 +81,14 @@ const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptio
     ))
   })
 
-const isThere = (connection: PgConnection, question: string, name: string): Step<boolean> =>
+const isThere = (connection: PgConnection, question: string, name: string): PgStep<boolean> =>
   Effect.map(
     connection.query(`SELECT ${question}($1) IS NOT NULL AS there`, [PgTypes.text(name)]),
     ({ rows: [row] }) => row?.["there"] === true
   )
 
 /** Runs all statements or none. Only one broker at a time can do this. */
-const change = (connection: PgConnection, schema: string, statements: ReadonlyArray<string>): Step =>
+const change = (connection: PgConnection, schema: string, statements: ReadonlyArray<string>): PgStep =>
   Effect.gen(function* () {
     yield* connection.query("BEGIN")
     yield* connection.query("SELECT pg_advisory_xact_lock(hashtext($1), 1884)", lockName(schema))
@@ -98,7 +96,7 @@ const change = (connection: PgConnection, schema: string, statements: ReadonlyAr
     yield* connection.query("COMMIT")
   })
 
-export const versionOf = (connection: PgConnection, schema: string, name: string): Step<number> =>
+export const versionOf = (connection: PgConnection, schema: string, name: string): PgStep<number> =>
   Effect.gen(function* () {
     const { rows } = yield* connection.query(`SELECT version FROM ${schema}.highest`)
     const version = Number(rows[0]?.["version"] ?? 0)
@@ -109,24 +107,61 @@ export const versionOf = (connection: PgConnection, schema: string, name: string
     ))
   })
 
-/** Keeps tables that an administrator has created: each statement runs only if its result is missing. */
-const prepareTables = (connection: PgConnection, { name, schema }: WriterOptions): Step =>
+/** Fails with the statements for an administrator, unless the broker's user may run them. */
+const requireRight = (
+  connection: PgConnection,
+  { name, schema }: WriterOptions,
+  hasSchema: boolean,
+  statements: ReadonlyArray<string>
+): PgStep =>
   Effect.gen(function* () {
+    const may = hasSchema
+      ? `has_schema_privilege('${schema}', 'CREATE')`
+      : "has_database_privilege(current_database(), 'CREATE')"
+    const { rows: [row] } = yield* connection.query(`SELECT ${may} AS may, quote_ident(current_user) AS name`)
+    if (row?.["may"] === true) return
+    const user = String(row?.["name"])
+    const all = [
+      ...statements,
+      `GRANT USAGE ON SCHEMA ${schema} TO ${user}`,
+      `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${user}`
+    ]
+    return yield* Effect.fail(storeFailure(
+      "read_only",
+      `store ${name}: permission denied: the user ${user} may not create the tables of store version ${storeVersion}, ` +
+        `so nothing was changed. Let an administrator run this: ${
+          all.map((sql) => `${sql.replace(/\s+/g, " ")};`).join(" ")
+        }`
+    ))
+  })
+
+/** Keeps tables that an administrator has created. migrate.ts does the step from version 2, when it has the lease. */
+const prepareTables = (connection: PgConnection, options: WriterOptions): PgStep =>
+  Effect.gen(function* () {
+    const { adopts, name, schema } = options
+    const has = (table: string) => isThere(connection, "to_regclass", `${schema}.${table}`)
     const { first, schema: make, tables } = statementsFor(schema)
-    if (!(yield* isThere(connection, "to_regclass", `${schema}.highest`))) {
+    if (!(yield* has("highest"))) {
       const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
-      yield* change(connection, schema, [...hasSchema ? [] : [make], ...tables, first])
+      const statements = [...hasSchema ? [] : [make], ...tables, first]
+      yield* requireRight(connection, options, hasSchema, statements)
+      yield* change(connection, schema, statements)
     }
     const version = yield* versionOf(connection, schema, name)
-    if (version === 0) yield* connection.query(first)
-    else if (version < storeVersion) yield* change(connection, schema, migrationsFor(schema, version))
+    // An administrator has made the tables, perhaps with the statements of an earlier release.
+    if (version === 0 && (yield* has("log"))) return yield* Effect.asVoid(connection.query(first))
+    if (version === storeVersion || (adopts && version === 2)) return
+    const records = (yield* has("record")) ? [] : recordStatements(schema)
+    const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
+    if (missing.length > 0) yield* requireRight(connection, options, true, missing)
+    if (version < 2) yield* change(connection, schema, [...records, first, `UPDATE ${schema}.highest SET version = 2`])
   })
 
 export const prepareWriter = (options: WriterOptions, durability: "fsync" | "process") =>
 (
   connection: PgConnection,
   isPooled: boolean
-): Step =>
+): PgStep =>
   Effect.gen(function* () {
     if (options.adopts && !options.lease.wasTaken) yield* evictSilentHolder(connection, options)
     if (isPooled) yield* requireUnlocked(connection, options)

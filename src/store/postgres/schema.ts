@@ -1,19 +1,23 @@
-// The tables in PostgreSQL, in their own schema. The first node that uses the schema creates them.
+// The tables in PostgreSQL, in their own schema (docs/store.md). The first node that uses the schema creates them.
 // Invariant: the broker never writes to a schema of a newer version. Topics and filters are keyed by a hash, because an
 // index entry can have at most 2,700 bytes.
-export const storeVersion = 2
+export const storeVersion = 3
 
 /** `schema` has been validated: it has only letters, digits and underscores. */
-const recordTable = (schema: string): ReadonlyArray<string> => [
+export const recordStatements = (schema: string): ReadonlyArray<string> => [
   `CREATE TABLE IF NOT EXISTS ${schema}.record(kind text COLLATE "C" NOT NULL, key_hash bytea NOT NULL, key text COLLATE "C" NOT NULL,
     body bytea NOT NULL, PRIMARY KEY (kind, key_hash))`,
   `CREATE INDEX IF NOT EXISTS record_key ON ${schema}.record(kind, left(key, 600))`
 ]
 
-/** The statements that turn a schema of an earlier version into the current one. */
-export const migrationsFor = (schema: string, from: number): ReadonlyArray<string> => [
-  ...from < 2 ? recordTable(schema) : [],
-  `UPDATE ${schema}.highest SET version = ${storeVersion}`
+/** The tables that version 3 has added. Compressing their bodies would cost more time than writing them. */
+export const queueStatements = (schema: string): ReadonlyArray<string> => [
+  `CREATE TABLE IF NOT EXISTS ${schema}.log(batch bigint PRIMARY KEY, body bytea NOT NULL)`,
+  `CREATE TABLE IF NOT EXISTS ${schema}.queue(session bigint NOT NULL, first bigint NOT NULL, last bigint NOT NULL, deliveries int NOT NULL,
+    inline int NOT NULL, owed_bytes bigint NOT NULL, body bytea NOT NULL, PRIMARY KEY (session, first))`,
+  `CREATE TABLE IF NOT EXISTS ${schema}.shared_message(message bigint PRIMARY KEY, users int NOT NULL, body bytea NOT NULL)`,
+  `ALTER TABLE ${schema}.log ALTER body SET STORAGE EXTERNAL`,
+  `ALTER TABLE ${schema}.queue ALTER body SET STORAGE EXTERNAL`
 ]
 
 export interface SchemaStatements {
@@ -25,7 +29,7 @@ export interface SchemaStatements {
   readonly first: string
 }
 
-/** docs/durability.md lists these statements for administrators. */
+/** docs/store.md lists these statements for administrators. */
 export const statementsFor = (schema: string): SchemaStatements => ({
   schema: `CREATE SCHEMA ${schema}`,
   tables: [
@@ -34,15 +38,12 @@ export const statementsFor = (schema: string): SchemaStatements => ({
     `CREATE TABLE IF NOT EXISTS ${schema}.session(session bigint PRIMARY KEY, body bytea NOT NULL)`,
     `CREATE TABLE IF NOT EXISTS ${schema}.subscription(session bigint NOT NULL, filter_key bytea NOT NULL, topic_filter text NOT NULL,
     body bytea NOT NULL, PRIMARY KEY (session, filter_key))`,
-    `CREATE TABLE IF NOT EXISTS ${schema}.message(message bigint PRIMARY KEY, body bytea NOT NULL)`,
-    `CREATE TABLE IF NOT EXISTS ${schema}.delivery(session bigint NOT NULL, sequence bigint NOT NULL, message bigint,
-    exchange int NOT NULL, body bytea NOT NULL, PRIMARY KEY (session, sequence)) WITH (fillfactor = 80)`,
-    `CREATE INDEX IF NOT EXISTS delivery_message ON ${schema}.delivery(message) WHERE message IS NOT NULL`,
     `CREATE TABLE IF NOT EXISTS ${schema}.awaiting_pubrel(session bigint NOT NULL, packet_identifier int NOT NULL, body bytea NOT NULL,
     PRIMARY KEY (session, packet_identifier))`,
     `CREATE TABLE IF NOT EXISTS ${schema}.retained(topic_key bytea PRIMARY KEY, topic text COLLATE "C" NOT NULL, body bytea NOT NULL)`,
     `CREATE INDEX IF NOT EXISTS retained_topic ON ${schema}.retained(left(topic, 600))`,
-    ...recordTable(schema)
+    ...recordStatements(schema),
+    ...queueStatements(schema)
   ],
   first: `INSERT INTO ${schema}.highest VALUES (1, ${storeVersion}, 0, 0, 0) ON CONFLICT DO NOTHING`
 })

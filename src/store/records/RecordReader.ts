@@ -43,8 +43,31 @@ export class RecordReader {
     return value
   }
 
+  varint(): number {
+    let value = 0
+    for (let factor = 1;; factor *= 128) {
+      const byte = this.view.getUint8(this.offset++)
+      value += (byte & 127) * factor
+      if (byte < 128) return value
+    }
+  }
+
   text(): string {
-    const size = this.uint32()
+    return this.textOf(this.uint32())
+  }
+
+  shortText(): string {
+    return this.textOf(this.varint())
+  }
+
+  /** Passes over a short text, and returns its size in bytes. */
+  skipShortText(): number {
+    const size = this.varint()
+    this.offset += size
+    return size
+  }
+
+  private textOf(size: number): string {
     const start = this.offset
     this.offset = start + size
     if (size > 64) return decoder.decode(this.bytes.subarray(start, start + size))

@@ -36,6 +36,33 @@ export class RecordWriter {
     this.length += 8
   }
 
+  /** A whole number up to 2^53, seven bits in each byte, the lowest first. */
+  varint(value: number): void {
+    this.room(8)
+    let rest = value
+    for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 128)) this.bytes[this.length++] = (rest % 128) | 128
+    for (; rest > 127; rest >>>= 7) this.bytes[this.length++] = rest | 128
+    this.bytes[this.length++] = rest
+  }
+
+  /** Like `text`, with a varint as length. */
+  shortText(value: string): void {
+    const { length } = value
+    this.room(1 + length)
+    const { bytes } = this
+    const start = this.length + 1
+    let all = length
+    for (let index = 0; index < length; index++) all |= bytes[start + index] = value.charCodeAt(index)
+    if (all < 128) {
+      bytes[this.length] = length
+      this.length = start + length
+    } else {
+      const encoded = encoder.encode(value)
+      this.varint(encoded.length)
+      this.raw(encoded)
+    }
+  }
+
   text(value: string): void {
     this.room(4 + value.length * 3)
     const start = this.length + 4
@@ -65,7 +92,10 @@ export class RecordWriter {
     this.bytes[offset] = value
   }
 
-  /** Overwrites the number at `offset`. */
+  overwriteUint16(offset: number, value: number): void {
+    this.view.setUint16(offset, value, true)
+  }
+
   overwriteUint32(offset: number, value: number): void {
     this.view.setUint32(offset, value, true)
   }

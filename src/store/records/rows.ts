@@ -106,7 +106,7 @@ export const readMessage = (from: RecordReader, viewBytes = 0): RetainedMessage 
   return { packet: view.length <= viewBytes ? view : new Uint8Array(view), shape, publisher, receivedAt, expiresAt }
 }
 
-/** The row without its exchange, which changes more often than the rest. */
+/** The row without its exchange, as in the format 2. */
 export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   to.uint8((row.qos === 2 ? 1 : 0) | (row.retain ? 2 : 0))
   to.float64(row.message)
@@ -115,13 +115,11 @@ export const writeDelivery = (to: RecordWriter, row: DeliveryRow): void => {
   for (const identifier of row.subscriptionIdentifiers) to.uint32(identifier)
 }
 
-/** Size in bytes of the fields that `writeDelivery` and `writeMessage` write for every delivery. */
-export const fixedDeliveryBytes = 15 + 28
+/** Size in bytes of the fields of fixed length that `writeMessage` writes, and with those of `writeDelivery`. */
+export const fixedMessageBytes = 28
+export const fixedDeliveryBytes = 15 + fixedMessageBytes
 
-/**
- * Size of the fields whose length varies. An engine gets this from the length of its rows, so it does not have to
- * decode them.
- */
+/** Size of the fields whose length varies. The limits of a queue count with it. */
 export const deliveryBytes = ({ stored, subscriptionIdentifiers, topicFilter }: StoredDelivery): number =>
   stored.packet.length + Buffer.byteLength(stored.publisher) + Buffer.byteLength(topicFilter) +
   4 * subscriptionIdentifiers.length
@@ -131,6 +129,8 @@ export const exchangeOf = ({ packetIdentifier, state }: Pick<DeliveryRow, "packe
   packetIdentifier * 4 + state
 
 const states: ReadonlyArray<DeliveryState> = [0, 1, 2, 3]
+
+export const stateIn = (exchange: number): DeliveryState => states[exchange & 3] ?? 0
 
 export const readDelivery = (
   from: RecordReader,
@@ -152,7 +152,7 @@ export const readDelivery = (
     retain: (flags & 2) !== 0,
     topicFilter,
     subscriptionIdentifiers,
-    state: states[exchange & 3] ?? 0,
+    state: stateIn(exchange),
     packetIdentifier: Math.floor(exchange / 4)
   }
 }

@@ -6,25 +6,29 @@ import * as path from "node:path"
 import { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { threadUrl } from "../../platform/threadUrl.ts"
+import { invariant } from "../../otp/invariant.ts"
 import {
   type Changes,
   type Engine,
   type OpenEngine,
   type StoredHighest,
   type StoreFailure,
-  storeFailure,
-  type StoreStats
+  storeFailure
 } from "../Engine.ts"
-import { packBatch } from "../records/packBatch.ts"
+import { PageReader } from "../log/PageReader.ts"
+import { defaultLimits, type LogLimits } from "../log/limits.ts"
+import { packBatch } from "../log/packBatch.ts"
 import type { Answer, Ask, FromWriter, OpenOptions } from "./protocol.ts"
 import { networkFileSystem } from "./networkFileSystem.ts"
-import { decodeDeliveries, decodeRecords, decodeRetained, decodeSessions } from "./decodePages.ts"
 
 export interface SqliteOptions {
   /** The path of the database, such as "./data/store.sqlite". */
   readonly file: string
   readonly durability: "fsync" | "process"
   readonly log: LogSink
+  /** `store.max_size`; 0 = no limit. */
+  readonly maxBytes?: number
+  readonly limits?: LogLimits
 }
 
 type Resume = (result: Effect.Effect<Answer, StoreFailure>) => void
@@ -98,10 +102,11 @@ class Writer {
 
   private hear(message: FromWriter): void {
     this.unheard = null
-    if (message._tag === "Notice") return this.log("error", message.message, message.fields)
+    if (message._tag === "Notice") return this.log(...message.line)
     const resume = this.waiting.get(message.id)
     this.waiting.delete(message.id)
     if (message._tag === "Done") resume?.(Effect.succeed(message.answer))
+    else if (message._tag === "Page") resume?.(Effect.succeed(new Uint8Array(message.page, 0, message.length)))
     else resume?.(Effect.fail(storeFailure(message.kind, message.message)))
   }
 
@@ -115,16 +120,17 @@ class Writer {
   }
 }
 
-const bytesOf = (answer: Answer): Uint8Array =>
-  answer instanceof ArrayBuffer ? new Uint8Array(answer) : new Uint8Array(0)
+const isHighest = (answer: Answer): answer is StoredHighest =>
+  typeof answer === "object" && answer !== null && "committedAt" in answer
 
-class SqliteEngine implements Engine {
+class SqliteEngine extends PageReader implements Engine {
   readonly description: string
   readonly highest: StoredHighest
   usedBytes: number | undefined
   private readonly writer: Writer
 
   constructor(description: string, highest: StoredHighest, writer: Writer) {
+    super((request) => writer.ask(request))
     this.description = description
     this.highest = highest
     this.writer = writer
@@ -139,80 +145,29 @@ class SqliteEngine implements Engine {
     })
   }
 
-  readSessions(after: number, limit: number) {
-    return Effect.map(
-      this.writer.ask({ _tag: "ReadSessions", after, limit }),
-      (answer) => decodeSessions(bytesOf(answer))
-    )
-  }
-
-  readDeliveries(session: number, after: number, limit: number) {
-    return Effect.map(
-      this.writer.ask({ _tag: "ReadDeliveries", session, after, limit }),
-      (answer) => decodeDeliveries(bytesOf(answer), session)
-    )
-  }
-
-  nextDelivery(session: number, after: number) {
-    return Effect.map(this.writer.ask({ _tag: "NextDelivery", session, after }), Number)
-  }
-
-  readRetained(after: string, limit: number) {
-    return Effect.map(
-      this.writer.ask({ _tag: "ReadRetained", after, limit }),
-      (answer) => decodeRetained(bytesOf(answer))
-    )
-  }
-
-  readRecords(kind: string, after: string, limit: number) {
-    return Effect.map(
-      this.writer.ask({ _tag: "ReadRecords", kind, after, limit }),
-      (answer) => decodeRecords(bytesOf(answer))
-    )
-  }
-
-  get recordKinds() {
-    return Effect.map(this.writer.ask({ _tag: "RecordKinds" }), (answer) => Array.isArray(answer) ? answer : [])
-  }
-
   get tidy() {
     return Effect.map(this.writer.ask({ _tag: "Tidy" }), (answer) => answer === true)
   }
-
-  get stats() {
-    return Effect.map(this.writer.ask({ _tag: "Stats" }), (answer) => isStats(answer) ? answer : noStats)
-  }
 }
-
-const noStats: StoreStats = {
-  sessions: 0,
-  subscriptions: 0,
-  messages: 0,
-  deliveries: 0,
-  retained: 0,
-  records: 0,
-  bytes: 0
-}
-
-const isStats = (answer: Answer): answer is StoreStats =>
-  typeof answer === "object" && answer !== null && "deliveries" in answer
-
-const isHighest = (answer: Answer): answer is StoredHighest =>
-  typeof answer === "object" && answer !== null && "committedAt" in answer
 
 /** When the scope ends, the database is closed, and SQLite moves its log into the database file. */
 export const openSqlite = (options: SqliteOptions): OpenEngine =>
   Effect.gen(function* () {
+    const { limits = defaultLimits } = options
+    const maxBytes = options.maxBytes || Infinity
     const open: OpenOptions = {
       file: path.resolve(options.file),
       name: options.file,
-      sync: options.durability === "fsync"
+      sync: options.durability === "fsync",
+      maxBytes,
+      // The log counts towards the limit, so it gets only a small part of it.
+      limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16) }
     }
     const writer = yield* Effect.acquireRelease(
       Effect.sync(() => new Writer(open, options.log)),
       (writer) => Effect.promise(() => writer.end())
     )
-    const found = yield* writer.ask({ _tag: "Open", options: open })
+    const highest = yield* writer.ask({ _tag: "Open", options: open })
     const network = networkFileSystem(path.dirname(open.file))
     if (network !== undefined) {
       options.log(
@@ -225,6 +180,6 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       )
     }
     yield* Effect.addFinalizer(() => Effect.ignore(writer.ask({ _tag: "Close" })))
-    const highest = isHighest(found) ? found : { session: 0, message: 0, committedAt: 0 }
+    invariant(isHighest(highest), "an open store knows its highest numbers")
     return new SqliteEngine(`sqlite ${options.file}`, highest, writer)
   })

@@ -4,15 +4,61 @@ import type { DatabaseSync, SQLInputValue, StatementSync } from "node:sqlite"
 /** Number of rows in one INSERT. More rows need more memory and save no time. */
 const rowsAtOnce = 32
 
+export type Row = Readonly<Record<string, unknown>>
+
+/** A damaged column may have any type. */
+export const bytesIn = (value: unknown): Uint8Array => value instanceof Uint8Array ? value : Buffer.from(String(value))
+
 export class Statements {
+  readonly pageBytes: number
   private readonly database: DatabaseSync
   private readonly prepared = new Map<string, StatementSync>()
+  private isInTransaction = false
 
   constructor(database: DatabaseSync) {
     this.database = database
+    this.pageBytes = this.pragma("page_size")
   }
 
-  get(sql: string): StatementSync {
+  /** The size of the database without its free pages. */
+  get usedBytes(): number {
+    return (this.pragma("page_count") - this.pragma("freelist_count")) * this.pageBytes
+  }
+
+  pragma(name: string): number {
+    return Number(Object.values(this.get(`PRAGMA ${name}`).get() ?? {})[0])
+  }
+
+  exec(sql: string): void {
+    this.database.exec(sql)
+  }
+
+  /** Within another transaction, `work` becomes a part of that one. */
+  transaction<A>(work: () => A): A {
+    if (this.isInTransaction) return work()
+    this.run("BEGIN IMMEDIATE")
+    this.isInTransaction = true
+    try {
+      const result = work()
+      this.run("COMMIT")
+      return result
+    } catch (error) {
+      this.rollBack()
+      throw error
+    } finally {
+      this.isInTransaction = false
+    }
+  }
+
+  private rollBack(): void {
+    try {
+      this.database.exec("ROLLBACK")
+    } catch {
+      // SQLite has rolled back already after the failure.
+    }
+  }
+
+  private get(sql: string): StatementSync {
     let statement = this.prepared.get(sql)
     if (statement === undefined) {
       statement = this.database.prepare(sql)
@@ -25,7 +71,7 @@ export class Statements {
     this.get(sql).run(...values)
   }
 
-  all(sql: string, ...values: ReadonlyArray<SQLInputValue>): ReadonlyArray<Readonly<Record<string, unknown>>> {
+  all(sql: string, ...values: ReadonlyArray<SQLInputValue>): ReadonlyArray<Row> {
     return this.get(sql).all(...values)
   }
 

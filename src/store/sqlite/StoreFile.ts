@@ -1,47 +1,45 @@
-// The database of one node, in the writer's thread. It opens and locks the file, writes transactions, and runs
-// checkpoints between them.
+// The database of one node, in the writer's thread. It opens and locks the file, runs the LogStore on it, and decides
+// when folds, checkpoints and the return of free pages take place.
 // Invariant: while it is open, no other process can open the same file for writing. The lock file beside it ensures
 // that.
 import { DatabaseSync } from "node:sqlite"
-import type { StoredHighest, StoreStats } from "../Engine.ts"
-import { applyBatch } from "./applyBatch.ts"
-import { countRows, pragma } from "./countRows.ts"
+import type { StoredHighest } from "../Engine.ts"
+import { LogStore, type Read, type ReadAnswer } from "../log/LogStore.ts"
+import { type Damaged, runNow } from "../log/Tables.ts"
 import { StoreTrouble, troubleOf } from "./failures.ts"
-import type { OpenOptions } from "./protocol.ts"
-import {
-  type Damage,
-  type DamagedRow,
-  readDeliveryPage,
-  readRecordKinds,
-  readRecordPage,
-  readRetainedPage,
-  readSessionPage
-} from "./readRows.ts"
+import { migrate } from "./migrate.ts"
+import type { Notice, OpenOptions } from "./protocol.ts"
 import { salvage } from "./salvage.ts"
 import { ownerOnly } from "./ownerOnly.ts"
-import { prepareSchema } from "./schema.ts"
+import { prepareSchema, storeVersion } from "./schema.ts"
+import { setAside } from "./setAside.ts"
+import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
 
-export type Notice = (message: string, fields: Readonly<Record<string, string | number>>) => void
-
-/** A checkpoint is due when SQLite's log has this many pages, which is 16 MiB. */
+/** A checkpoint is due when SQLite's write-ahead log has this many pages, which is 16 MiB. */
 const checkpointPages = 4096
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
-const unreferencedAtOnce = 1_000
+/** From this part of `store.max_size` on, each commit is folded at once. So the size has no finished messages in it. */
+const nearlyFull = 0.9
+
+interface Opened {
+  readonly statements: Statements
+  readonly tables: SqliteTables
+  readonly store: LogStore<never>
+}
 
 export class StoreFile {
   private readonly options: OpenOptions
   private readonly notice: Notice
   private readonly lock: DatabaseSync
   private database: DatabaseSync
-  private statements: Statements
-  private sharing = true
-  private commitsSinceCheckpoint = 0
-  private checkpointAfter = 16
-  private tidiedMessage = 0
-  private pageBytes = 0
+  /** Undefined until the file has been read, and again after it was replaced because of damage. */
+  private opened: Opened | undefined
+  private readonly damaged: Array<Damaged> = []
+  /** Only the first failure of maintenance is logged, until it succeeds again. */
+  private isMaintenanceFailing = false
 
   constructor(options: OpenOptions, notice: Notice) {
     this.options = options
@@ -50,115 +48,67 @@ export class StoreFile {
     try {
       ownerOnly(options.file)
       this.database = new DatabaseSync(options.file)
-      this.statements = new Statements(this.database)
-      this.guarded(() => this.prepare())
+      this.guarded(() => {})
     } catch (error) {
       this.lock.close()
       throw troubleOf(options.name, error)
     }
+    // The sessions are read next, which is quicker without a tail.
+    this.maintain(({ store }) => runNow(store.foldAll()))
   }
 
   highest(): StoredHighest {
-    const row = this.guarded(() => this.statements.get("SELECT session, message, committed_at FROM highest").get())
-    if (row === undefined) {
-      throw new StoreTrouble("damaged", `store ${this.options.name}: the row with the highest numbers is missing`)
-    }
-    return {
-      session: Number(row["session"]),
-      message: Number(row["message"]),
-      committedAt: Number(row["committed_at"])
-    }
+    return this.guarded(({ store }) => store.highest)
   }
 
-  /** Returns the size of the used pages in bytes. */
+  /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
   commit(batch: Uint8Array): number {
-    this.guarded(() =>
-      this.within(() => {
-        this.sharing = applyBatch(this.statements, batch, this.sharing)
-      })
-    )
-    this.commitsSinceCheckpoint++
-    return (pragma(this.statements, "page_count") - pragma(this.statements, "freelist_count")) * this.pageBytes
+    const used = this.guarded(({ statements, store }) => {
+      while (store.isFull) runNow(store.foldStep())
+      runNow(store.append(batch))
+      return statements.usedBytes
+    })
+    if (used < this.options.maxBytes * nearlyFull) return used
+    this.maintain(({ store }) => runNow(store.foldAll()))
+    return this.guarded(({ statements }) => statements.usedBytes)
   }
 
-  readSessions(after: number, limit: number): Uint8Array<ArrayBuffer> {
-    return this.reading((damage) => readSessionPage(this.statements, after, limit, damage))
+  /** Does the work that no acknowledgement has to wait for. */
+  afterCommit(): void {
+    this.maintain(({ store, tables }) => {
+      store.catchUp()
+      if (tables.pagesWritten >= checkpointPages) this.checkpointNow(tables)
+      else if (store.isFoldDue) runNow(store.foldStep())
+    })
   }
 
-  readDeliveries(session: number, after: number, limit: number): Uint8Array<ArrayBuffer> {
-    return this.reading((damage) => readDeliveryPage(this.statements, session, after, limit, damage))
+  read(request: Read): ReadAnswer {
+    return this.guarded(({ store }) => runNow(store.read(request)))
   }
 
-  nextDelivery(session: number, after: number): number {
-    const key = "SELECT min(sequence) AS next FROM delivery WHERE session = ? AND sequence > ?"
-    return this.guarded(() => Number(this.statements.all(key, session, after)[0]?.["next"] ?? 0))
-  }
-
-  readRetained(after: string, limit: number): Uint8Array<ArrayBuffer> {
-    return this.reading((damage) => readRetainedPage(this.statements, after, limit, damage))
-  }
-
-  readRecords(kind: string, after: string, limit: number): Uint8Array<ArrayBuffer> {
-    return this.reading((damage) => readRecordPage(this.statements, kind, after, limit, damage))
-  }
-
-  recordKinds(): ReadonlyArray<string> {
-    return this.guarded(() => readRecordKinds(this.statements))
-  }
-
-  /**
-   * Removes messages without deliveries and returns free pages to the file system. Returns true if there is more to do.
-   */
+  /** Does a step of a fold, or returns free pages to the file system. Returns true if there is more to do. */
   tidy(): boolean {
-    return this.guarded(() => this.tidyOnce())
+    return this.guarded((opened) => {
+      const { statements, store, tables } = opened
+      const isFolding = store.isWorthFolding
+      if (isFolding) runNow(store.foldStep())
+      else this.vacuum(opened, Math.min(vacuumPages, this.surplusPages(statements)))
+      this.checkpointNow(tables)
+      return isFolding || this.surplusPages(statements) > 0
+    })
   }
 
-  private tidyOnce(): boolean {
-    const rows = this.statements.all(
-      "SELECT message FROM message WHERE message > ? ORDER BY message LIMIT ?",
-      this.tidiedMessage,
-      unreferencedAtOnce
-    )
-    const last = Number(rows[rows.length - 1]?.["message"] ?? 0)
-    if (rows.length > 0) {
-      this.within(() =>
-        this.statements.run(
-          "DELETE FROM message WHERE message BETWEEN ? AND ? AND NOT EXISTS " +
-            "(SELECT 1 FROM delivery WHERE delivery.message = message.message)",
-          this.tidiedMessage + 1,
-          last
-        )
-      )
-    }
-    this.tidiedMessage = rows.length === unreferencedAtOnce ? last : 0
-    if (pragma(this.statements, "freelist_count") > 0) {
-      // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
-      this.database.prepare(`PRAGMA incremental_vacuum(${vacuumPages})`).all()
-      // The file shrinks only with a checkpoint, so one becomes due.
-      this.commitsSinceCheckpoint++
-    }
-    this.checkpoint()
-    return this.tidiedMessage !== 0 || pragma(this.statements, "freelist_count") > vacuumPages
-  }
-
-  stats(): StoreStats {
-    return this.guarded(() => countRows(this.statements))
-  }
-
-  get checkpointIsDue(): boolean {
-    return this.commitsSinceCheckpoint >= this.checkpointAfter
-  }
-
-  /** Moves the log into the database, and estimates how many commits fill the log. */
   checkpoint(): void {
-    if (this.commitsSinceCheckpoint === 0) return
-    const pages = Number(this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()?.["log"] ?? 0)
-    const pagesPerCommit = Math.max(1, pages / this.commitsSinceCheckpoint)
-    this.checkpointAfter = Math.min(10_000, Math.max(1, Math.floor(checkpointPages / pagesPerCommit)))
-    this.commitsSinceCheckpoint = 0
+    this.maintain(({ tables }) => this.checkpointNow(tables))
   }
 
+  /** Leaves an empty log, so the next start has nothing to replay. */
   close(): void {
+    this.maintain((opened) => {
+      runNow(opened.store.foldAll())
+      const free = opened.statements.pragma("freelist_count")
+      if (free <= 4 * vacuumPages) this.vacuum(opened, free)
+    })
     try {
       this.database.close()
     } finally {
@@ -166,23 +116,66 @@ export class StoreFile {
     }
   }
 
-  private prepare(): void {
-    prepareSchema(this.database, this.options.name, this.options.sync)
-    this.pageBytes = pragma(this.statements, "page_size")
-    this.sharing = this.statements.get("SELECT 1 FROM message LIMIT 1").get() !== undefined
+  /** The log will need its pages again. To give them back, SQLite would move other pages and write them once more. */
+  private surplusPages(statements: Statements): number {
+    const kept = Math.min(1.5 * statements.usedBytes, this.options.limits.tailBytes) / statements.pageBytes
+    return Math.floor(statements.pragma("freelist_count") - kept)
+  }
+
+  private vacuum({ tables }: Opened, pages: number): void {
+    if (pages <= 0) return
+    // SQLite frees one page for each row that is read, and Deno's `exec` reads only one row.
+    this.database.prepare(`PRAGMA incremental_vacuum(${pages})`).all()
+    // The file shrinks only with a checkpoint.
+    tables.pagesWritten += pages
+  }
+
+  /** Moves SQLite's write-ahead log into the database. */
+  private checkpointNow(tables: SqliteTables): void {
+    if (tables.pagesWritten === 0) return
+    this.database.prepare("PRAGMA wal_checkpoint(PASSIVE)").get()
+    tables.pagesWritten = 0
+  }
+
+  /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */
+  private maintain(work: (opened: Opened) => void): void {
+    try {
+      this.guarded(work)
+      this.isMaintenanceFailing = false
+    } catch (error) {
+      if (this.isMaintenanceFailing) return
+      this.isMaintenanceFailing = true
+      this.notice("error", `${troubleOf(this.options.name, error).message} (maintenance)`, {})
+    }
+  }
+
+  private open(): Opened {
+    const { notice, options } = this
+    const version = prepareSchema(this.database, options.name, options.sync)
+    const statements = new Statements(this.database)
+    const onDamage = (damaged: Damaged) => void this.damaged.push(damaged)
+    if (version < storeVersion) {
+      migrate(statements, version, options, { notice, onDamage, settle: () => this.settle(statements, undefined) })
+    }
+    const tables = new SqliteTables(statements, storeVersion, options.name, onDamage)
+    // The former process or the migration may have left a long write-ahead log.
+    tables.pagesWritten = 1
+    return { statements, tables, store: runNow(LogStore.open(tables, onDamage, options.limits)) }
   }
 
   /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
-  private guarded<A>(work: () => A): A {
+  private guarded<A>(work: (opened: Opened) => A): A {
     try {
-      return work()
+      return this.settled(work)
     } catch (error) {
       if (error instanceof StoreTrouble || troubleOf("", error).kind !== "damaged") throw error
     }
+    this.opened = undefined
+    this.damaged.length = 0
     this.database.close()
     try {
       const { damaged, gaps, kept, rows } = salvage(this.options, new Date().toISOString().replaceAll(":", "-"))
-      this.notice(`store ${this.options.name}: the file was damaged; all readable rows are in a new file`, {
+      this.notice("error", `store ${this.options.name}: the file was damaged; all readable rows are in a new file`, {
         rows_saved: rows,
         rows_damaged: damaged,
         unreadable_places: gaps,
@@ -190,91 +183,24 @@ export class StoreFile {
       })
     } finally {
       this.database = new DatabaseSync(this.options.file)
-      this.statements = new Statements(this.database)
     }
-    this.commitsSinceCheckpoint = 1
-    this.prepare()
-    return work()
+    return this.settled(work)
   }
 
-  private within(change: () => void): void {
-    this.database.exec("BEGIN IMMEDIATE")
-    try {
-      change()
-      this.database.exec("COMMIT")
-    } catch (error) {
-      this.rollback()
-      throw error
-    }
+  private settled<A>(work: (opened: Opened) => A): A {
+    const opened = this.opened ??= this.open()
+    const result = work(opened)
+    if (this.damaged.length > 0) this.settle(opened.statements, opened.store)
+    return result
   }
 
-  /** SQLite may have rolled back already after the failure. */
-  private rollback(): void {
-    try {
-      this.database.exec("ROLLBACK")
-    } catch {
-      // There was no open transaction.
+  private settle(statements: Statements, store: LogStore<never> | undefined): void {
+    const damaged = this.damaged.splice(0)
+    // The log names the rows even if the disk has no room for their copies.
+    for (const { key, table } of damaged) {
+      const message = `store ${this.options.name}: a damaged row was moved to the table "damaged"`
+      this.notice("error", message, { table, key: key.join(" ") })
     }
-  }
-
-  private reading(read: (damage: Damage) => Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-    let damaged: Array<DamagedRow> = []
-    const page = this.guarded(() => {
-      damaged = []
-      return read((row) => damaged.push(row))
-    })
-    if (damaged.length > 0) this.setAside(damaged)
-    return page
-  }
-
-  private setAsideWith(session: number | string): void {
-    for (const [table, key] of belongings) {
-      this.statements.run(
-        "INSERT INTO damaged(found_at, from_table, key_1, key_2, body) " +
-          `SELECT unixepoch(), '${table}', session, ${key}, body FROM ${table} WHERE session = ?`,
-        session
-      )
-      this.statements.run(`DELETE FROM ${table} WHERE session = ?`, session)
-    }
-  }
-
-  /** Moves damaged rows to the table `damaged`. They do no harm there, and an operator can inspect them. */
-  private setAside(rows: ReadonlyArray<DamagedRow>): void {
-    this.within(() => {
-      for (const { key, table } of rows) {
-        const where = keyColumns[table].map((column) => `${column} = ?`).join(" AND ")
-        this.statements.run(
-          `INSERT INTO damaged(found_at, from_table, key_1, key_2, body) SELECT unixepoch(), ?, ?, ?, body FROM ${table} WHERE ${where}`,
-          table,
-          key[0],
-          key[1] ?? null,
-          ...key
-        )
-        this.statements.run(`DELETE FROM ${table} WHERE ${where}`, ...key)
-        if (table === "session") this.setAsideWith(key[0])
-      }
-    })
-    for (const { key, table } of rows) {
-      this.notice(`store ${this.options.name}: a damaged row was moved to the table "damaged"`, {
-        table,
-        key: key.join(" ")
-      })
-    }
+    for (const session of setAside(statements, damaged)) store?.dropQueue(session)
   }
 }
-
-/** Rows that belong to a session. Without the session nobody can use them. */
-const belongings = [["subscription", "topic_filter"], ["delivery", "sequence"], [
-  "awaiting_pubrel",
-  "packet_identifier"
-]] as const
-
-const keyColumns = {
-  session: ["session"],
-  subscription: ["session", "topic_filter"],
-  message: ["message"],
-  delivery: ["session", "sequence"],
-  awaiting_pubrel: ["session", "packet_identifier"],
-  retained: ["topic"],
-  record: ["kind", "key"]
-} as const

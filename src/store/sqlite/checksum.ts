@@ -1,7 +1,7 @@
 // The checksum of a stored row: CRC-32 of its keys and its body, in the last four bytes of the body. It reveals changed
 // bytes, and a row under a wrong key.
 import { crc32 } from "node:zlib"
-import { checksumSize } from "../records/packBatch.ts"
+import { checksumSize, intactChecksum } from "../log/LogRecord.ts"
 
 /** Two keys, and room for the three bytes of an exchange. */
 const keys = new DataView(new ArrayBuffer(20))
@@ -15,18 +15,15 @@ export const checksumOf = (a: number, b: number, content: Uint8Array): number =>
   return crc32(content, crc32(keyBytes))
 }
 
-/** The CRC-32 of any bytes that are followed by their own CRC-32. */
-const residue = 0x2144_df1c
-
-export const isIntact = (a: number, b: number, body: unknown): body is Uint8Array =>
-  body instanceof Uint8Array && body.length >= checksumSize && checksumOf(a, b, body) === residue
+const isIntact = (a: number, b: number, body: unknown): body is Uint8Array =>
+  body instanceof Uint8Array && body.length >= checksumSize && checksumOf(a, b, body) === intactChecksum
 
 /** Returns the body without its checksum, or undefined if the row is damaged. */
 export const contentOf = (a: number, b: number, body: unknown): Uint8Array | undefined =>
   isIntact(a, b, body) ? body.subarray(0, body.length - checksumSize) : undefined
 
-/** The exchange of a delivery, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
-export const sealExchange = (session: number, sequence: number, exchange: number): number => {
+/** The exchange of a delivery in the format 2, with 16 bits of a checksum above it. 0 (queued) has no checksum. */
+const sealExchange = (session: number, sequence: number, exchange: number): number => {
   if (exchange === 0) return 0
   keys.setFloat64(0, session, true)
   keys.setFloat64(8, sequence, true)

@@ -3,19 +3,13 @@ import { Effect } from "effect"
 import * as fs from "node:fs"
 import { DatabaseSync } from "node:sqlite"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
-import type { OpenReader, StoreReader } from "../StoreReader.ts"
-import { countRows, hasRecords } from "./countRows.ts"
-import { decodeDeliveries, decodeRecords, decodeRetained, decodeSessions } from "./decodePages.ts"
+import type { OpenReader } from "../StoreReader.ts"
+import { LogStore } from "../log/LogStore.ts"
+import { PageReader } from "../log/PageReader.ts"
+import { type Damaged, runNow } from "../log/Tables.ts"
 import { troubleOf } from "./failures.ts"
-import {
-  type DamagedRow,
-  readDeliveryPage,
-  readRecordKinds,
-  readRecordPage,
-  readRetainedPage,
-  readSessionPage
-} from "./readRows.ts"
 import { requireStore } from "./schema.ts"
+import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
 /** Limit of problems that `integrity_check` lists. */
@@ -51,39 +45,24 @@ export const openDatabase = (file: string, readOnly: boolean) =>
 export const openSqliteReader = (file: string): OpenReader =>
   Effect.gen(function* () {
     const database = yield* openDatabase(file, true)
-    const statements = new Statements(database)
-    const highest = yield* attempt(file, () => {
-      database.exec("BEGIN")
-      return statements.get("SELECT session, message, committed_at FROM highest").get()
-    })
     const damaged = new Set<string>()
-    const damage = ({ key, table }: DamagedRow) => damaged.add(`${table} ${key.join(" ")}`)
-    const reader: StoreReader = {
+    const onDamage = ({ key, table }: Damaged) => void damaged.add(`${table} ${key.join(" ")}`)
+    const { statements, store } = yield* attempt(file, () => {
+      database.exec("BEGIN")
+      const version = requireStore(database, file)
+      const statements = new Statements(database)
+      return {
+        statements,
+        store: runNow(LogStore.open(new SqliteTables(statements, version, file, onDamage), onDamage))
+      }
+    })
+    return Object.assign(new PageReader((request) => attempt(file, () => runNow(store.read(request)))), {
       description: `sqlite ${file}`,
-      highest: {
-        session: Number(highest?.["session"] ?? 0),
-        message: Number(highest?.["message"] ?? 0),
-        committedAt: Number(highest?.["committed_at"] ?? 0)
-      },
-      get damaged() {
-        return [...damaged]
-      },
-      readSessions: (after, limit) =>
-        attempt(file, () => decodeSessions(readSessionPage(statements, after, limit, damage))),
-      readDeliveries: (session, after, limit) =>
-        attempt(file, () => decodeDeliveries(readDeliveryPage(statements, session, after, limit, damage), session)),
-      readRetained: (after, limit) =>
-        attempt(file, () => decodeRetained(readRetainedPage(statements, after, limit, damage))),
-      readRecords: (kind, after, limit) =>
-        attempt(file, () =>
-          hasRecords(statements) ? decodeRecords(readRecordPage(statements, kind, after, limit, damage)) : []),
-      recordKinds: attempt(file, () =>
-        hasRecords(statements) ? readRecordKinds(statements) : []),
-      stats: attempt(file, () => countRows(statements)),
+      highest: store.highest,
+      damaged,
       faults: attempt(file, () =>
         statements.all(`PRAGMA integrity_check(${faultsAtMost})`)
           .map((row) => String(Object.values(row)[0]))
           .filter((line) => line !== "ok"))
-    }
-    return reader
+    })
   })

@@ -6,11 +6,13 @@
 import { DatabaseSync, type SQLInputValue } from "node:sqlite"
 import * as fs from "node:fs"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
+import { recordsIn } from "../log/LogRecord.ts"
+import { countUser } from "../log/Queues.ts"
 import { contentOf, openExchange } from "./checksum.ts"
 import { StoreTrouble } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
-import { prepareSchema } from "./schema.ts"
-import { Statements } from "./Statements.ts"
+import { prepareSchema, storeVersion } from "./schema.ts"
+import { bytesIn, Statements } from "./Statements.ts"
 import { asBytes, wholeText } from "./wholeText.ts"
 
 type Row = Readonly<Record<string, SQLInputValue>>
@@ -34,7 +36,7 @@ interface Table {
 
 const numberIn = (row: Row, column: string): number => Number(row[column])
 
-const tables: ReadonlyArray<Table> = [
+const sessionTables: ReadonlyArray<Table> = [
   {
     name: "session",
     columns: ["session", "body"],
@@ -47,6 +49,29 @@ const tables: ReadonlyArray<Table> = [
     keys: 2,
     isGood: (row) => contentOf(numberIn(row, "session"), 0, row["body"]) !== undefined
   },
+  {
+    name: "awaiting_pubrel",
+    columns: ["session", "packet_identifier", "body"],
+    keys: 2,
+    isGood: (row) => contentOf(numberIn(row, "session"), numberIn(row, "packet_identifier"), row["body"]) !== undefined
+  }
+]
+
+const hasGoodBody = (row: Row): boolean => contentOf(0, 0, row["body"]) !== undefined
+/** The LogStore checks each record of these rows when it reads them, and keeps the intact ones. */
+const hasRecords = (row: Row): boolean => row["body"] instanceof Uint8Array && !Object.values(row).includes(null)
+
+const queueColumns = ["id", "session", "first", "last", "deliveries", "inline", "owed_bytes", "size", "body"]
+
+const tablesOfToday: ReadonlyArray<Table> = [
+  { name: "log", columns: ["batch", "body"], keys: 1, isGood: hasRecords },
+  { name: "queue", columns: queueColumns, keys: 1, isGood: hasRecords },
+  { name: "shared_message", columns: ["message", "users", "body"], keys: 1, isGood: hasRecords },
+  { name: "retained", columns: ["id", "topic", "body"], keys: 1, isGood: hasGoodBody },
+  { name: "record", columns: ["id", "kind", "key", "body"], keys: 1, isGood: hasGoodBody }
+]
+
+const tablesOfFormat2: ReadonlyArray<Table> = [
   {
     name: "message",
     columns: ["message", "body"],
@@ -64,24 +89,8 @@ const tables: ReadonlyArray<Table> = [
         openExchange(session, sequence, row["exchange"]) !== undefined
     }
   },
-  {
-    name: "awaiting_pubrel",
-    columns: ["session", "packet_identifier", "body"],
-    keys: 2,
-    isGood: (row) => contentOf(numberIn(row, "session"), numberIn(row, "packet_identifier"), row["body"]) !== undefined
-  },
-  {
-    name: "retained",
-    columns: ["topic", "body"],
-    keys: 1,
-    isGood: (row) => contentOf(0, 0, row["body"]) !== undefined
-  },
-  {
-    name: "record",
-    columns: ["kind", "key", "body"],
-    keys: 2,
-    isGood: (row) => contentOf(0, 0, row["body"]) !== undefined
-  }
+  { name: "retained", columns: ["topic", "body"], keys: 1, isGood: hasGoodBody },
+  { name: "record", columns: ["kind", "key", "body"], keys: 2, isGood: hasGoodBody }
 ]
 
 const endings = ["", "-wal", "-shm"]
@@ -99,14 +108,17 @@ export const salvage = (options: OpenOptions, stamp: string): Salvaged => {
   const to = new DatabaseSync(unfinished)
   const result = { kept, rows: 0, damaged: 0, gaps: 0 }
   try {
-    prepareSchema(to, options.name, options.sync)
+    const isOld = from !== undefined && isThere(from, "delivery")
+    prepareSchema(to, options.name, options.sync, isOld ? 2 : storeVersion)
     const statements = new Statements(to)
     if (from !== undefined) {
-      for (const table of tables.filter(({ name }) => isThere(from, name))) {
-        copyTable(from, to, statements, table, result)
+      for (const table of [...sessionTables, ...isOld ? tablesOfFormat2 : tablesOfToday]) {
+        if (isThere(from, table.name)) copyTable(from, to, statements, table, result)
       }
-      copyHighest(from, statements)
-      endOrphans(statements)
+      const [queue, messages] = isOld ? ["delivery", "message"] : ["queue", "shared_message"]
+      copyHighest(from, statements, queue, messages)
+      endOrphans(statements, queue)
+      if (!isOld) statements.transaction(() => countUsers(statements))
     }
     if (result.rows === 0) throw new Error("no row can be read")
   } catch (error) {
@@ -284,7 +296,7 @@ const nextReadable = (from: DatabaseSync, table: Table, last: Key): number | und
   return undefined
 }
 
-const copyHighest = (from: DatabaseSync, statements: Statements): void => {
+const copyHighest = (from: DatabaseSync, statements: Statements, queue: string, messages: string): void => {
   for (const row of select(from, "SELECT session, message, committed_at FROM highest", []) ?? []) {
     statements.run(
       "UPDATE highest SET session = ?, message = ?, committed_at = ?",
@@ -294,17 +306,35 @@ const copyHighest = (from: DatabaseSync, statements: Statements): void => {
     )
   }
   // If the row with the highest numbers was lost, new numbers start above all existing ones.
-  const above = ["session", "subscription", "delivery", "awaiting_pubrel"]
+  const above = ["session", "subscription", queue, "awaiting_pubrel"]
     .map((table) => `(SELECT coalesce(max(session), 0) FROM ${table})`).join(", ")
   statements.run(
     `UPDATE highest SET session = max(session, ${above}), ` +
-      "message = max(message, (SELECT coalesce(max(message), 0) FROM message))"
+      `message = max(message, (SELECT coalesce(max(message), 0) FROM ${messages}))`
   )
 }
 
 /** Deletes rows whose session could not be read, because nobody can use them. */
-const endOrphans = (statements: Statements): void => {
-  for (const table of ["subscription", "delivery", "awaiting_pubrel"]) {
+const endOrphans = (statements: Statements, queue: string): void => {
+  for (const table of ["subscription", queue, "awaiting_pubrel"]) {
     statements.run(`DELETE FROM ${table} WHERE session NOT IN (SELECT session FROM session)`)
+  }
+}
+
+/** Lost chunks no longer use their shared messages, so the users are counted again. */
+const countUsers = (statements: Statements): void => {
+  statements.run("UPDATE shared_message SET users = 0")
+  const select = "SELECT id, body FROM queue WHERE id > ? AND inline < deliveries ORDER BY id LIMIT ?"
+  for (let after = 0;;) {
+    const rows = statements.all(select, after, rowsAtOnce)
+    if (rows.length === 0) return statements.run("DELETE FROM shared_message WHERE users = 0")
+    const users = new Map<number, number>()
+    for (const row of rows) {
+      after = Number(row["id"])
+      for (const record of recordsIn(bytesIn(row["body"]), () => {})) countUser(users, record, 1)
+    }
+    for (const [message, count] of users) {
+      statements.run("UPDATE shared_message SET users = users + ? WHERE message = ?", count, message)
+    }
   }
 }

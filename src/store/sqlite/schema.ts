@@ -1,60 +1,71 @@
-// The tables of the database. A row is a key and a body (records/rows.ts) with a checksum at its end.
+// The tables of the database, which docs/store.md describes, and the settings of a connection.
 // Invariant: the broker never writes to a database of a newer version.
 import type { DatabaseSync } from "node:sqlite"
 import { StoreTrouble } from "./failures.ts"
 
-export const storeVersion = 2
+export const storeVersion = 3
 const journalBytes = 32 * 1024 * 1024
 /** The bytes "emqt", which mark the database as a store of emqttd. */
 const applicationId = 0x656d_7174
 
-const recordTable = `
-CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;
-`
-
-/** The statements that turn a store of each version into one of the next version. */
-const migrations: ReadonlyMap<number, string> = new Map([[1, recordTable]])
-
-const tables = `
+const sessionTables = `
 CREATE TABLE session(session INTEGER PRIMARY KEY, body BLOB NOT NULL);
 CREATE TABLE subscription(session INTEGER NOT NULL, topic_filter TEXT NOT NULL, body BLOB NOT NULL,
   PRIMARY KEY(session, topic_filter)) WITHOUT ROWID;
-CREATE TABLE message(message INTEGER PRIMARY KEY, body BLOB NOT NULL);
-CREATE TABLE delivery(session INTEGER NOT NULL, sequence INTEGER NOT NULL, message INTEGER,
-  exchange INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY(session, sequence)) WITHOUT ROWID;
-CREATE INDEX delivery_message ON delivery(message) WHERE message IS NOT NULL;
 CREATE TABLE awaiting_pubrel(session INTEGER NOT NULL, packet_identifier INTEGER NOT NULL, body BLOB NOT NULL,
   PRIMARY KEY(session, packet_identifier)) WITHOUT ROWID;
-CREATE TABLE retained(topic TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
 CREATE TABLE highest(id INTEGER PRIMARY KEY CHECK(id = 1), session INTEGER NOT NULL, message INTEGER NOT NULL,
   committed_at INTEGER NOT NULL);
 CREATE TABLE damaged(id INTEGER PRIMARY KEY, found_at INTEGER NOT NULL, from_table TEXT NOT NULL, key_1, key_2, body);
-INSERT INTO highest VALUES(1, 0, 0, 0);
-${recordTable}`
+INSERT INTO highest VALUES(1, 0, 0, 0);`
+
+/** New chunks go to the end of `queue`. Its index has the whole head of each, so a start reads no body. */
+export const queueTables = `
+CREATE TABLE log(batch INTEGER PRIMARY KEY, body BLOB NOT NULL);
+CREATE TABLE queue(id INTEGER PRIMARY KEY, session INTEGER NOT NULL, first INTEGER NOT NULL, last INTEGER NOT NULL,
+  deliveries INTEGER NOT NULL, inline INTEGER NOT NULL, owed_bytes INTEGER NOT NULL, size INTEGER NOT NULL,
+  body BLOB NOT NULL);
+CREATE INDEX queue_head ON queue(session, first, last, deliveries, inline, owed_bytes, size);
+CREATE TABLE shared_message(message INTEGER PRIMARY KEY, users INTEGER NOT NULL, body BLOB NOT NULL);`
+
+/** These have an id, because a table without one takes a whole page for each row of more than 1,000 bytes. */
+export const namedTables = `
+CREATE TABLE retained(id INTEGER PRIMARY KEY, topic TEXT NOT NULL UNIQUE, body BLOB NOT NULL);
+CREATE TABLE record(id INTEGER PRIMARY KEY, kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL,
+  UNIQUE(kind, key));`
+
+/** A damaged store of an earlier format is saved into these tables, and migrated afterwards. */
+const tablesOfFormat2 = `
+CREATE TABLE message(message INTEGER PRIMARY KEY, body BLOB NOT NULL);
+CREATE TABLE delivery(session INTEGER NOT NULL, sequence INTEGER NOT NULL, message INTEGER,
+  exchange INTEGER NOT NULL, body BLOB NOT NULL, PRIMARY KEY(session, sequence)) WITHOUT ROWID;
+CREATE TABLE retained(topic TEXT PRIMARY KEY, body BLOB NOT NULL) WITHOUT ROWID;
+CREATE TABLE record(kind TEXT NOT NULL, key TEXT NOT NULL, body BLOB NOT NULL, PRIMARY KEY(kind, key)) WITHOUT ROWID;`
 
 const numberOf = (database: DatabaseSync, pragma: string): number =>
   Number(Object.values(database.prepare(`PRAGMA ${pragma}`).get() ?? {})[0])
 
-const requireVersion = (version: number, name: string): void => {
-  if (version > storeVersion) {
-    throw new StoreTrouble(
-      "newer_version",
-      `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion}); ` +
-        "start the newer version, or choose another directory with --data"
-    )
-  }
-}
-
-/** Throws if the database is not a store, or if it has a newer version. */
-export const requireStore = (database: DatabaseSync, name: string): void => {
+/** Returns the version. Throws if the database is not a store, or if it has a newer version. */
+export const requireStore = (database: DatabaseSync, name: string): number => {
   if (numberOf(database, "application_id") !== applicationId) {
     throw new StoreTrouble("other", `store ${name}: not a store of emqttd`)
   }
-  requireVersion(numberOf(database, "user_version"), name)
+  const version = numberOf(database, "user_version")
+  if (version <= storeVersion) return version
+  throw new StoreTrouble(
+    "newer_version",
+    `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion}); ` +
+      "start the newer version, or choose another directory with --data"
+  )
 }
 
-/** Applies the settings of a connection. Creates the tables of a new database, and migrates an older one. */
-export const prepareSchema = (database: DatabaseSync, name: string, sync: boolean): void => {
+/** Applies the settings of a connection, and gives a new database the tables of `newVersion`. Returns its version. */
+export const prepareSchema = (
+  database: DatabaseSync,
+  name: string,
+  sync: boolean,
+  newVersion: 2 | typeof storeVersion = storeVersion
+): number => {
   const version = numberOf(database, "user_version")
   const found = numberOf(database, "application_id")
   const isNew = version === 0 && found === 0 && numberOf(database, "schema_version") === 0
@@ -68,21 +79,16 @@ export const prepareSchema = (database: DatabaseSync, name: string, sync: boolea
   // The log grows with the largest batch. This cuts it back to its usual size afterwards.
   database.exec(`PRAGMA journal_size_limit = ${journalBytes}`)
   database.exec("PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY")
+  // A deleted row leaves no copy in a page that is written anyway.
+  database.exec("PRAGMA secure_delete = FAST")
   if (!isNew) {
     // Changes nothing, but fails at once if the file is read-only. SQLite would open such a file without an error.
     database.exec("UPDATE highest SET session = session WHERE id = 0")
-    migrate(database, version)
-    return
+    return version
   }
   database.exec(
-    `BEGIN; ${tables} PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${storeVersion}; COMMIT`
+    `BEGIN; ${sessionTables} ${newVersion === 2 ? tablesOfFormat2 : queueTables + namedTables}
+    PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${newVersion}; COMMIT`
   )
-}
-
-/** Applies all migrations or none. */
-const migrate = (database: DatabaseSync, from: number): void => {
-  if (from === storeVersion) return
-  const steps: Array<string> = []
-  for (let version = from; version < storeVersion; version++) steps.push(migrations.get(version) ?? "")
-  database.exec(`BEGIN IMMEDIATE; ${steps.join("\n")} PRAGMA user_version = ${storeVersion}; COMMIT`)
+  return newVersion
 }

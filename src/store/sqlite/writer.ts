@@ -6,83 +6,57 @@ import { StoreTrouble, troubleOf } from "./failures.ts"
 import type { Answer, Ask, FromWriter, OpenOptions, ToWriter } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
 
-const none: OpenOptions = { file: "", name: "", sync: true }
-let opened = none
+let opened: OpenOptions | undefined
 let store: StoreFile | undefined
 let idle: ReturnType<typeof setTimeout> | undefined
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
 
-const open = (): StoreFile => new StoreFile(opened, (message, fields) => say({ _tag: "Notice", message, fields }))
+const open = (options: OpenOptions): StoreFile => new StoreFile(options, (...line) => say({ _tag: "Notice", line }))
 
 const answerTo = (ask: Ask): Answer => {
   if (ask._tag === "Open") {
     opened = ask.options
-    store = open()
+    store = open(opened)
     return store.highest()
   }
   // If a new thread could not open the store after a crash, this tries again.
-  if (store === undefined && opened !== none && ask._tag !== "Close") store = open()
+  if (store === undefined && opened !== undefined && ask._tag !== "Close") store = open(opened)
   if (store === undefined) throw new StoreTrouble("failing", "the store is not open")
   switch (ask._tag) {
     case "Commit":
       return store.commit(new Uint8Array(ask.batch, 0, ask.length))
-    case "ReadSessions":
-      return store.readSessions(ask.after, ask.limit).buffer
-    case "ReadDeliveries":
-      return store.readDeliveries(ask.session, ask.after, ask.limit).buffer
-    case "NextDelivery":
-      return store.nextDelivery(ask.session, ask.after)
-    case "ReadRetained":
-      return store.readRetained(ask.after, ask.limit).buffer
-    case "ReadRecords":
-      return store.readRecords(ask.kind, ask.after, ask.limit).buffer
-    case "RecordKinds":
-      return store.recordKinds()
     case "Tidy":
       return store.tidy()
-    case "Stats":
-      return store.stats()
     case "Close":
+      clearTimeout(idle)
       store.close()
-      store = undefined
-      opened = none
+      store = opened = undefined
       return null
     default:
-      return ask satisfies never
+      return store.read(ask)
   }
 }
 
-/** Only the first failure is logged until a checkpoint succeeds again. */
-let checkpointFails = false
-
-/** Runs after an answer, so that no request waits for it. After a failure it runs again with the next commit. */
-const checkpoint = (): void => {
-  clearTimeout(idle)
-  idle = undefined
-  try {
+/** Without a sync at each commit, the checkpoint is the moment at which changes reach the disk. */
+const checkpointSoon = (): void => {
+  idle ??= setTimeout(() => {
+    idle = undefined
     store?.checkpoint()
-    checkpointFails = false
-  } catch (error) {
-    if (checkpointFails) return
-    checkpointFails = true
-    say({ _tag: "Notice", message: `${troubleOf(opened.name, error).message} (checkpoint)`, fields: {} })
-  }
+  }, 1_000)
 }
 
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   try {
     const answer = answerTo(ask)
-    const done: FromWriter = { _tag: "Done", id, answer }
-    say(done, answer instanceof ArrayBuffer ? [answer] : [])
+    if (!(answer instanceof Uint8Array)) say({ _tag: "Done", id, answer })
+    else say({ _tag: "Page", id, page: answer.buffer, length: answer.length }, [answer.buffer])
   } catch (error) {
-    const { kind, message } = troubleOf(opened.name, error)
-    say({ _tag: "Failed", id, kind, message })
-    return
+    const { kind, message } = troubleOf(opened?.name ?? "", error)
+    return say({ _tag: "Failed", id, kind, message })
   }
-  if (ask._tag === "Close") clearTimeout(idle)
   if (ask._tag !== "Commit") return
-  if (store?.checkpointIsDue === true) checkpoint()
-  else idle ??= setTimeout(checkpoint, 1_000)
+  store?.afterCommit()
+  if (opened?.sync === false) checkpointSoon()
 })

@@ -15,6 +15,7 @@ import { hostPort, unixPath } from "../../../platform/Tcp.ts"
 import { storeFailure } from "../../../store/Engine.ts"
 import { openPostgres, openPostgresReader } from "../../../store/postgres/PostgresEngine.ts"
 import { Broker } from "../../Broker.ts"
+import { logSink } from "../../logSink.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import { nextEpoch } from "../nextEpoch.ts"
@@ -51,7 +52,7 @@ export const runStandIn = Effect.fnUntraced(function* (adoption: Adoption) {
       reason: "its store is in another database, or it was adopted before"
     })
   }
-  const engine = yield* openPostgres({ url, ca, durability: "fsync", adopts: true })
+  const engine = yield* openPostgres({ url, ca, durability: "fsync", adopts: true, log: yield* logSink })
   log.warning("cluster: adopting the sessions of a dead member", { node: name, schema, limit: "cluster.adopt_after" })
 
   const { dataDir } = settings.node

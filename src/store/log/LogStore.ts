@@ -1,0 +1,224 @@
+// The store that appends, for SQLite and PostgreSQL alike. A commit adds one row to the log. The Tail has the changes of
+// the log in memory. When the log is long enough, a Fold moves them into the tables in bulk and deletes the rows.
+// SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a commit, but not during a
+// step of a fold.
+// Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
+import { invariant } from "../../otp/invariant.ts"
+import type { StoredHighest, StoreStats } from "../Engine.ts"
+import { Fold } from "./Fold.ts"
+import { defaultLimits, type LogLimits } from "./limits.ts"
+import { recordsIn, seal } from "./LogRecord.ts"
+import { Queues } from "./Queues.ts"
+import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
+import { compareText } from "./SortedMap.ts"
+import { type KeyedRow, lastSequence, type OnDamage, type Step, type Tables } from "./Tables.ts"
+import { Tail } from "./Tail.ts"
+
+/** Memory for a row of the log and for each of its records, beside their bytes. */
+const rowMemory = 1024
+const recordMemory = 128
+
+const logRowsAtOnce = 16
+const countedAtOnce = 1_000
+
+/** A request to read. Its answer is a page for PageReader.ts, or a plain value. */
+export type Read =
+  | { readonly _tag: "ReadSessions"; readonly after: number; readonly limit: number }
+  | { readonly _tag: "ReadDeliveries"; readonly session: number; readonly after: number; readonly limit: number }
+  | { readonly _tag: "NextDelivery"; readonly session: number; readonly after: number }
+  | { readonly _tag: "ReadRetained"; readonly after: string; readonly limit: number }
+  | { readonly _tag: "ReadRecords"; readonly kind: string; readonly after: string; readonly limit: number }
+  | { readonly _tag: "RecordKinds" }
+  | { readonly _tag: "Stats" }
+
+export type ReadAnswer = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
+
+export class LogStore<Wait> {
+  private readonly tables: Tables<Wait>
+  private readonly limits: LogLimits
+  private readonly tail: Tail
+  private readonly queues: Queues<Wait>
+  private lastRow = 0
+  /** The memory that the rows of the log take in the tail. */
+  private logBytes = 0
+  private lastBatchBytes = 0
+  /** The last batch, until the tail has it. Its commit does not wait for that. */
+  private appended: Uint8Array | undefined
+  /** The running fold, and the part of `logBytes` that it will delete. */
+  private running: { readonly fold: Fold<Wait>; readonly logBytes: number } | undefined
+
+  constructor(tables: Tables<Wait>, highest: StoredHighest, onDamage: OnDamage, limits = defaultLimits) {
+    this.tables = tables
+    this.limits = limits
+    this.tail = new Tail(highest)
+    this.queues = new Queues(tables.queues, this.tail, onDamage)
+  }
+
+  /** Replays the log. It writes nothing. */
+  static *open<Wait>(tables: Tables<Wait>, onDamage: OnDamage, limits?: LogLimits): Step<Wait, LogStore<Wait>> {
+    const store = new LogStore(tables, yield* tables.readHighest(), onDamage, limits)
+    while (true) {
+      const rows = yield* tables.readLog(store.lastRow, logRowsAtOnce)
+      if (rows.length === 0) return store
+      for (const { body, key } of rows) {
+        store.lastRow = key
+        store.apply(body, (bytes) => onDamage({ table: "log", key: [key], bytes }))
+      }
+    }
+  }
+
+  get highest(): StoredHighest {
+    return this.catchUp().highest
+  }
+
+  /** `batch` comes from `packBatch`. After a failure, the next batch takes the place of this one. */
+  *append(batch: Uint8Array): Step<Wait> {
+    this.catchUp()
+    yield* this.tables.append(this.lastRow + 1, seal(batch))
+    this.lastRow++
+    this.appended = batch
+  }
+
+  /** Gives the last batch to the tail. */
+  catchUp(): Tail {
+    const { appended } = this
+    this.appended = undefined
+    if (appended !== undefined) this.apply(appended, undefined)
+    return this.tail
+  }
+
+  get isEmpty(): boolean {
+    return !this.catchUp().frees && this.logBytes === 0 && this.running === undefined
+  }
+
+  /** True if each commit should be followed by a step of a fold. */
+  get isFoldDue(): boolean {
+    return this.running !== undefined || this.logBytes >= this.limits.tailBytes
+  }
+
+  /** True if the steps between the commits have failed or not kept up. Fold before the next `append` then. */
+  get isFull(): boolean {
+    return this.logBytes >= 2 * this.limits.tailBytes
+  }
+
+  /** True if a fold at a quiet moment gives space or memory back. A few changes are cheaper to keep in the log. */
+  get isWorthFolding(): boolean {
+    return this.catchUp().frees || this.isFoldDue || this.logBytes >= this.limits.tailBytes / 16
+  }
+
+  /** Does one step, and begins a fold if none is running. Returns true when the fold is finished. */
+  *foldStep(): Step<Wait, boolean> {
+    const tail = this.catchUp()
+    const { fold, logBytes } = this.running ??= {
+      fold: new Fold(this.tables, this.queues, tail, this.limits, this.lastRow),
+      logBytes: this.logBytes
+    }
+    // A step does more than a commit adds, so the fold ends before the log is full.
+    if (!(yield* fold.step(this.limits.stepBytes + 4 * this.lastBatchBytes))) return false
+    this.running = undefined
+    this.logBytes -= logBytes
+    invariant(this.logBytes >= 0, "a fold deletes only rows that the log has")
+    return true
+  }
+
+  /** Empties the log. */
+  *foldAll(): Step<Wait> {
+    while (!this.isEmpty) yield* this.foldStep()
+  }
+
+  /** Writes a batch into the tables without the log. The caller makes one transaction of all steps. */
+  *writeDirectly(batch: Uint8Array): Step<Wait> {
+    this.apply(seal(batch), undefined)
+    yield* this.foldAll()
+  }
+
+  /** Ends the deliveries of a session whose own row was damaged. */
+  dropQueue(session: number): void {
+    this.catchUp().queueOf(session).finish(0, lastSequence)
+    this.tail.frees = true
+  }
+
+  *read(request: Read): Step<Wait, ReadAnswer> {
+    this.catchUp()
+    switch (request._tag) {
+      case "ReadSessions":
+        return sessionPage(yield* this.readSessions(request.after, request.limit))
+      case "ReadDeliveries":
+        return yield* this.queues.readPage(request.session, request.after, request.limit)
+      case "NextDelivery":
+        return yield* this.queues.next(request.session, request.after)
+      case "ReadRetained":
+        return joinBodies(yield* this.readRetained(request.after, request.limit))
+      case "ReadRecords":
+        return joinBodies(yield* this.readRecords(request.kind, request.after, request.limit))
+      case "RecordKinds":
+        return yield* this.readRecordKinds()
+      case "Stats":
+        return yield* this.readStats()
+    }
+  }
+
+  private apply(batch: Uint8Array, onDamage: ((bytes: Uint8Array) => void) | undefined): void {
+    const records = recordsIn(batch, onDamage)
+    this.tail.apply(records)
+    // A driver may return many rows in one buffer. The buffer of a new batch is at most twice as large as the batch.
+    const bytes = Math.min(batch.buffer.byteLength, 2 * batch.length)
+    this.lastBatchBytes = rowMemory + bytes + records.length * recordMemory
+    this.logBytes += this.lastBatchBytes
+  }
+
+  private readSessions(after: number, limit: number) {
+    return readSessions({ tables: this.tables, tail: this.tail, queues: this.queues }, after, limit)
+  }
+
+  private readRetained(after: string, limit: number) {
+    return readNamedRows((last) => this.tables.readRetained(last, limit), this.tail.retained, after, limit)
+  }
+
+  private readRecords(kind: string, after: string, limit: number) {
+    return readNamedRows(
+      (last) => this.tables.readRecords(kind, last, limit),
+      this.tail.records.get(kind),
+      after,
+      limit
+    )
+  }
+
+  private *readRecordKinds(): Step<Wait, ReadonlyArray<string>> {
+    const kinds: Array<string> = []
+    for (const kind of new Set([...yield* this.tables.readRecordKinds(), ...this.tail.records.keys()])) {
+      if ((yield* this.readRecords(kind, "", 1)).length > 0) kinds.push(kind)
+    }
+    return kinds.sort(compareText)
+  }
+
+  /** Reads all rows except the queued messages, because only that shows which of them the tail has replaced. */
+  private *readStats(): Step<Wait, StoreStats> {
+    const stats = { sessions: 0, subscriptions: 0, messages: 0, deliveries: 0, retained: 0, records: 0, bytes: 0 }
+    yield* eachRow(0, (after) => this.readSessions(after, countedAtOnce), ({ subscriptions, sums }) => {
+      stats.sessions++
+      stats.subscriptions += subscriptions.length
+      stats.deliveries += sums?.deliveries ?? 0
+      stats.messages += sums?.inline ?? 0
+    })
+    stats.messages += yield* this.queues.countSharedMessages()
+    // These rows may be large, so the pages are short.
+    yield* eachRow("", (after) => this.readRetained(after, 100), () => stats.retained++)
+    for (const kind of yield* this.readRecordKinds()) {
+      yield* eachRow("", (after) => this.readRecords(kind, after, 100), () => stats.records++)
+    }
+    return { ...stats, bytes: yield* this.tables.readSize() }
+  }
+}
+
+function* eachRow<Wait, Key, Row extends KeyedRow<Key>>(
+  start: Key,
+  read: (after: Key) => Step<Wait, ReadonlyArray<Row>>,
+  take: (row: Row) => void
+): Step<Wait> {
+  for (let after: Key | undefined = start; after !== undefined;) {
+    const rows: ReadonlyArray<Row> = yield* read(after)
+    rows.forEach(take)
+    after = rows.at(-1)?.key
+  }
+}

@@ -1,0 +1,139 @@
+// The records of queued messages. They are short, because the store writes each of them to the log and to a chunk.
+// Invariant: every later version can read these records. A different layout needs a new store version.
+import { Buffer } from "node:buffer"
+import type { DeliveryRow, MessageRow, StoredDelivery } from "../Engine.ts"
+import type { RecordReader } from "../records/RecordReader.ts"
+import { RecordWriter } from "../records/RecordWriter.ts"
+import { exchangeOf, stateIn } from "../records/rows.ts"
+import { beginRecord, checksumSize, endRecord, type LogRecord, Operation, seal } from "./LogRecord.ts"
+
+const Flag = { QoS2: 1, Retain: 2, Identifiers: 4 } as const
+const noIdentifiers: ReadonlyArray<number> = []
+
+/** The most bytes that the numbers of a delivery and of a message take. */
+const numberBytes = 64
+
+const mostBytesOf = ({ packet, publisher }: MessageRow): number => numberBytes + packet.length + publisher.length * 3
+
+/** The packet is the rest of the record. */
+const writeContent = (to: RecordWriter, { expiresAt, packet, publisher, receivedAt, shape }: MessageRow): void => {
+  to.float64(receivedAt)
+  to.varint(shape * 2 + (expiresAt === 0 ? 0 : 1))
+  if (expiresAt !== 0) to.float64(expiresAt)
+  to.shortText(publisher)
+  to.raw(packet)
+}
+
+/** A packet of up to `viewBytes` is a view of the record's bytes, so do not keep it. */
+const readContent = (from: RecordReader, end: number, message: number, viewBytes: number): MessageRow => {
+  const receivedAt = from.float64()
+  const shape = from.varint()
+  const expiresAt = (shape & 1) === 0 ? 0 : from.float64()
+  const publisher = from.shortText()
+  const view = from.take(end - checksumSize - from.offset)
+  const packet = view.length <= viewBytes ? view : new Uint8Array(view)
+  return { message, packet, shape: shape >>> 1, publisher, receivedAt, expiresAt }
+}
+
+/** The part of `deliveryBytes` (records/rows.ts) that the message causes. */
+export const messageBytes = ({ packet, publisher }: MessageRow): number => packet.length + Buffer.byteLength(publisher)
+
+export const writeMessageRecord = (to: RecordWriter, row: MessageRow): void => {
+  const begun = beginRecord(to, Operation.PutMessage, row.message, 0, mostBytesOf(row))
+  writeContent(to, row)
+  endRecord(to, begun)
+}
+
+export const messageIn = (record: LogRecord, viewBytes = 0): MessageRow =>
+  readContent(record.read(), record.end, record.a, viewBytes)
+
+/** `message` is the message that the record contains, or the `messageBytes` of a shared one. */
+export const writeDeliveryRecord = (to: RecordWriter, row: DeliveryRow, message: MessageRow | number): void => {
+  const { subscriptionIdentifiers: identifiers, topicFilter } = row
+  const isShared = typeof message === "number"
+  const begun = beginRecord(
+    to,
+    isShared ? Operation.PutSharedDelivery : Operation.PutDelivery,
+    row.session,
+    row.sequence,
+    topicFilter.length * 3 + identifiers.length * 5 + (isShared ? numberBytes : mostBytesOf(message))
+  )
+  to.varint(exchangeOf(row))
+  to.varint(row.message)
+  to.uint8(
+    (row.qos === 2 ? Flag.QoS2 : 0) | (row.retain ? Flag.Retain : 0) | (identifiers.length > 0 ? Flag.Identifiers : 0)
+  )
+  if (identifiers.length > 0) {
+    to.varint(identifiers.length)
+    for (const identifier of identifiers) to.varint(identifier)
+  }
+  to.shortText(topicFilter)
+  if (isShared) to.varint(message)
+  else writeContent(to, message)
+  endRecord(to, begun)
+}
+
+export const isShared = ({ operation }: LogRecord): boolean => operation === Operation.PutSharedDelivery
+
+/** The number of a delivery's message. */
+export const messageNumberOf = (record: LogRecord): number => {
+  const from = record.read()
+  from.varint()
+  return from.varint()
+}
+
+/** The `deliveryBytes` of a delivery, without decoding its texts. */
+export const owedBytesOf = (record: LogRecord): number => {
+  const from = record.read()
+  from.varint()
+  from.varint()
+  const identifiers = (from.uint8() & Flag.Identifiers) === 0 ? 0 : from.varint()
+  for (let index = 0; index < identifiers; index++) from.varint()
+  const own = 4 * identifiers + from.skipShortText()
+  if (isShared(record)) return own + from.varint()
+  from.offset += 8
+  if ((from.varint() & 1) !== 0) from.offset += 8
+  return own + from.skipShortText() + record.end - checksumSize - from.offset
+}
+
+/** `stored` is the message of a shared delivery. `newExchange` replaces the exchange in the record, unless it is -1. */
+export const deliveryIn = (
+  record: LogRecord,
+  stored: MessageRow | undefined,
+  newExchange = -1,
+  viewBytes = 0
+): StoredDelivery => {
+  const from = record.read()
+  const oldExchange = from.varint()
+  const exchange = newExchange < 0 ? oldExchange : newExchange
+  const message = from.varint()
+  const flags = from.uint8()
+  const subscriptionIdentifiers = (flags & Flag.Identifiers) === 0
+    ? noIdentifiers
+    : Array.from({ length: from.varint() }, () => from.varint())
+  return {
+    session: record.a,
+    sequence: record.b,
+    message,
+    qos: (flags & Flag.QoS2) === 0 ? 1 : 2,
+    retain: (flags & Flag.Retain) !== 0,
+    topicFilter: from.shortText(),
+    subscriptionIdentifiers,
+    state: stateIn(exchange),
+    packetIdentifier: exchange >>> 2,
+    stored: stored ?? readContent(from, record.end, message, viewBytes)
+  }
+}
+
+/** Returns the bytes of this delivery with another exchange. */
+export const withExchange = (record: LogRecord, exchange: number): Uint8Array => {
+  const to = new RecordWriter(record.size + 8)
+  const operation = isShared(record) ? Operation.PutSharedDelivery : Operation.PutDelivery
+  const begun = beginRecord(to, operation, record.a, record.b, record.size)
+  const from = record.read()
+  from.varint()
+  to.varint(exchange)
+  to.raw(from.take(record.end - checksumSize - from.offset))
+  endRecord(to, begun)
+  return seal(to.written())
+}

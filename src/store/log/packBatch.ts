@@ -1,0 +1,135 @@
+// Packs a batch of changes into the records of one row of the log, on the event loop.
+// Invariant: the records are in the order in which they must be applied. A message comes before its deliveries.
+import { invariant } from "../../otp/invariant.ts"
+import type { Changes, MessageRow } from "../Engine.ts"
+import { RecordWriter } from "../records/RecordWriter.ts"
+import { exchangeOf, writeMessage, writeRecord, writeSession, writeSubscription } from "../records/rows.ts"
+import { messageBytes, writeDeliveryRecord, writeMessageRecord } from "./deliveryRecords.ts"
+import { beginRecord, endRecord, type LogRecord, Operation } from "./LogRecord.ts"
+
+/** A larger message gets a row of its own even for one session, because chunks are rewritten when they shrink. */
+const inlineMaximum = 4096
+const noBody = () => {}
+
+/** Estimates the size of the packed batch. If the buffer had to grow, the copy would block the event loop. */
+const roomFor = ({ deliveries, deliveriesDone, deliveryStates, messages, retained }: Changes): number => {
+  let room = 256 + deliveries.length * 24 + Math.min(4096, (deliveriesDone.length + deliveryStates.length) * 20)
+  for (const { topicFilter } of deliveries) room += topicFilter.length
+  for (const { packet, publisher } of messages) room += 24 + publisher.length + packet.length
+  for (const { message, topic } of retained) room += 96 + topic.length + (message?.packet.length ?? 0)
+  return room
+}
+
+/** Returns a view of the start of its own buffer. The records have no checksums yet. */
+export const packBatch = (changes: Changes, now: number): Uint8Array<ArrayBuffer> => {
+  const to = new RecordWriter(roomFor(changes))
+  const record = (operation: Operation, a: number, b: number, body: () => void): void => {
+    const begun = beginRecord(to, operation, a, b)
+    body()
+    endRecord(to, begun)
+  }
+  const highestSession = changes.sessions.reduce((highest, row) => Math.max(highest, row.session), 0)
+  const highestMessage = changes.messages.reduce((highest, row) => Math.max(highest, row.message), 0)
+  record(Operation.Batch, highestSession, highestMessage, () => to.float64(now))
+
+  for (const session of changes.sessionsEnded) record(Operation.EndSession, session, 0, noBody)
+  for (const row of changes.sessions) record(Operation.PutSession, row.session, 0, () => writeSession(to, row))
+  for (const { session, topicFilter } of changes.unsubscriptions) {
+    record(Operation.EndSubscription, session, 0, () => to.text(topicFilter))
+  }
+  for (const row of changes.subscriptions) {
+    record(Operation.PutSubscription, row.session, 0, () => writeSubscription(to, row))
+  }
+  packDeliveries(changes, to)
+  packRuns(Operation.SetExchanges, changes.deliveryStates, exchangeOf, to)
+  packRuns(Operation.EndDeliveries, changes.deliveriesDone, undefined, to)
+  for (const { packetIdentifier, session, since } of changes.awaitingPubrel) {
+    if (since === 0) record(Operation.EndAwaitingPubrel, session, packetIdentifier, noBody)
+    else record(Operation.PutAwaitingPubrel, session, packetIdentifier, () => to.float64(since))
+  }
+  for (const { message, topic } of changes.retained) {
+    const begun = beginRecord(to, message === null ? Operation.EndRetained : Operation.PutRetained, 0, 0)
+    to.text(topic)
+    if (message !== null) writeMessage(to, message)
+    endRecord(to, begun)
+  }
+  for (const { key, kind, value } of changes.records) {
+    if (value !== null) record(Operation.PutRecord, 0, 0, () => writeRecord(to, { kind, key, value }))
+    else {
+      record(Operation.EndRecord, 0, 0, () => {
+        to.text(kind)
+        to.text(key)
+      })
+    }
+  }
+  return to.written()
+}
+
+const packDeliveries = (changes: Changes, to: RecordWriter): void => {
+  const messages = areAllInline(changes) ? changes.messages : packSharedMessages(changes, to)
+  changes.deliveries.forEach((row, index) => {
+    const message = messages[index]
+    invariant(message !== undefined, "a batch has the message of each of its deliveries")
+    writeDeliveryRecord(to, row, message)
+  })
+}
+
+/** True if each delivery has its own small message, at the same index in `messages`. This usual case needs no maps. */
+const areAllInline = ({ deliveries, messages }: Changes): boolean =>
+  deliveries.length === messages.length &&
+  messages.every(({ message, packet }, index) =>
+    deliveries[index]?.message === message && packet.length <= inlineMaximum
+  )
+
+/** Returns for each delivery its own message, or the size of the shared one. */
+const packSharedMessages = ({ deliveries, messages }: Changes, to: RecordWriter) => {
+  const receivers = new Map<number, number>()
+  for (const { message } of deliveries) receivers.set(message, (receivers.get(message) ?? 0) + 1)
+  const packed = new Map<number, MessageRow | number>()
+  for (const row of messages) {
+    const count = receivers.get(row.message) ?? 0
+    if (count === 1 && row.packet.length <= inlineMaximum) packed.set(row.message, row)
+    else if (count > 0) {
+      writeMessageRecord(to, row)
+      packed.set(row.message, messageBytes(row))
+    }
+  }
+  return deliveries.map(({ message }) => packed.get(message))
+}
+
+/** From one delivery of a run to the next, the packet identifier in the exchange grows by one. */
+export const exchangeStep = 4
+
+/** Consecutive deliveries of a session share one record, so the progress of a client costs a few bytes. */
+const packRuns = <Row extends { readonly session: number; readonly sequence: number }>(
+  operation: Operation,
+  rows: ReadonlyArray<Row>,
+  exchange: ((row: Row) => number) | undefined,
+  to: RecordWriter
+): void => {
+  for (let start = 0, first = rows[0]; first !== undefined; first = rows[start]) {
+    const firstExchange = exchange?.(first) ?? 0
+    let count = 1
+    for (let next = rows[start + 1]; next !== undefined; next = rows[start + ++count]) {
+      if (next.session !== first.session || next.sequence !== first.sequence + count) break
+      if (exchange !== undefined && exchange(next) !== firstExchange + count * exchangeStep) break
+    }
+    const begun = beginRecord(to, operation, first.session, first.sequence, 0)
+    to.varint(count)
+    if (exchange !== undefined) to.varint(firstExchange)
+    endRecord(to, begun)
+    start += count
+  }
+}
+
+/** The topic filter in the record of a subscription, or the topic in that of a retained message. */
+export const topicOf = (record: LogRecord): string => {
+  const from = record.read()
+  if (record.operation === Operation.PutSubscription) from.offset += 5
+  return from.text()
+}
+
+export const recordKeyOf = (record: LogRecord): readonly [kind: string, key: string] => {
+  const from = record.read()
+  return [from.text(), from.text()]
+}

@@ -1,0 +1,97 @@
+// Runs the statements of one engine, on a connection for writing and one for reading. Used by PostgresEngine.ts.
+// Invariants: nothing is committed without the lease (Lease.ts). A transaction and a read never overlap, because a fold
+// moves changes from memory into the tables, and a read must see each of them in one of the two.
+import type { PgConnection } from "@effect/sql-pg/PgConnection"
+import * as PgTypes from "@effect/sql-pg/PgTypes"
+import { type Duration, Effect, Semaphore } from "effect"
+import type { StoreFailure } from "../Engine.ts"
+import type { Step } from "../log/Tables.ts"
+import { failureOf } from "./failures.ts"
+import { type Lease, silentSeconds } from "./Lease.ts"
+import type { PgConnector } from "./PgConnector.ts"
+import { synchronous } from "./prepareWriter.ts"
+import { bigint, number, type PgStep, type Query } from "./sql.ts"
+
+/** Runs the work of the LogStore. */
+export const runSteps = <A>(name: string, steps: () => Step<PgStep<unknown>, A>): Effect.Effect<A, StoreFailure> =>
+  Effect.gen(function* () {
+    return yield* steps()
+  }).pipe(Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(name, error)))
+
+export const queryWith = (link: PgConnector): Query => (sql, ...parameters) =>
+  link.use((connection) => Effect.map(connection.query(sql, parameters), ({ rows }) => rows))
+
+export interface Connections {
+  readonly writer: PgConnector
+  readonly reader: PgConnector
+  readonly lease: Lease
+  readonly durability: "fsync" | "process"
+}
+
+export class PgAccess {
+  private readonly connections: Connections
+  private readonly turn = Semaphore.makeUnsafe(1)
+  /** The connection of the open transaction. */
+  private open: PgConnection | undefined
+
+  constructor(connections: Connections) {
+    this.connections = connections
+  }
+
+  /** Runs in the open transaction, or else on the connection for reading. */
+  readonly query: Query = (sql, ...parameters) =>
+    Effect.suspend(() =>
+      this.open === undefined
+        ? queryWith(this.connections.reader)(sql, ...parameters)
+        : Effect.map(this.open.query(sql, parameters), ({ rows }) => rows)
+    )
+
+  /** Locks the row of the lease until the transaction ends. */
+  readonly requireLease: PgStep = Effect.suspend(() => {
+    const { lease } = this.connections
+    const held = this.query(`SELECT 1 WHERE ${lease.condition("$1")}`, lease.token)
+    return Effect.flatMap(held, (rows) => rows.length === 1 ? Effect.void : lease.lost)
+  })
+
+  readonly commit: PgStep = Effect.asVoid(this.query("COMMIT"))
+
+  reading<A>(work: Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> {
+    return this.turn.withPermits(1)(work)
+  }
+
+  /** `work` runs `requireLease`, and `commit` at its end. */
+  transaction<A>(work: PgStep<A>, within?: Duration.Input): Effect.Effect<A, StoreFailure> {
+    return this.connections.writer.use((connection) =>
+      this.begin(connection).pipe(
+        Effect.andThen(Effect.sync(() => this.open = connection)),
+        Effect.andThen(work),
+        Effect.ensuring(Effect.sync(() => this.open = undefined))
+      ), within).pipe(this.turn.withPermits(1))
+  }
+
+  /** Needs one round trip, unless there is a pooler. Reads go on meanwhile. */
+  append(schema: string, row: number, batch: Uint8Array): PgStep {
+    const { lease, writer } = this.connections
+    const insert = `INSERT INTO ${schema}.log SELECT ${bigint(1)}, $2::bytea WHERE ${lease.condition("$3")} ` +
+      "ON CONFLICT (batch) DO UPDATE SET body = excluded.body"
+    return writer.use((connection) =>
+      Effect.gen({ self: this }, function* () {
+        if (writer.isPooled) yield* this.begin(connection)
+        const { rowCount } = yield* connection.query(insert, [number(row), PgTypes.bytea(batch), lease.token])
+        if (rowCount !== 1) return yield* lease.lost
+        if (writer.isPooled) yield* connection.query("COMMIT")
+      })
+    )
+  }
+
+  private begin(connection: PgConnection): PgStep {
+    const { durability, writer } = this.connections
+    // Behind a pooler, a setting for the whole connection would affect other clients of the pooler. The time-out keeps a
+    // frozen broker from locking the row of its lease for ever.
+    const settings = `SELECT set_config('synchronous_commit', '${synchronous(durability)}', true), ` +
+      `set_config('idle_in_transaction_session_timeout', '${silentSeconds}s', true)`
+    return Effect.forEach(writer.isPooled ? ["BEGIN", settings] : ["BEGIN"], (sql) => connection.query(sql), {
+      discard: true
+    })
+  }
+}

@@ -1,0 +1,145 @@
+// The tables of the LogStore in PostgreSQL. The caller says how statements and transactions run.
+import * as PgTypes from "@effect/sql-pg/PgTypes"
+import { Effect } from "effect"
+import type { KeyedRow, Tables, Writes } from "../log/Tables.ts"
+import { RecordReader } from "../records/RecordReader.ts"
+import { leaseKind } from "./Lease.ts"
+import { oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
+import { storeVersion } from "./schema.ts"
+import { bigint, bytesIn, number, type PgStep, type Query, recordKeyText, type Row } from "./sql.ts"
+import { writeRows } from "./writeRows.ts"
+
+export interface PgStatements {
+  readonly query: Query
+  /** Adds a row to the log. It is missing where the tables have no log, or are only read. */
+  readonly append?: (row: number, batch: Uint8Array) => PgStep
+  /** Ends the transaction after each `write`. It is missing where the caller makes one transaction of many writes. */
+  readonly commit?: PgStep
+}
+
+const numbered = (row: Row): KeyedRow<number> => ({ key: Number(row["name"]), body: bytesIn(row["body"]) })
+
+/** The body begins with the key, after `skipped` other texts. The key's column may differ from it (`recordKeyText`). */
+const named = (skipped: 0 | 1) => (row: Row): KeyedRow<string> => {
+  const from = new RecordReader(bytesIn(row["body"]))
+  if (skipped === 1) from.text()
+  return { key: from.text(), body: from.bytes }
+}
+
+export class PgTables implements Tables<PgStep<unknown>> {
+  readonly queues: PgQueueTables
+  private readonly statements: PgStatements
+  private readonly schema: string
+  private readonly version: number
+
+  constructor(statements: PgStatements, schema: string, version: number) {
+    this.statements = statements
+    this.schema = schema
+    this.version = version
+    this.queues = (version < storeVersion ? oldQueueTables : queueTables)(statements.query, schema)
+  }
+
+  readLog(after: number, limit: number) {
+    if (this.version < storeVersion) return Effect.succeed([])
+    const select = `SELECT batch::float8 AS name, body FROM ${this.schema}.log WHERE batch > ${
+      bigint(1)
+    } ORDER BY batch`
+    return this.list(`${select} LIMIT ${bigint(2)}`, [number(after), number(limit)], numbered)
+  }
+
+  append(row: number, batch: Uint8Array) {
+    return this.statements.append?.(row, batch) ?? Effect.die(new Error("these tables take no batches"))
+  }
+
+  write(writes: Writes) {
+    const { queues, schema, statements: { commit = Effect.void, query }, version } = this
+    return Effect.gen(function* () {
+      for (const [operation, records] of writes.rows) yield* writeRows(query, schema, operation, records)
+      yield* queues.write(writes)
+      if (writes.folded !== undefined) {
+        const { highest: { committedAt, message, session }, through } = writes.folded
+        yield* query(
+          `UPDATE ${schema}.highest SET session = ${bigint(1)}, message = ${bigint(2)}, committed_at = ${bigint(3)}`,
+          ...[session, message, committedAt].map((value) => number(value))
+        )
+        if (version === storeVersion) {
+          yield* query(`DELETE FROM ${schema}.log WHERE batch <= ${bigint(1)}`, number(through))
+        }
+      }
+      yield* commit
+    })
+  }
+
+  readHighest() {
+    return Effect.map(
+      this.statements.query(
+        `SELECT session::float8, message::float8, committed_at::float8 FROM ${this.schema}.highest`
+      ),
+      ([row]) => ({
+        session: Number(row?.["session"] ?? 0),
+        message: Number(row?.["message"] ?? 0),
+        committedAt: Number(row?.["committed_at"] ?? 0)
+      })
+    )
+  }
+
+  readSessions(after: number, limit: number) {
+    const select = `SELECT session::float8 AS name, body FROM ${this.schema}.session WHERE session > ${bigint(1)}`
+    return this.list(`${select} ORDER BY session LIMIT ${bigint(2)}`, [number(after), number(limit)], numbered)
+  }
+
+  readSessionRows(first: number, last: number) {
+    const rowsOf = <Key>(table: string, key: string, keyOf: (name: unknown) => Key) =>
+      this.list(
+        `SELECT session::float8, ${key} AS name, body FROM ${this.schema}.${table} ` +
+          `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} ORDER BY 1, 2`,
+        [number(first), number(last)],
+        (row) => ({ session: Number(row["session"]), key: keyOf(row["name"]), body: bytesIn(row["body"]) })
+      )
+    return Effect.all({
+      subscriptions: rowsOf("subscription", `topic_filter COLLATE "C"`, String),
+      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number)
+    })
+  }
+
+  readRetained(after: string, limit: number) {
+    return this.list(
+      `SELECT body FROM ${this.schema}.retained WHERE left(topic, 600) >= left($1 COLLATE "C", 600) AND topic > $1 ` +
+        `ORDER BY left(topic, 600), topic LIMIT ${bigint(2)}`,
+      [PgTypes.text(after), number(limit)],
+      named(0)
+    )
+  }
+
+  readRecords(kind: string, after: string, limit: number) {
+    if (this.version < 2) return Effect.succeed([])
+    return this.list(
+      `SELECT body FROM ${this.schema}.record WHERE kind = $1 AND left(key, 600) >= left($2 COLLATE "C", 600) AND key > $2 ` +
+        `ORDER BY left(key, 600), key LIMIT ${bigint(3)}`,
+      [PgTypes.text(kind), PgTypes.text(recordKeyText(after)), number(limit)],
+      named(1)
+    )
+  }
+
+  readRecordKinds() {
+    if (this.version < 2) return Effect.succeed([])
+    const select = `SELECT DISTINCT kind FROM ${this.schema}.record WHERE kind <> '${leaseKind}'`
+    return this.list(select, [], ({ kind }) => String(kind))
+  }
+
+  readSize() {
+    return Effect.map(
+      this.statements.query(
+        "SELECT sum(pg_total_relation_size(oid))::float8 AS bytes FROM pg_class " +
+          "WHERE relnamespace = to_regnamespace($1) AND relkind = 'r' AND relname = ANY($2::text::name[])",
+        PgTypes.text(this.schema),
+        PgTypes.text("{session,subscription,awaiting_pubrel,retained,record,log,queue,shared_message,delivery,message}")
+      ),
+      ([row]) => Number(row?.["bytes"])
+    )
+  }
+
+  private list<A>(select: string, parameters: ReadonlyArray<PgTypes.Parameter>, itemOf: (row: Row) => A) {
+    return Effect.map(this.statements.query(select, ...parameters), (rows) => rows.map(itemOf))
+  }
+}

@@ -1,0 +1,202 @@
+// Reads and writes chunks and shared messages in PostgreSQL: in the tables of today, or in those of the formats 1 and 2.
+import { Effect } from "effect"
+import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
+import { recordsIn } from "../log/LogRecord.ts"
+import { type ChunkHead, headIn, type QueueRange, type QueueTables, sumsIn, type Writes } from "../log/Tables.ts"
+import { fixedDeliveryBytes } from "../records/rows.ts"
+import { bigint, bigints, bodies, bytesIn, number, numbers, type PgStep, type Query, type Row } from "./sql.ts"
+
+export interface PgQueueTables extends QueueTables<PgStep<unknown>> {
+  /** Writes the chunks and the messages. */
+  write(writes: Writes): PgStep
+}
+
+const column = <Item>(items: ReadonlyArray<Item>, valueOf: (item: Item) => number | null) => numbers(items.map(valueOf))
+
+const keysOf = (
+  heads: ReadonlyArray<ChunkHead>
+) => [column(heads, (one) => one.session), column(heads, (one) => one.first)]
+
+/** A table `k` with the two parameters of `keysOf`, and with the position of each. */
+const keys = `unnest(${bigints(1)}, ${bigints(2)}) WITH ORDINALITY AS k(session, first, position)`
+
+/** `columns` gives those of `headIn`, and `first` names the column with the first sequence. */
+const headsOf =
+  (run: Query, table: string, first: string, columns: string) => (ranges: ReadonlyArray<QueueRange>, limit: number) =>
+    Effect.map(
+      run(
+        `SELECT r.position::float8, h.* FROM unnest(${bigints(1)}, ${bigints(2)}, ${bigints(3)}) ` +
+          `WITH ORDINALITY AS r(session, low, high, position), LATERAL (SELECT ${columns} FROM ${table} q ` +
+          `WHERE q.session = r.session AND q.${first} <= r.high AND q.${first} >= coalesce((SELECT max(p.${first}) ` +
+          `FROM ${table} p WHERE p.session = r.session AND p.${first} <= r.low), 0) ` +
+          `ORDER BY q.${first} LIMIT ${bigint(4)}) h ORDER BY r.position, h.first`,
+        column(ranges, (one) => one.session),
+        column(ranges, (one) => one.from),
+        column(ranges, (one) => one.to),
+        number(limit)
+      ),
+      (rows) => {
+        const heads = ranges.map((): Array<ChunkHead> => [])
+        for (const row of rows) heads[Number(row["position"]) - 1]?.push(headIn(row))
+        return heads
+      }
+    )
+
+const byMessage =
+  <A>(run: Query, select: string, valueOf: (row: Row, message: number) => A) => (messages: ReadonlyArray<number>) =>
+    Effect.map(
+      run(select, numbers(messages)),
+      (rows) => new Map(rows.map((row) => [Number(row["message"]), valueOf(row, Number(row["message"]))]))
+    )
+
+const ofMessages = `WHERE message = ANY(${bigints(1)})`
+const ofSessions = `WHERE session BETWEEN ${bigint(1)} AND ${bigint(2)} GROUP BY session`
+
+const count = (run: Query, table: string) => () =>
+  Effect.map(run(`SELECT count(*)::float8 AS n FROM ${table}`), ([row]) => Number(row?.["n"]))
+
+export const queueTables = (run: Query, schema: string): PgQueueTables => {
+  const [queue, messages] = [`${schema}.queue`, `${schema}.shared_message`]
+  return {
+    readSums: (first, last) =>
+      Effect.map(
+        run(
+          "SELECT session::float8, max(last)::float8 AS last, sum(deliveries)::float8 AS deliveries, " +
+            `sum(inline)::float8 AS inline, sum(owed_bytes)::float8 AS owed_bytes FROM ${queue} ${ofSessions}`,
+          number(first),
+          number(last)
+        ),
+        (rows) => rows.map(sumsIn)
+      ),
+    readHeads: headsOf(
+      run,
+      queue,
+      "first",
+      "session::float8, first::float8, last::float8, deliveries, inline, owed_bytes::float8, length(body) AS size"
+    ),
+    readChunks: (heads) =>
+      Effect.map(
+        run(`SELECT body FROM ${keys} LEFT JOIN ${queue} USING (session, first) ORDER BY position`, ...keysOf(heads)),
+        (rows) => rows.map(({ body }) => bytesIn(body))
+      ),
+    readMessages: byMessage(
+      run,
+      `SELECT message::float8, body FROM ${messages} ${ofMessages}`,
+      ({ body }) => bytesIn(body)
+    ),
+    readUsers: byMessage(
+      run,
+      `SELECT message::float8, users FROM ${messages} ${ofMessages}`,
+      ({ users }) => Number(users)
+    ),
+    countMessages: count(run, messages),
+    write: Effect.fnUntraced(function* (writes: Writes) {
+      const { addedChunks, addedMessages, changedMessages, removedChunks, removedMessages } = writes
+      if (removedChunks.length > 0) {
+        yield* run(
+          `DELETE FROM ${queue} q USING ${keys} WHERE q.session = k.session AND q.first = k.first`,
+          ...keysOf(removedChunks)
+        )
+      }
+      if (addedChunks.length > 0) {
+        yield* run(
+          `INSERT INTO ${queue} SELECT * FROM unnest(${[1, 2, 3, 4, 5, 6].map(bigints).join(", ")}, $7::bytea[])`,
+          ...(["session", "first", "last", "deliveries", "inline", "owedBytes"] as const)
+            .map((field) => column(addedChunks, (chunk) => chunk[field])),
+          bodies(addedChunks.map(({ body }) => body))
+        )
+      }
+      if (addedMessages.length > 0) {
+        yield* run(
+          `INSERT INTO ${messages} SELECT * FROM unnest(${bigints(1)}, ${bigints(2)}, $3::bytea[])`,
+          column(addedMessages, (one) => one.message),
+          column(addedMessages, (one) => one.users),
+          bodies(addedMessages.map(({ record }) => record.bytes))
+        )
+      }
+      if (changedMessages.length > 0) {
+        yield* run(
+          `UPDATE ${messages} m SET users = k.users FROM unnest(${bigints(1)}, ${bigints(2)}) AS k(message, users) ` +
+            "WHERE m.message = k.message",
+          column(changedMessages, (one) => one.message),
+          column(changedMessages, (one) => one.users)
+        )
+      }
+      if (removedMessages.length > 0) yield* run(`DELETE FROM ${messages} ${ofMessages}`, numbers(removedMessages))
+    })
+  }
+}
+
+export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
+  const [deliveries, messages] = [`${schema}.delivery`, `${schema}.message`]
+  return {
+    readSums: (first, last) =>
+      Effect.map(
+        run(
+          "SELECT session::float8, max(sequence)::float8 AS last, count(*)::float8 AS deliveries, " +
+            "(count(*) - count(message))::float8 AS inline, " +
+            `sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS owed_bytes ` +
+            `FROM ${deliveries} d LEFT JOIN ${messages} m USING (message) ${ofSessions}`,
+          number(first),
+          number(last)
+        ),
+        (rows) => rows.map(sumsIn)
+      ),
+    readHeads: headsOf(
+      run,
+      deliveries,
+      "sequence",
+      "session::float8, sequence::float8 AS first, sequence::float8 AS last, 1 AS deliveries, " +
+        "(message IS NULL)::int AS inline, 0 AS owed_bytes, length(body) AS size"
+    ),
+    readChunks: (heads) =>
+      Effect.map(
+        run(
+          "SELECT d.session::float8, d.sequence::float8, d.message::float8, d.exchange, d.body, " +
+            `coalesce((SELECT length(m.body) FROM ${messages} m WHERE m.message = d.message), 0) AS size ` +
+            `FROM ${keys} JOIN ${deliveries} d ON d.session = k.session AND d.sequence = k.first ORDER BY position`,
+          ...keysOf(heads)
+        ),
+        (rows) =>
+          rows.map(({ body, exchange, message, sequence, session, size }) =>
+            chunkOf({
+              session: Number(session),
+              sequence: Number(sequence),
+              message: message === null ? null : Number(message),
+              exchange: Number(exchange),
+              body: bytesIn(body)
+            }, Number(size))
+          )
+      ),
+    readMessages: byMessage(
+      run,
+      `SELECT message::float8, body FROM ${messages} ${ofMessages}`,
+      ({ body }, message) => messageRecordOf(message, bytesIn(body))
+    ),
+    readUsers: byMessage(
+      run,
+      `SELECT message::float8, count(*)::float8 AS users FROM ${deliveries} ${ofMessages} GROUP BY message`,
+      ({ users }) => Number(users)
+    ),
+    countMessages: count(run, messages),
+    write: Effect.fnUntraced(function* ({ addedChunks, addedMessages, removedChunks, removedMessages }: Writes) {
+      if (addedChunks.length + removedChunks.length === 0) return
+      const rows = addedChunks.flatMap(({ body }) => recordsIn(body).map(oldDeliveryOf))
+      yield* run(
+        `DELETE FROM ${deliveries} d USING ${keys} WHERE d.session = k.session AND d.sequence = k.first`,
+        ...keysOf(removedChunks)
+      )
+      yield* run(
+        `INSERT INTO ${deliveries} SELECT * FROM unnest(${[1, 2, 3, 4].map(bigints).join(", ")}, $5::bytea[])`,
+        ...(["session", "sequence", "message", "exchange"] as const).map((field) => column(rows, (row) => row[field])),
+        bodies(rows.map(({ body }) => body))
+      )
+      yield* run(
+        `INSERT INTO ${messages} SELECT * FROM unnest(${bigints(1)}, $2::bytea[]) ON CONFLICT DO NOTHING`,
+        column(addedMessages, (one) => one.message),
+        bodies(addedMessages.map(({ record }) => oldMessageOf(record)))
+      )
+      yield* run(`DELETE FROM ${messages} ${ofMessages}`, numbers(removedMessages))
+    })
+  }
+}

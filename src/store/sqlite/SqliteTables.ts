@@ -1,0 +1,237 @@
+// The tables of the LogStore in SQLite. Rows of sessions, retained messages and records end with a checksum of their
+// own, which is checked here. The LogStore checks the records in the log, in chunks and in shared messages.
+// Invariant: a damaged row is never returned. `onDamage` is called for it, and the list continues without it.
+import type { SQLInputValue } from "node:sqlite"
+import { checksumSize, type LogRecord, Operation, writeChecksum } from "../log/LogRecord.ts"
+import { recordKeyOf, topicOf } from "../log/packBatch.ts"
+import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, type Writes } from "../log/Tables.ts"
+import { RecordReader } from "../records/RecordReader.ts"
+import { checksumOf, contentOf } from "./checksum.ts"
+import { StoreTrouble } from "./failures.ts"
+import { oldQueueTables, queueTables } from "./queueTables.ts"
+import { storeVersion } from "./schema.ts"
+import { bytesIn, type Row, type Statements } from "./Statements.ts"
+import { asBytes, wholeText } from "./wholeText.ts"
+
+const pageBytes = 4096
+/** A commit also changes the pages that point to its data. */
+const pagesOfACommit = 4
+
+export class SqliteTables implements Tables<never> {
+  readonly queues: QueueTables<never>
+  /** An estimate of the pages that were written since the caller set it to 0. */
+  pagesWritten = 0
+  private readonly statements: Statements
+  private readonly version: number
+  private readonly name: string
+  private readonly onDamage: OnDamage
+
+  /** A store of an earlier `version` can only be read. */
+  constructor(statements: Statements, version: number, name: string, onDamage: OnDamage) {
+    this.statements = statements
+    this.version = version
+    this.name = name
+    this.onDamage = onDamage
+    this.queues = version < storeVersion ? oldQueueTables(statements, onDamage) : queueTables(statements)
+  }
+
+  readLog(after: number, limit: number) {
+    const select = "SELECT batch, body FROM log WHERE batch > ? ORDER BY batch LIMIT ?"
+    const rows = this.version < storeVersion ? [] : this.statements.all(select, after, limit)
+    return ready(rows.map((row) => ({ key: Number(row["batch"]), body: bytesIn(row["body"]) })))
+  }
+
+  append(number: number, batch: Uint8Array) {
+    this.pagesWritten += pagesOfACommit + batch.length / pageBytes
+    return ready(this.statements.run("INSERT OR REPLACE INTO log VALUES(?, ?)", number, batch))
+  }
+
+  write(writes: Writes) {
+    const { addedChunks, addedMessages, changedMessages, folded, removedChunks, removedMessages, rows } = writes
+    const { statements } = this
+    this.pagesWritten += pagesOfACommit + removedChunks.length + changedMessages.length / 8 + removedMessages.length / 8
+    statements.transaction(() => {
+      for (const [operation, records] of rows) {
+        this.writeRows(operation, records)
+        for (const { size } of records) this.pagesWritten += 0.5 + size / pageBytes
+      }
+      for (const { first, session } of removedChunks) {
+        statements.run("DELETE FROM queue WHERE session = ? AND first = ?", session, first)
+      }
+      for (const { body, deliveries, first, inline, last, owedBytes, session, size } of addedChunks) {
+        const insert = "INSERT INTO queue VALUES(NULL, ?, ?, ?, ?, ?, ?, ?, ?)"
+        statements.run(insert, session, first, last, deliveries, inline, owedBytes, size, body)
+        this.pagesWritten += 0.5 + size / pageBytes
+      }
+      for (const { record } of addedMessages) this.pagesWritten += record.size / pageBytes
+      statements.insert(
+        "INSERT INTO shared_message VALUES",
+        3,
+        addedMessages.flatMap(({ message, record, users }) => [message, users, record.bytes])
+      )
+      for (const { message, users } of changedMessages) {
+        statements.run("UPDATE shared_message SET users = ? WHERE message = ?", users, message)
+      }
+      for (const message of removedMessages) statements.run("DELETE FROM shared_message WHERE message = ?", message)
+      if (folded === undefined) return
+      const { committedAt, message, session } = folded.highest
+      statements.run("UPDATE highest SET session = ?, message = ?, committed_at = ?", session, message, committedAt)
+      statements.run("DELETE FROM log WHERE batch <= ?", folded.through)
+    })
+    return ready(undefined)
+  }
+
+  readHighest() {
+    const [row] = this.statements.all("SELECT session, message, committed_at FROM highest")
+    if (row === undefined) {
+      throw new StoreTrouble("damaged", `store ${this.name}: the row with the highest numbers is missing`)
+    }
+    const { committed_at, message, session } = row
+    return ready({ session: Number(session), message: Number(message), committedAt: Number(committed_at) })
+  }
+
+  readSessions(after: number, limit: number) {
+    const select = "SELECT session AS name, body FROM session WHERE session > ? ORDER BY session LIMIT ?"
+    return this.readIntact(
+      after,
+      (last) => this.statements.all(select, last, limit),
+      Number,
+      (session, row) => this.checked("session", [session], session, 0, row)
+    )
+  }
+
+  readSessionRows(first: number, last: number) {
+    const rowsOf = <Key extends number | string>(table: string, column: string, keyOf: (value: unknown) => Key) =>
+      this.statements.all(
+        `SELECT session, ${column} AS name, body FROM ${table} WHERE session BETWEEN ? AND ? ORDER BY session, ${column}`,
+        first,
+        last
+      ).flatMap((row) => {
+        const [session, key] = [Number(row["session"]), keyOf(row["name"])]
+        const body = this.checked(table, [session, key], session, typeof key === "number" ? key : 0, row)
+        return body === undefined ? [] : { session, key, body }
+      })
+    return ready({
+      subscriptions: rowsOf("subscription", "topic_filter", String),
+      awaitingPubrel: rowsOf("awaiting_pubrel", "packet_identifier", Number)
+    })
+  }
+
+  readRetained(after: string, limit: number) {
+    const select = "SELECT topic AS name, body FROM retained WHERE topic > ? ORDER BY topic LIMIT ?"
+    return this.readIntact(
+      after,
+      (last) => this.statements.all(select, last, limit),
+      wholeText,
+      (topic, row) => this.checked("retained", [topic], 0, 0, row, (from) => from.text() === topic)
+    )
+  }
+
+  readRecords(kind: string, after: string, limit: number) {
+    if (this.version < 2) return ready([])
+    const select = `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`
+    return this.readIntact(
+      after,
+      (last) => this.statements.all(select, kind, last, limit),
+      wholeText,
+      (key, row) =>
+        this.checked("record", [kind, key], 0, 0, row, (from) => from.text() === kind && from.text() === key)
+    )
+  }
+
+  readRecordKinds() {
+    const kinds: Array<string> = []
+    // Jumps from one kind to the next by key, without reading the records between them.
+    while (this.version >= 2) {
+      const [row] = this.statements.all(
+        "SELECT kind FROM record WHERE kind > ? ORDER BY kind LIMIT 1",
+        kinds.at(-1) ?? ""
+      )
+      if (row === undefined) break
+      kinds.push(String(row["kind"]))
+    }
+    return ready(kinds)
+  }
+
+  readSize() {
+    return ready(this.statements.pragma("page_count") * this.statements.pageBytes)
+  }
+
+  private writeRows(operation: number, records: ReadonlyArray<LogRecord>): void {
+    const { statements } = this
+    const put = (into: string, keysOf: (record: LogRecord) => ReadonlyArray<SQLInputValue>): void => {
+      const values = records.flatMap((record) => [...keysOf(record), sealed(record)])
+      statements.insert(`INSERT OR REPLACE INTO ${into} VALUES`, values.length / records.length, values)
+    }
+    const remove = (from: string, keysOf: (record: LogRecord) => ReadonlyArray<SQLInputValue>): void => {
+      for (const record of records) statements.run(`DELETE FROM ${from}`, ...keysOf(record))
+    }
+    switch (operation) {
+      case Operation.EndSession:
+        for (const table of ["session", "subscription", "awaiting_pubrel"]) {
+          remove(`${table} WHERE session = ?`, ({ a }) => [a])
+        }
+        return
+      case Operation.PutSession:
+        return put("session", ({ a }) => [a])
+      case Operation.EndSubscription:
+        return remove("subscription WHERE session = ? AND topic_filter = ?", (record) => [record.a, topicOf(record)])
+      case Operation.PutSubscription:
+        return put("subscription", (record) => [record.a, topicOf(record)])
+      case Operation.EndAwaitingPubrel:
+        return remove("awaiting_pubrel WHERE session = ? AND packet_identifier = ?", ({ a, b }) => [a, b])
+      case Operation.PutAwaitingPubrel:
+        return put("awaiting_pubrel", ({ a, b }) => [a, b])
+      case Operation.EndRetained:
+        return remove("retained WHERE topic = ?", (record) => [topicOf(record)])
+      case Operation.PutRetained:
+        return put("retained(topic, body)", (record) => [topicOf(record)])
+      case Operation.EndRecord:
+        return remove("record WHERE kind = ? AND key = ?", recordKeyOf)
+      case Operation.PutRecord:
+        return put("record(kind, key, body)", recordKeyOf)
+      default:
+        throw new Error(`unknown operation ${operation}`)
+    }
+  }
+
+  /** Returns the body without its checksum. `a` and `b` are part of the checksum; `isOfKey` checks other keys. */
+  private checked(
+    table: string,
+    key: ReadonlyArray<number | string>,
+    a: number,
+    b: number,
+    row: Row,
+    isOfKey: (body: RecordReader) => boolean = () => true
+  ): Uint8Array | undefined {
+    const content = contentOf(a, b, row["body"])
+    if (content !== undefined && isOfKey(new RecordReader(content))) return content
+    this.onDamage({ table, key, bytes: bytesIn(row["body"]) })
+    return undefined
+  }
+
+  /** If all selected rows are damaged, this selects the next ones, because an empty list would mean the end. */
+  private readIntact<Key>(
+    after: Key,
+    select: (after: Key) => ReadonlyArray<Row>,
+    keyOf: (name: unknown) => Key,
+    bodyOf: (key: Key, row: Row) => Uint8Array | undefined
+  ) {
+    const intact: Array<KeyedRow<Key>> = []
+    for (let key = after, rows = select(key); rows.length > 0; rows = intact.length > 0 ? [] : select(key)) {
+      for (const row of rows) {
+        key = keyOf(row["name"])
+        const body = bodyOf(key, row)
+        if (body !== undefined) intact.push({ key, body })
+      }
+    }
+    return ready(intact)
+  }
+}
+
+/** Replaces the checksum of the record by that of a row. The log has its own copy of the record by now. */
+const sealed = (record: LogRecord): Uint8Array => {
+  const row = record.bodyWithChecksum
+  writeChecksum(row, row.length - checksumSize, checksumOf(record.a, record.b, record.body))
+  return row
+}
