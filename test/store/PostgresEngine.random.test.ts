@@ -91,8 +91,15 @@ it.live("PostgreSQL has exactly what the holder of the lease has committed", (co
         assert.deepStrictEqual(content, expected, JSON.stringify({ content, expected }))
       },
       end() {
-        const unused = `SELECT message FROM random_${seed}.message EXCEPT SELECT message FROM random_${seed}.delivery`
-        return Effect.sync(() => assert.strictEqual(server.query(unused), "", "messages without a delivery"))
+        const unused = `SELECT message FROM random_${seed}.shared_message`
+        return Effect.gen(function* () {
+          yield* holder.commit(
+            changes({ sessionsEnded: (yield* contentOf(model)).sessions.map((one) => one.session) }),
+            0
+          )
+          while (yield* holder.tidy);
+          assert.strictEqual(server.query(unused), "", "messages without a delivery")
+        })
       }
     }
   }, { seeds: 3, steps: 40 })

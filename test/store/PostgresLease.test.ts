@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { parseAddress } from "../../src/store/postgres/address.ts"
 import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
-import { openPostgres } from "../../src/store/postgres/PostgresEngine.ts"
+import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { statementsFor } from "../../src/store/postgres/schema.ts"
 import { Certificates, certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"
@@ -67,7 +67,7 @@ describe("the lease of a schema", () => {
       const failure = yield* Effect.flip(first.commit(batch(3), 3))
       assert.strictEqual(failure.kind, "locked")
       assert.match(failure.message, /another emqttd has taken over this store/)
-      assert.deepStrictEqual(yield* sessionsIn(first), [1, 2])
+      assert.deepStrictEqual(yield* sessionsIn(yield* openPostgresReader(server.url("taken"))), [1, 2])
     }))
 
   pooled(

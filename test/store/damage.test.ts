@@ -45,12 +45,12 @@ const sequences = (engine: Engine, number: number) =>
 
 const pageSize = 4096
 
-/** The leaf pages of the file on which a text stands (0x0a: of an index, which tables without rowid are). */
+/** The leaf pages of the file on which a text stands (0x0d: of a table). */
 const pagesWith = ({ file }: SqliteFolder, text: string): ReadonlyArray<number> => {
   const all = fs.readFileSync(file)
   const found = new Set<number>()
   for (let at = all.indexOf(text); at >= 0; at = all.indexOf(text, at + 1)) found.add(Math.floor(at / pageSize))
-  return [...found].filter((page) => all[page * pageSize] === 0x0a)
+  return [...found].filter((page) => all[page * pageSize] === 0x0d)
 }
 
 describe("a damaged row", () => {

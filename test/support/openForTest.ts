@@ -6,7 +6,16 @@ import { openSqlite } from "../../src/store/sqlite/SqliteEngine.ts"
 import { Random } from "../mqtt/generators.ts"
 
 /** The options of both engines. Any of them must give the same content. */
-const engineOptions = (_random: Random) => ({ durability: "fsync" as const })
+const engineOptions = (random: Random) => ({
+  durability: "fsync" as const,
+  // Tiny limits make short histories fold often, in many steps and into many chunks.
+  limits: {
+    tailBytes: random.one([2_000, 20_000, 200_000, 32_000_000]),
+    stepBytes: random.one([1_000, 10_000, 1_000_000]),
+    chunkBytes: random.one([1, 200, 32_000]),
+    smallChunkBytes: random.one([0, 100, 1_000])
+  }
+})
 
 const failOnError = (level: string, text: string): void => {
   if (level === "error") throw new Error(text)
