@@ -68,7 +68,7 @@ const writers = {
 } as const
 
 /** Connects the log of plain code to the loggers of Effect, in the context of the program that starts the broker. */
-const logSink: Effect.Effect<LogSink> = Effect.map(Effect.context<never>(), (context): LogSink => {
+export const logSink: Effect.Effect<LogSink> = Effect.map(Effect.context<never>(), (context): LogSink => {
   const fork = Effect.runForkWith(context)
   return (level, message, fields) => {
     const known = Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))

@@ -164,9 +164,11 @@ export class Retainer extends MailboxActor<Message> {
       return false
     }
     if (this.cast(message)) {
-      this.replicas?.taken(message)
       // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
-      journal?.retain(message.topic, message.payloadLength === 0 ? null : message)
+      const kept = message.payloadLength === 0 ? null : message
+      if (message.qos === 0) journal?.retainLazily(message.topic, kept)
+      else journal?.retain(message.topic, kept)
+      this.replicas?.taken(message)
       // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
       this.wakeNext()
       return true

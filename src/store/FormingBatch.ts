@@ -2,6 +2,7 @@
 // deliveries that finish before the commit. Plain state of the Journal.
 // Invariant: `take` returns plain rows that no later change modifies.
 import type { Message, Recorded } from "../mqtt/Message.ts"
+import { invariant } from "../otp/invariant.ts"
 import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import { contentOf, type StoredContent } from "./storedMessage.ts"
@@ -80,8 +81,7 @@ export class FormingBatch {
   /** Null deletes the retained message. */
   retain(topic: string, message: Message | null): void {
     const before = this.retained.get(topic)
-    this.bytes += before === undefined ? rowBytes + topic.length : before === null ? 0 : -sizeOf(before)
-    if (message !== null) this.bytes += sizeOf(message)
+    this.bytes += retainedBytes(topic, message) - (before === undefined ? 0 : retainedBytes(topic, before))
     this.retained.set(topic, message)
   }
 
@@ -111,6 +111,7 @@ export class FormingBatch {
    * needs it.
    */
   strike(delivery: DurableDelivery): void {
+    invariant(delivery.recorded.users > 0, "a message has a user for each of its deliveries")
     delivery.recorded.users--
     this.bytes -= rowBytes
     if (++this.struck < struckWorthClosing || this.struck * 2 < this.deliveries.length) return
@@ -176,6 +177,9 @@ export class FormingBatch {
 }
 
 const sizeOf = ({ end, start }: Message): number => rowBytes + end - start
+
+export const retainedBytes = (topic: string, message: Message | null): number =>
+  rowBytes + topic.length + (message === null ? 0 : sizeOf(message))
 
 /** A defect in one message must not prevent the other changes from being stored. */
 class Contents {

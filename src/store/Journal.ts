@@ -5,6 +5,7 @@
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
+import { invariant } from "../otp/invariant.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
 import {
   type Changes,
@@ -15,6 +16,7 @@ import {
   type SubscriptionRow
 } from "./Engine.ts"
 import { FormingBatch } from "./FormingBatch.ts"
+import { GatheredRetained } from "./GatheredRetained.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
 import type { PlacedRecord } from "./messagePlace.ts"
 
@@ -33,6 +35,8 @@ export interface JournalOptions {
   readonly enabled: boolean
   /** Size of the current batch in bytes above which publishers have to wait. Default: Infinity. */
   readonly maxPendingBytes?: number
+  /** How long changes that nobody waits for may gather, in ms. Default: until the next tick. */
+  readonly gatherMillis?: number
   /** The highest numbers in the store. New sessions and messages continue above them. */
   readonly session?: number
   readonly message?: number
@@ -43,12 +47,12 @@ export interface JournalOptions {
 }
 
 /**
- * Changes that nobody waits for are committed at the next tick, or as soon as there are this many. The number is far
- * above the window of a bridge, because each commit has to update the rows of all messages in flight.
+ * Changes that nobody waits for are committed at a tick, or as soon as there are this many. The number is far above
+ * the window of a bridge, because each commit has to note the state of all messages in flight.
  */
 const lazyAtMost = 16_384
 
-/** Limit of ended sessions in one batch, because each of them deletes all its rows. */
+/** Limit of ended sessions in one batch, so that a mass expiry does not make one long commit. */
 const endingsAtOnce = 256
 
 /**
@@ -79,6 +83,10 @@ export class Journal implements Task {
   private readonly onAlarm: (failure: StoreFailure | undefined) => void
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private readonly maxPendingBytes: number
+  private readonly gatherMillis: number
+  private readonly gathered = new GatheredRetained()
+  /** When the oldest gathered message came, in ms. */
+  private gatheredAt = 0
   private forming = new FormingBatch()
   private urgent = false
   private lazy = 0
@@ -107,6 +115,7 @@ export class Journal implements Task {
     this.enabled = options.enabled
     this.committed = options.enabled ? 0 : Infinity
     this.maxPendingBytes = options.maxPendingBytes ?? Infinity
+    this.gatherMillis = options.gatherMillis ?? 0
     this.lastSession = options.session ?? 0
     this.lastMessage = options.message ?? 0
     this.onAlarm = options.onAlarm ?? (() => {})
@@ -248,8 +257,23 @@ export class Journal implements Task {
   retain(topic: string, message: Message | null): number {
     if (!this.enabled) return 0
     message?.detach()
+    if (!this.gathered.isEmpty) this.gathered.release(topic, this.forming)
     this.forming.retain(topic, message)
     return this.changed()
+  }
+
+  /** Like `retain`, but nobody waits for it. So it gathers with others if `store.gather` is set. */
+  retainLazily(topic: string, message: Message | null): void {
+    if (this.gatherMillis === 0 || !this.enabled) return void this.retain(topic, message)
+    message?.detach()
+    if (this.gathered.isEmpty) this.gatheredAt = this.scheduler.now
+    this.gathered.set(topic, message)
+    if (this.gathered.bytes * 2 >= this.maxPendingBytes) this.barrier()
+  }
+
+  /** Stores a record that must be committed together with the last change of this retained topic. */
+  putRecordOfRetained(kind: string, topic: string, value: Uint8Array): void {
+    if (!this.gathered.stamp({ kind, key: topic, value })) this.putRecord(kind, topic, value)
   }
 
   /** `value` belongs to the store from now on: the caller must not write to it. */
@@ -296,6 +320,7 @@ export class Journal implements Task {
 
   /** Returns a batch whose commit includes all changes so far. It is committed soon, even if it is empty. */
   barrier(): number {
+    if (!this.gathered.isEmpty) this.gathered.releaseAll(this.forming)
     return this.changed()
   }
 
@@ -306,12 +331,15 @@ export class Journal implements Task {
 
   /** Called by the broker's clock. Starts a commit of the changes that nobody waits for. */
   tick(): void {
-    this.beating = this.wentAt > 0 && this.scheduler.now - this.wentAt >= beatMillis
-    if (this.lazy > 0 || this.beating) this.flushSoon()
+    const { gatherMillis, scheduler: { now }, wentAt } = this
+    if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
+    this.beating = wentAt > 0 && now - wentAt >= beatMillis
+    if (this.beating || (this.lazy > 0 && (gatherMillis === 0 || now - wentAt >= gatherMillis))) this.flushSoon()
   }
 
   /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
+    if (!this.gathered.isEmpty) this.barrier()
     if (this.handed === null && !this.urgent && this.lazy === 0) return callback()
     this.onIdle.push(callback)
     this.flushSoon()
@@ -381,6 +409,7 @@ export class Journal implements Task {
     this.flushing = false
     const take = this.takeBatch
     if (take === null || (!this.urgent && this.lazy === 0 && !this.beating)) return
+    invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false
@@ -397,6 +426,7 @@ export class Journal implements Task {
   }
 
   private advance(batch: number): void {
+    invariant(batch === this.committed + 1, "batches are committed in the order of their numbers")
     this.counters.store_groups_total++
     this.committed = batch
     this.wakeAll()

@@ -348,3 +348,18 @@ describe("Journal", () => {
     assert.strictEqual(journal.changes, 0)
   })
 })
+
+it("the stamp of a gathered retained message is in the batch of that message", async () => {
+  const scheduler = new Scheduler({ clock: () => 1 })
+  const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gatherMillis: 1_000 })
+  const batches: Array<Changes> = []
+  journal.retainLazily("t", messageOn("t"))
+  journal.putRecordOfRetained("stamp", "t", Uint8Array.of(1))
+  for (const change of [() => journal.session(rowOf(1)), () => journal.barrier()]) {
+    journal.park((changes) => batches.push(changes))
+    change()
+    await settle(scheduler)
+    journal.batchCommitted()
+  }
+  assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[0, 0], [1, 1]])
+})

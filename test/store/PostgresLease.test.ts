@@ -123,7 +123,7 @@ describe("a schema that an administrator has prepared", () => {
   test("works if it has the tables of the manual and the broker may not create any", (server) =>
     Effect.gen(function* () {
       const url = restricted(server, "emqttd", "writer")
-      const manual = readFileSync(join(import.meta.dirname, "../../docs/durability.md"), "utf8")
+      const manual = readFileSync(join(import.meta.dirname, "../../docs/store.md"), "utf8")
       const sql = /```sql\n(CREATE SCHEMA emqttd;[^]*?)```/.exec(manual)?.[1] ?? ""
       const { first, schema, tables } = statementsFor("emqttd")
       const plain = (text: string) => text.replace(/\s+/g, " ").trim()

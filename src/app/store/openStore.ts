@@ -27,7 +27,7 @@ export const openStore = Effect.fn("openStore")(function* (
   { clock, counters, log, scheduler, settings, sink }: Foundation,
   given: OpenEngine | undefined
 ): Effect.fn.Return<DurableStore, StoreFailure, Scope.Scope> {
-  const { durability, engine: kind, maxPendingBytes } = settings.store
+  const { durability, engine: kind, gatherMillis, maxPendingBytes } = settings.store
   const reads = new StoreReads()
   if (given === undefined && (durability === "memory" || kind === "memory")) {
     const journal = new Journal({ scheduler, counters, enabled: false })
@@ -52,6 +52,7 @@ export const openStore = Effect.fn("openStore")(function* (
     counters,
     enabled: true,
     maxPendingBytes,
+    gatherMillis,
     session,
     message,
     onAlarm,

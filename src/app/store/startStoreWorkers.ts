@@ -53,7 +53,11 @@ export const startStoreWorkers = (
     }),
     "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSetAside }),
     "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),
-    "store upkeep": upkeep(engine, onFailure)
+    "store upkeep": upkeep(
+      engine,
+      ({ kind, message }) =>
+        log.warning("store: maintenance has failed", { store: engine.description, kind, reason: message })
+    )
   }
   for (const [id, start] of Object.entries(children)) {
     root.startChild({ id, kind: "worker", restart: "permanent", start })

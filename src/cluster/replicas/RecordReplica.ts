@@ -11,7 +11,7 @@ export const recordStampKind = "cluster_record"
 export type TakeRecord = (key: string, value: Uint8Array | null) => boolean
 
 export type RecordReplicaOptions =
-  & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "stampKind" | "take">
+  & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepStamp" | "stampKind" | "take">
   & { readonly kept: ReadonlyMap<string, TakeRecord> }
 
 const separator = "\u0000"
@@ -27,6 +27,7 @@ export class RecordReplica extends Replica<Uint8Array> {
       ...options,
       frames: { delta: FrameKind.RecordDelta, digest: FrameKind.RecordDigest, request: FrameKind.RecordRequest },
       stampKind: recordStampKind,
+      keepStamp: (key, value) => options.journal.putRecord(recordStampKind, key, value),
       get: (key) => values.get(key),
       take: (key, value) => this.takeIn(key, value),
       codec: { write: (to, value) => void to.data(value), read: (from) => from.data() }

@@ -36,6 +36,8 @@ export interface ReplicaOptions<A> {
   readonly frames: { readonly delta: FrameKind; readonly digest: FrameKind; readonly request: FrameKind }
   /** The record kind under which the stamps are stored. */
   readonly stampKind: string
+  /** Stores the stamp of a key, so that it is committed together with the key's content. */
+  readonly keepStamp: (key: string, value: Uint8Array) => void
   readonly codec: ContentCodec<A>
   /** Returns the local content of a key. */
   readonly get: (key: string) => A | undefined
@@ -236,7 +238,7 @@ export class Replica<A> implements BusPart {
   private set(key: string, stamp: Stamp, deleted: boolean): void {
     this.stamps.set(key, stamp, deleted)
     const value = this.record.reset().uint64(stamp.stamp).uint8(deleted ? 1 : 0).raw(Buffer.from(stamp.node)).written()
-    if (this.options.journal.enabled) this.options.journal.putRecord(this.options.stampKind, key, value.slice())
+    if (this.options.journal.enabled) this.options.keepStamp(key, value.slice())
   }
 
   private sweep(): void {

@@ -19,7 +19,7 @@ export interface LocalRetainer {
 }
 
 export type RetainedReplicaOptions =
-  & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "stampKind" | "take">
+  & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "keepStamp" | "stampKind" | "take">
   & { readonly retainer: LocalRetainer; readonly topics: TopicTable }
 
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
@@ -43,6 +43,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         request: FrameKind.RetainedRequest
       },
       stampKind: retainedStampKind,
+      keepStamp: (key, value) => options.journal.putRecordOfRetained(retainedStampKind, key, value),
       get: (topic) => {
         const message = this.recent.get(topic) ?? this.earlier.get(topic) ?? retainer.get(topic)
         return message?.payloadLength === 0 ? undefined : message

@@ -13,7 +13,7 @@ export const store = section({
     url: setting("url", addressText("the address of a PostgreSQL database"), "")`
       For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the
       database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator
-      has created it (docs/durability.md). This setting does not appear in logs or dumps.`,
+      has created it (docs/store.md). This setting does not appear in logs or dumps.`,
     ca: setting("ca", text("the path of a file"), "")`
       A PEM file with the authority that signed the certificate of that server. The connection must then be encrypted.
       "" = the authorities of the system, and TLS only with "sslmode=require" in url.`,
@@ -24,6 +24,10 @@ export const store = section({
       For sqlite: the largest size of the database, {range}; "0B" = no limit but the disk. When it is reached, the
       broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients
       have received enough stored messages (store_quota_reached_total).`,
+    gatherMillis: setting("gather", duration("0s", "10m"), "0s")`
+      Spares a memory card: retained messages with QoS 0 gather for this time, {range}, and only the last value of each
+      topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses
+      the gathered changes, but no acknowledged message (docs/durability.md).`,
     maxPendingBytes: setting("max_pending", size("1MiB", "1GiB"), "8MiB")`
       Changes that wait in memory while the previous batch is written, {range}. That batch may need the same amount
       again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that
