@@ -10,7 +10,7 @@ import { hostPort } from "../../platform/Tcp.ts"
 import { growingChanges, type StoreFailure } from "../../store/Engine.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
-import { ask } from "../ctl/askNode.ts"
+import { NodeClient } from "../ctl/NodeClient.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { BrokerClient } from "../client/BrokerClient.ts"
@@ -141,7 +141,7 @@ export const ownListener = Effect.fnUntraced(function* (settings: Settings) {
   const socket = adminSocketPath(settings)
   const found = socket === undefined ? "nothing" : yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")
   if (socket === undefined || found !== "alive") return undefined
-  const listeners = yield* ask({ socket, json: false }, (node) => node.listeners.list())
+  const listeners = yield* new NodeClient([socket]).ask((api) => api.listeners.list())
   const plain = listeners.find(({ state, type }) => type === "tcp" && state === "running")
   if (plain === undefined) {
     return yield* exitWith(ExitCode.Unavailable, [

@@ -5,11 +5,11 @@ import { Effect, Option } from "effect"
 import { Command, Flag } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
 import { bridgesCommand } from "./bridgesCommand.ts"
 import { messageRulesCommand } from "./messageRulesCommand.ts"
-import { pluginsCommand } from "./pluginsCommand.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { clusterCommand } from "./clusterCommands.ts"
 import { dashboardCommand } from "./dashboardCommand.ts"
@@ -21,6 +21,7 @@ import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { keysCommand } from "./keysCommand.ts"
 import { bansCommand } from "./bansCommand.ts"
 import { publishCommand } from "./publishCommand.ts"
+import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
 
 const text = (name: string, metavar: string, description: string) =>
@@ -80,6 +81,18 @@ export const ctlCommand = <R>(
     const { otherSockets, socketOf } = yield* Effect.promise(() => import("./askNode.ts"))
     return { json, socket: yield* socketOf(loaded.settings), others: otherSockets(loaded.settings) }
   })
+  const withTarget = Command.provideEffect(
+    Target,
+    Effect.gen(function* () {
+      const client = Effect.gen(function* () {
+        const node = yield* target
+        const { NodeClient } = yield* Effect.promise(() => import("./NodeClient.ts"))
+        return new NodeClient(node.remote ?? [node.socket, ...node.others ?? []])
+      })
+      const context = yield* Effect.context<Effect.Services<typeof client>>()
+      return { client: yield* Effect.cached(Effect.provideContext(client, context)) }
+    })
+  )
   const questions = Effect.promise(() => import("./questions.ts"))
 
   const status = Command.make("status", {}, () =>
@@ -199,7 +212,7 @@ export const ctlCommand = <R>(
       clusterCommand(target),
       bridgesCommand(target),
       messageRulesCommand(target),
-      pluginsCommand(target),
+      pluginsCommand.pipe(withTarget),
       dashboardCommand(target),
       counters
     ]),

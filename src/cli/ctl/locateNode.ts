@@ -1,4 +1,4 @@
-// Finds the data directory and the socket of the node for `emqttd ctl`, even if other settings have faults.
+// Finds the data directory and the sockets of a local node for `emqttd ctl`, even if other settings have faults.
 // A typing error in the file does not affect a running broker, so it must not break a health check either.
 import { Effect, Result } from "effect"
 import { decodeSettings } from "../../config/decodeSettings.ts"
@@ -13,6 +13,10 @@ import {
   type SettingsSource,
   valueAt
 } from "../../config/SettingsSource.ts"
+import { workerDirectory, workersFile } from "../../config/workerSettings.ts"
+import { adminSocketPath } from "../../manage/server/socket.ts"
+import { readDataFile } from "../../platform/dataFiles.ts"
+import { ExitCode, exitWith } from "../Exit.ts"
 
 const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
 
@@ -45,4 +49,27 @@ export const locateNode = Effect.fnUntraced(function* (file: string | undefined,
   const sources = [...(source === undefined ? [] : [source]), environmentSource(environment), assignmentSource(flags)]
   const settings: Settings | undefined = Result.getOrElse(decodeSettings(sources.map(withNeeded)), () => undefined)
   return settings
+})
+
+const mostWorkers = 256
+
+const workersIn = (dataDir: string): number => {
+  try {
+    return Math.min(Number(readDataFile(workersFile(dataDir)) ?? 1), mostWorkers)
+  } catch {
+    // If this fails, the socket of the first worker is not readable either, and that error names the reason.
+    return 1
+  }
+}
+
+/** Returns the socket of each worker. A node without workers has one. */
+export const socketsOf = Effect.fnUntraced(function* (settings: Settings) {
+  const { dataDir } = settings.node
+  const [first, ...others] = Array.from({ length: Math.max(1, workersIn(dataDir) || 1) }).flatMap((_, at) =>
+    adminSocketPath({ ...settings, node: { ...settings.node, dataDir: workerDirectory(dataDir, at + 1) } }) ?? []
+  )
+  if (first !== undefined) return [first, ...others] as const
+  return yield* exitWith(ExitCode.Unavailable, [
+    "emqttd: this node has no management socket, because admin.socket is empty or the system is Windows"
+  ])
 })

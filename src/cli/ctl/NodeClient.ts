@@ -1,0 +1,132 @@
+// The typed client of the management API for one node: a local one on the sockets of its workers, or that of --url,
+// which answers for its whole cluster. The verbs of `emqttd ctl` use it through verb.ts.
+// Invariant: a request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
+import { Array, Console, Context, Effect } from "effect"
+import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
+import { HttpApiClient } from "effect/http-api"
+import { Api } from "../../manage/Api.ts"
+import { Invalid, NotFound, Refused } from "../../manage/faults.ts"
+import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
+import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
+import { overHttp, RemoteFailed, type RemoteNode } from "./remoteNode.ts"
+
+/** Sends the requests of the call that runs. */
+const Transport = Context.Reference<HttpClient.HttpClient>("emqttd/ctl/Transport", {
+  defaultValue: () => HttpClient.make(() => Effect.die("a request outside of NodeClient"))
+})
+
+const makeApi = (baseUrl: string) =>
+  HttpApiClient.makeWith(Api, {
+    baseUrl,
+    httpClient: HttpClient.makeWith<never, never, HttpClientError.HttpClientError, never>(
+      (request) => Transport.use((transport) => Effect.flatMap(request, transport.execute)),
+      Effect.succeed
+    )
+  })
+
+type ApiClient = Effect.Success<ReturnType<typeof makeApi>>
+
+export type ApiCall<A, E> = (api: ApiClient) => Effect.Effect<A, E>
+
+export class NodeClient {
+  /** The address of a remote node. */
+  readonly url: string | undefined
+  /** The workers that have not answered so far. Each of them is named on stderr once. */
+  readonly missingWorkers: Array<MissingWorker> = []
+  private readonly workers: Array.NonEmptyReadonlyArray<Worker>
+  private readonly remote: RemoteNode | undefined
+  /** All requests share it, because it takes long to make one from the definition of the API. */
+  private readonly api: Effect.Effect<ApiClient>
+
+  /** A local node has one socket for each worker. */
+  constructor(node: RemoteNode | Array.NonEmptyReadonlyArray<string>) {
+    this.remote = "url" in node ? node : undefined
+    this.url = this.remote?.url
+    this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
+    this.api = Effect.runSync(Effect.cached(makeApi(this.url ?? "http://localhost")))
+  }
+
+  get hasWorkers(): boolean {
+    return this.workers.length > 1
+  }
+
+  /** Returns one answer for the whole node. The endpoint decides which workers are asked. */
+  ask<A, E>(call: ApiCall<A, E>): Effect.Effect<A, ExitWith> {
+    return Effect.catchTag(this.run(this.workers, call), "WorkersMissing", (error) => this.unavailable(error))
+  }
+
+  /** Returns the answer of each worker that is there, for verbs that show or need them one by one. */
+  askEachWorker<A, E>(call: ApiCall<A, E>, { needsAll = false } = {}) {
+    return Effect.gen({ self: this }, function* () {
+      const all = yield* Effect.forEach(this.workers, (one) =>
+        this.run([one], call).pipe(
+          Effect.map((answer) => ({ answers: [{ worker: one.worker, answer }], missing: [] })),
+          Effect.catchTag("WorkersMissing", ({ missing }) => Effect.succeed({ answers: [], missing }))
+        ), { concurrency: "unbounded" })
+      const answers = all.flatMap(({ answers }) => answers)
+      const missing = all.flatMap(({ missing }) => missing)
+      if (!Array.isArrayNonEmpty(answers) || (needsAll && missing.length > 0)) {
+        return yield* this.unavailable({ missing })
+      }
+      yield* this.warnOf(missing)
+      return answers
+    })
+  }
+
+  private run<A, E>(workers: Array.NonEmptyReadonlyArray<Worker>, call: ApiCall<A, E>) {
+    const { socket } = workers[0]
+    const over = (transport: HttpClient.HttpClient) =>
+      Effect.flatMap(this.api, call).pipe(
+        Effect.provideService(Transport, transport),
+        Effect.catch((error) => explain(error, socket))
+      )
+    return this.remote === undefined
+      ? over(this.overSockets(workers))
+      : inTime(workers[0], Effect.flatMap(overHttp(this.remote), over))
+  }
+
+  private overSockets(workers: ReadonlyArray<Worker>): HttpClient.HttpClient {
+    return HttpClient.make((request, url) => {
+      const { body, headers, method } = request
+      return askWorkers(workers, { method, url, headers, body: body._tag === "Uint8Array" ? body.body : noBytes }).pipe(
+        Effect.tap(({ missing }) => this.warnOf(missing)),
+        Effect.map(({ response }) => HttpClientResponse.fromWeb(request, response)),
+        Effect.mapError((cause) =>
+          new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
+        )
+      )
+    })
+  }
+
+  private warnOf(missing: ReadonlyArray<MissingWorker>): Effect.Effect<void> {
+    return Effect.forEach(missing, ({ reason, worker }) => {
+      if (this.missingWorkers.some((known) => known.worker === worker)) return Effect.void
+      this.missingWorkers.push({ worker, reason })
+      return Console.error(`emqttd: ${reason}`)
+    }, { discard: true })
+  }
+
+  private unavailable({ missing }: Pick<WorkersMissing, "missing">): Effect.Effect<never, ExitWith> {
+    const isStopped = missing.length === this.workers.length && missing.every(({ isAway }) => isAway)
+    const [{ socket }] = this.workers
+    const reasons = isStopped
+      ? [`no node answers on ${socket}. Start it, or name its data directory with --data or its socket with --socket.`]
+      : missing.map(({ reason }) => reason)
+    return exitWith(ExitCode.Unavailable, reasons.map((reason) => `emqttd: ${reason}`))
+  }
+}
+
+const noBytes = new Uint8Array(0)
+
+/** Ends the command for every error but missing workers. */
+const explain = (error: unknown, address: string): Effect.Effect<never, ExitWith | WorkersMissing> => {
+  if (error instanceof Invalid || error instanceof NotFound || error instanceof Refused) {
+    return exitWith(ExitCode.Refused, [`emqttd: ${error.message}`], error._tag)
+  }
+  const cause = error instanceof HttpClientError.HttpClientError && error.reason._tag === "TransportError"
+    ? error.reason.cause
+    : undefined
+  if (cause instanceof WorkersMissing) return Effect.fail(cause)
+  if (cause instanceof RemoteFailed) return exitWith(cause.exitCode, [`emqttd: ${cause.message}`], cause.tag)
+  return exitWith(ExitCode.Refused, [`emqttd: the node on ${address} did not answer as expected: ${String(error)}`])
+}

@@ -1,0 +1,145 @@
+// Sends one request of `emqttd ctl` to the workers of a local node, and makes one answer of theirs. The endpoint declares
+// how, and the code is the same that combines the nodes of a cluster. A node without workers counts as one worker.
+// Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
+import { Data, Effect } from "effect"
+import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
+import { combiningAt } from "../../manage/Api.ts"
+import { type Combining, everyone } from "../../manage/combining.ts"
+import { answerOf, jointAnswer, type Question, responseOf } from "../../manage/server/jointAnswer.ts"
+import type { JointNodeAnswer } from "../../manage/server/OtherNodes.ts"
+import { linesType } from "../../manage/pages.ts"
+import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
+import { atOnce } from "../../otp/inSlices.ts"
+
+export interface Worker {
+  /** The first worker has the number 1. */
+  readonly worker: number
+  readonly socket: string
+}
+
+export interface MissingWorker {
+  readonly worker: number
+  /** The reason why there is no answer, in one line. */
+  readonly reason: string
+}
+
+interface Unreached extends MissingWorker {
+  /** True if nothing listens on the socket, so no request was sent. */
+  readonly isAway: boolean
+}
+
+/** The request needs workers that have not answered. */
+export class WorkersMissing extends Data.TaggedError("WorkersMissing")<{
+  readonly missing: ReadonlyArray<Unreached>
+}> {}
+
+interface WorkerRequest {
+  readonly method: string
+  readonly url: URL
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: Uint8Array
+}
+
+interface Outcome {
+  readonly response: Response
+  /** The response is made without these workers. */
+  readonly missing: ReadonlyArray<MissingWorker>
+}
+
+const patienceSeconds = 10
+
+/** Fails if the worker, or a remote node with its URL as `socket`, does not answer in time. */
+export const inTime = <A, E>({ socket, worker }: Worker, answer: Effect.Effect<A, E>) => {
+  const reason = `the node on ${socket} did not answer within ${patienceSeconds} seconds`
+  return Effect.timeoutOrElse(answer, {
+    duration: `${patienceSeconds} seconds`,
+    orElse: () => new WorkersMissing({ missing: [{ worker, reason, isAway: false }] })
+  })
+}
+
+const send = ({ socket, worker }: Worker, request: WorkerRequest): Effect.Effect<Response, WorkersMissing> =>
+  inTime(
+    { socket, worker },
+    Effect.mapError(requestHttpSocket(socket, request.url, request), ({ code, message }) => {
+      const isAway = code === "ENOENT" || code === "ECONNREFUSED"
+      const reason = isAway
+        ? `worker ${worker} of the node does not answer on ${socket}. It is starting, or restarting after a crash: see the log.`
+        : `cannot reach the node: ${message}`
+      return new WorkersMissing({ missing: [{ worker, reason, isAway }] })
+    })
+  )
+
+/** The first worker that is there answers. */
+const askFirst = Effect.fnUntraced(function* (workers: ReadonlyArray<Worker>, request: WorkerRequest) {
+  const missing: Array<Unreached> = []
+  for (const worker of workers) {
+    const sent = yield* Effect.result(send(worker, request))
+    if (sent._tag === "Success") return { response: sent.success, missing: [] }
+    missing.push(...sent.failure.missing)
+    // This worker may have carried out the request, so no other one gets it.
+    if (!missing.every(({ isAway }) => isAway)) break
+  }
+  return yield* new WorkersMissing({ missing })
+})
+
+const askTogether = Effect.fnUntraced(function* (
+  workers: ReadonlyArray<Worker>,
+  request: WorkerRequest,
+  combining: Exclude<Combining<unknown>, { readonly _tag: "Alone" }>
+) {
+  const headers = combining._tag === "Pages" ? { ...request.headers, accept: linesType } : request.headers
+  const byName = new Map(workers.map((one) => [`worker ${one.worker}`, one]))
+  const answers = new Map<string, JointNodeAnswer>()
+  const unreached = new Map<string, ReadonlyArray<Unreached>>()
+  const ask: Question["ask"] = async (node) => {
+    const sent = await Effect.runPromise(Effect.result(send(byName.get(node)!, { ...request, headers })))
+    if (sent._tag === "Failure") {
+      unreached.set(node, sent.failure.missing)
+      return { node, reason: "it does not answer" }
+    }
+    const answer = await answerOf(sent.success)
+    answers.set(node, answer)
+    return answer
+  }
+  const joint = yield* Effect.promise(() =>
+    jointAnswer(combining, {
+      ...partsOf(request),
+      nodes: [...byName.keys()],
+      ask,
+      // A client that no answering worker has counts as not found.
+      isDead: () => true,
+      inSlices: async (work) => atOnce(work())
+    })
+  )
+  // A cluster counts a node that refuses as missing. For ctl its refusal is the answer.
+  const response = responseOf(joint.missing.flatMap(({ node }) => answers.get(node) ?? [])[0] ?? joint.answer)
+  const missing = joint.missing.flatMap(({ node }) => unreached.get(node) ?? [])
+  const isHalfDone = combining._tag === "Merged" && request.method !== "GET" && response.ok && missing.length > 0
+  if (response.status === 503 || isHalfDone) return yield* new WorkersMissing({ missing })
+  // After a refusal the missing workers matter only if one of them may have the client or the user.
+  return { response, missing: response.ok || combining._tag === "Holder" || combining._tag === "Anyone" ? missing : [] }
+})
+
+const partsOf = ({ body, url }: WorkerRequest) => ({ query: url.searchParams, body: () => jsonOfBody(body) })
+
+export const askWorkers = (
+  workers: ReadonlyArray<Worker>,
+  request: WorkerRequest
+): Effect.Effect<Outcome, WorkersMissing> => {
+  if (workers.length === 1) return askFirst(workers, request)
+  const combining = combiningAt(request.method, request.url.pathname)
+  switch (combining._tag) {
+    case "Alone":
+      return askFirst(workers, request)
+    case "Anyone":
+      return combining.when(partsOf(request)) ? askTogether(workers, request, combining) : askFirst(workers, request)
+    case "Merged":
+      // ctl names missing workers by their numbers, and not in the answer.
+      return askTogether(workers, request, { ...combining, addsMissing: false })
+    case "NotWithWorkers":
+      // Only ctl can reach all workers while they give up their links.
+      return askTogether(workers, request, everyone("workers"))
+    default:
+      return askTogether(workers, request, combining)
+  }
+}

@@ -1,0 +1,65 @@
+// The steps of a verb of `emqttd ctl`: ask the node, and print the answer as text or JSON. The verbs stand beside their
+// endpoints, in manage/<resource>/ctl.ts.
+// Invariant: every start of the program loads the verbs. So they reach the HTTP client only through this file, which
+// loads it when a verb runs.
+import { Console, Context, Effect } from "effect"
+import { type ExitWith, JsonErrors } from "../Exit.ts"
+import type { ApiCall, NodeClient } from "./NodeClient.ts"
+import { aligned, plain } from "./render.ts"
+
+/** Finds the node that the flags of `emqttd ctl` name. command.ts provides it. */
+export class Target extends Context.Service<Target, {
+  readonly client: Effect.Effect<NodeClient, ExitWith>
+}>()("emqttd/ctl/Target") {}
+
+export const nodeClient = Target.use(({ client }) => client)
+
+/** True with --json. */
+export const printsJson = JsonErrors
+
+/** Returns one answer for the whole node, with or without workers. An error ends the command with its exit code. */
+export const ask = <A, E>(call: ApiCall<A, E>) => Effect.flatMap(nodeClient, (node) => node.ask(call))
+
+/** Prints the answer itself with --json, and else its lines. */
+export const print = Effect.fnUntraced(function* <A>(answer: A, linesOf: (answer: A) => ReadonlyArray<string>) {
+  const text = (yield* printsJson) ? JSON.stringify(answer, null, 2) : linesOf(answer).join("\n")
+  if (text !== "") yield* Console.log(text)
+})
+
+export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (answer: A) => ReadonlyArray<string>) =>
+  Effect.flatMap(ask(call), (answer) => print(answer, linesOf))
+
+interface Page<Row> {
+  readonly total: number
+  readonly next?: string | null | undefined
+  readonly missing?: ReadonlyArray<object> | undefined
+  readonly rows: ReadonlyArray<Row>
+}
+
+interface Table<Row> {
+  /** The name of the entries in JSON, and for people. */
+  readonly field: string
+  readonly noun?: string
+  readonly headings: ReadonlyArray<string>
+  readonly cells: (row: Row) => ReadonlyArray<string>
+}
+
+const nodeOf = (row: object): string | undefined => "node" in row && typeof row.node === "string" ? row.node : undefined
+
+/** Prints one page of a long list. Rows name their node in a cluster, but not their worker. */
+export const printPage = Effect.fnUntraced(function* <Row extends object>(page: Page<Row>, table: Table<Row>) {
+  const { cells, field, headings, noun = field } = table
+  const { hasWorkers, missingWorkers } = yield* nodeClient
+  const { next = null, total } = page
+  const rows = hasWorkers ? page.rows.map((row) => ({ ...row, node: undefined })) : page.rows
+  const missing = !hasWorkers ? page.missing : missingWorkers.length > 0 ? missingWorkers : undefined
+  const hasNodes = rows.some((row) => nodeOf(row) !== undefined)
+  yield* print({ total, next, [field]: rows, missing }, () => [
+    ...aligned([
+      hasNodes ? [...headings, "NODE"] : headings,
+      ...rows.map((row) => hasNodes ? [...cells(row), plain(nodeOf(row) ?? "")] : cells(row))
+    ]),
+    ...(total > rows.length ? [`${rows.length} of ${total} ${noun}`] : []),
+    ...(next === null ? [] : [`next page: --after ${next}`])
+  ])
+})
