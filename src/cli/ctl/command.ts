@@ -6,9 +6,9 @@ import { Command, Flag } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
+import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
-import { bridgesCommand } from "./bridgesCommand.ts"
 import { messageRulesCommand } from "./messageRulesCommand.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { clusterCommand } from "./clusterCommands.ts"
@@ -210,7 +210,7 @@ export const ctlCommand = <R>(
       keysCommand(target),
       publishCommand(target),
       clusterCommand(target),
-      bridgesCommand(target),
+      bridgesCommand.pipe(withTarget),
       messageRulesCommand(target),
       pluginsCommand.pipe(withTarget),
       dashboardCommand(target),
