@@ -7,9 +7,9 @@ import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
+import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
-import { messageRulesCommand } from "./messageRulesCommand.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { clusterCommand } from "./clusterCommands.ts"
 import { dashboardCommand } from "./dashboardCommand.ts"
@@ -211,7 +211,7 @@ export const ctlCommand = <R>(
       publishCommand(target),
       clusterCommand(target),
       bridgesCommand.pipe(withTarget),
-      messageRulesCommand(target),
+      messageRulesCommand.pipe(withTarget),
       pluginsCommand.pipe(withTarget),
       dashboardCommand(target),
       counters

@@ -1,17 +1,13 @@
-// Carries out `emqttd ctl message-rules`: each function sends requests to the node and prints the answer.
+// `emqttd ctl message-rules`.
 import { Effect } from "effect"
-import {
-  combinedCount,
-  combinedMessageRules,
-  combinedSetAside,
-  type ListedMessageRule,
-  type MessageRulesList,
-  type SetAsideList
-} from "../../manage/messageRules/api.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
-import { askEach, type Target } from "./askNode.ts"
-import { gathered, print, type Told } from "./questions.ts"
-import { aligned, bytesText, plain, spanText, timeText } from "./render.ts"
+import { Command } from "effect/cli"
+import { combinedSetAside, type ListedMessageRule, type MessageRulesList, type SetAsideList } from "./api.ts"
+import { namedArgument } from "../../cli/ctl/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, print, printsJson } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+
+const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
 
 const stateText = ({ reason, sink_answer: answer, state }: ListedMessageRule): string =>
   [state, reason, answer ?? ""].filter((part) => part !== "").map((part) => plain(part)).join(": ")
@@ -36,6 +32,12 @@ const listLines = ({ rules }: MessageRulesList): ReadonlyArray<string> =>
       stateText(rule)
     ])
   ])
+
+const list = Command.make("list", {}, () =>
+  Effect.gen(function* () {
+    const { node, rules } = yield* ask((api) => api.messageRules.list())
+    yield* print({ node, rules }, listLines)
+  })).pipe(Command.withDescription("List the message rules and what became of their results"))
 
 const unreadableRows = ({ last_unreadable: last, unreadable = 0 }: ListedMessageRule): Array<Array<string>> => [
   ["not JSON", `${unreadable} messages`],
@@ -66,26 +68,15 @@ const detailLines = (rule: ListedMessageRule): ReadonlyArray<string> => {
   ])
 }
 
-/** The rules of all workers. Over HTTP, the node answers for the whole cluster. */
-const known = (target: Target) => Effect.map(gathered(target, (node) => node.messageRules.list()), combinedMessageRules)
-
-export const rulesList = (target: Target): Told =>
-  Effect.flatMap(known(target), (answer) => print(target, answer, listLines))
-
-export const ruleShow = (target: Target, name: string): Told =>
+const show = Command.make("show", { name }, ({ name }) =>
   Effect.gen(function* () {
-    const { rules } = yield* known(target)
+    const { rules } = yield* ask((api) => api.messageRules.list())
     const found = rules.find((one) => one.name === name)
-    if (found === undefined) {
-      const names = rules.length === 0 ? "" : `. It has ${rules.map((one) => plain(one.name)).join(", ")}`
-      return yield* exitWith(
-        ExitCode.Refused,
-        [`emqttd: the node has no message rule ${plain(name)}${names}.`],
-        "NotFound"
-      )
-    }
-    yield* print(target, found, detailLines)
-  })
+    if (found !== undefined) return yield* print(found, detailLines)
+    const names = rules.length === 0 ? "" : `. It has ${rules.map((one) => plain(one.name)).join(", ")}`
+    const line = `emqttd: the node has no message rule ${plain(name)}${names}.`
+    return yield* exitWith(ExitCode.Refused, [line], "NotFound")
+  })).pipe(Command.withDescription("Show the details of a message rule"))
 
 const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =>
   results.length === 0 ? ["no refused results"] : [
@@ -99,28 +90,40 @@ const refusedLines = ({ results, total }: SetAsideList): ReadonlyArray<string> =
 /** Limit of refused results in one answer of a node. */
 const refusedPage = 1_000
 
-export const ruleRefused = (target: Target, name: string): Told =>
+const refused = Command.make("refused", { name }, ({ name }) =>
   Effect.gen(function* () {
-    const page = (skip: number) =>
-      Effect.map(
-        gathered(target, (node) => node.messageRules.setAside({ params: { name }, query: { skip } })),
-        combinedSetAside
-      )
-    const { results: [...results], total } = yield* page(0)
+    const page = (skip: number) => ask((api) => api.messageRules.setAside({ params: { name }, query: { skip } }))
+    const first = yield* page(0)
+    const further: Array<SetAsideList> = []
     // An export has all refused results.
-    const wanted = target.json ? total : 0
-    for (let skip = refusedPage; skip < wanted; skip += refusedPage) results.push(...(yield* page(skip)).results)
-    yield* print(target, { results, total }, refusedLines)
-  })
+    const wanted = (yield* printsJson) ? first.total : 0
+    for (let skip = refusedPage; skip < wanted; skip += refusedPage) further.push(yield* page(skip))
+    yield* print({ ...combinedSetAside([first, ...further]), total: first.total }, refusedLines)
+  })).pipe(
+    Command.withDescription("List the results that the sink refuses for good, with the reason. --json exports them."),
+    Command.withShortDescription("List the results that the sink refuses for good")
+  )
 
-export const ruleRetry = (target: Target, name: string): Told =>
-  Effect.gen(function* () {
-    const count = combinedCount(yield* askEach(target, (node) => node.messageRules.retry({ params: { name } })))
-    yield* print(target, count, ({ results }) => [`results tried again: ${results}`])
-  })
+const retry = Command.make(
+  "retry",
+  { name },
+  (params) =>
+    askAndPrint((api) => api.messageRules.retry({ params }), ({ results }) => [`results tried again: ${results}`])
+).pipe(
+  Command.withDescription("Give the refused results to the sink again, after you have fixed the cause")
+)
 
-export const ruleDiscard = (target: Target, name: string): Told =>
-  Effect.gen(function* () {
-    const count = combinedCount(yield* askEach(target, (node) => node.messageRules.discard({ params: { name } })))
-    yield* print(target, count, ({ results }) => [`results deleted: ${results}`])
-  })
+const discard = Command.make(
+  "discard",
+  { name },
+  (params) =>
+    askAndPrint((api) => api.messageRules.discard({ params }), ({ results }) => [`results deleted: ${results}`])
+).pipe(
+  Command.withDescription("Delete the refused results of a rule")
+)
+
+export const messageRulesCommand = Command.make("message-rules").pipe(
+  Command.withDescription("Show the message rules, and what their sinks refuse"),
+  Command.withExamples([{ command: "emqttd ctl message-rules list" }]),
+  Command.withSubcommands([list, show, refused, retry, discard])
+)
