@@ -8,10 +8,10 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
+import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
-import { clusterCommand } from "./clusterCommands.ts"
 import { dashboardCommand } from "./dashboardCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
@@ -209,7 +209,7 @@ export const ctlCommand = <R>(
       aclCommand(target),
       keysCommand(target),
       publishCommand(target),
-      clusterCommand(target),
+      clusterCommand.pipe(withTarget),
       bridgesCommand.pipe(withTarget),
       messageRulesCommand.pipe(withTarget),
       pluginsCommand.pipe(withTarget),

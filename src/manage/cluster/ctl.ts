@@ -1,0 +1,137 @@
+// `emqttd ctl cluster`. Each worker of a node is a member of its own.
+import { Array, Effect } from "effect"
+import { Command } from "effect/cli"
+import { type ClusterStatus, combinedCluster } from "./api.ts"
+import { namedArgument } from "../../cli/ctl/flags.ts"
+import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
+
+const states: { readonly [State in ClusterStatus["state"]]: string } = {
+  member: "a member",
+  leaving: "leaving",
+  left: "no longer a member; rejoin with emqttd ctl cluster join"
+}
+
+const minority = { serve: "still serves clients", refuse: "refuses new clients" }
+const secretText = ["none: only nodes of this user on this machine can join", "set"]
+
+const protocolText = ({ highest, lowest }: ClusterStatus["protocol"]): string =>
+  lowest === highest ? String(highest) : `${lowest} to ${highest}`
+
+/** `workers` are the answers of the node's workers, or only `status` if it has none. */
+const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus>): ReadonlyArray<string> => [
+  ...aligned([
+    ["cluster", plain(status.cluster)],
+    ...workers.map(({ address, node, state }, index) => [
+      index === 0 ? "node" : "",
+      `${plain(node)} at ${plain(address)}, ${states[state]}`
+    ]),
+    ["program", `emqttd ${status.program}, protocol ${protocolText(status.protocol)}`],
+    ["secret", secretText[status.secrets] ?? "two are valid: it is being changed"],
+    [
+      "majority",
+      status.majority
+        ? "seen"
+        : `NOT seen: this node sees half of the members or fewer, and ${minority[status.minority]}`
+    ],
+    [
+      "sessions",
+      `${status.sessions.held} on this node, ${status.sessions.known} in its part of the directory, ${status.sessions.moving} moving`
+    ],
+    ...status.members.filter(({ link }) => link === "down").map(({ link_fault, name }) => [
+      "no link",
+      `${plain(name)}: ${link_fault === "" ? "not tried yet" : plain(link_fault)}`
+    ]),
+    ...status.unreachable.map(({ address, reason }) => ["unreachable", `${address}: ${plain(reason)}`])
+  ]),
+  "",
+  ...aligned([
+    ["MEMBER", "STATUS", "SINCE", "LINK", "SINCE", "ADDRESS", "PROGRAM", "UNACKNOWLEDGED", "QUEUED"],
+    ...status.members.map((member) => [
+      plain(member.name),
+      member.status,
+      timeText(member.since),
+      member.link,
+      member.link_since === null ? "-" : timeText(member.link_since),
+      plain(member.address),
+      member.program === "" ? "-" : plain(member.program),
+      String(member.owed_messages),
+      `${member.queued_bytes} bytes`
+    ])
+  ]),
+  ...differenceLines(status)
+]
+
+const differenceLines = ({ different_settings = [] }: ClusterStatus): ReadonlyArray<string> =>
+  different_settings.length === 0 ? [] : [
+    "",
+    "These settings should be the same on all members:",
+    ...aligned([
+      ["SETTING", "VALUE", "MEMBERS"],
+      ...different_settings.flatMap(({ key, values }) =>
+        values.map(({ nodes, value }) => [plain(key), value === "" ? "-" : plain(value), plain(nodes.join(", "))])
+      )
+    ])
+  ]
+
+const status = Command.make("status", {}, () =>
+  Effect.gen(function* () {
+    const node = yield* nodeClient
+    const answers = yield* node.askEachWorker((api) => api.cluster.status())
+    const status = combinedCluster(Array.map(answers, ({ answer }) => answer))
+    const workers = answers.map(({ answer, worker }) => ({ worker, ...answer }))
+    const details = node.hasWorkers ? { workers, missing: node.missingWorkers } : {}
+    yield* print({ ...status, ...details }, () => statusLines(status, workers))
+    if (!status.majority) return yield* exitWith(ExitCode.Refused, [])
+  })).pipe(
+    Command.withDescription(
+      "List the members as this node sees them. Exit code 0 if it sees more than half of them, else 1."
+    ),
+    Command.withShortDescription("List the members")
+  )
+
+const join = Command.make("join", {
+  address: namedArgument("host:port", "The cluster address of any member")
+}, (payload) => askAndPrint((api) => api.cluster.join({ payload }), ({ node }) => [`joined: ${plain(node)}`])).pipe(
+  Command.withDescription(
+    "Join the cluster of a member. This lasts until the next start: to join at every start, set cluster.peers."
+  ),
+  Command.withShortDescription("Join the cluster of a member"),
+  Command.withExamples([{ command: "emqttd ctl cluster join 10.0.0.1:4370" }])
+)
+
+/** All workers leave together or not at all. None moves its sessions to another worker of this node. */
+const leave = Command.make("leave", {}, () =>
+  Effect.gen(function* () {
+    const node = yield* nodeClient
+    const workers = yield* node.askEachWorker((api) => api.cluster.status(), { needsAll: true })
+    yield* ask((api) => api.cluster.leave({ payload: { not_to: workers.map(({ answer }) => answer.node) } }))
+    yield* print({ left: true }, () => ["left the cluster"])
+  })).pipe(
+    Command.withDescription("Leave the cluster. The other nodes stop counting this node as a member."),
+    Command.withShortDescription("Leave the cluster")
+  )
+
+/** Removes one member, or all workers of a node: `n@host` stands for `n-1@host`, `n-2@host` and so on. */
+const remove = Command.make("remove", {
+  name: namedArgument("node", "The name of a dead member that will not come back")
+}, ({ name }) =>
+  Effect.gen(function* () {
+    const all = (yield* ask((api) => api.cluster.status())).members.map(({ name }) => name)
+    const workers = all.filter((one) => one !== name && nodeOfWorker(one) === name)
+    const members = all.includes(name) || workers.length === 0 ? [name] : workers
+    for (const one of members) yield* ask((api) => api.cluster.remove({ params: { name: one } }))
+    yield* print({ removed: name, members }, () => members.map((one) => `removed: ${plain(one)}`))
+  })).pipe(
+    Command.withDescription("Remove a dead member on all nodes, with all messages that they keep for it"),
+    Command.withShortDescription("Remove a dead member"),
+    Command.withExamples([{ command: "emqttd ctl cluster remove emqttd@10.0.0.3" }])
+  )
+
+export const clusterCommand = Command.make("cluster").pipe(
+  Command.withDescription("Show and change the cluster of this node"),
+  Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
+  Command.withSubcommands([status, join, leave, remove])
+)
