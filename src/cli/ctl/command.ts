@@ -9,6 +9,7 @@ import { pluginsCommand } from "../../manage/plugins/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
+import { bansCommand } from "../../manage/bans/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
@@ -19,7 +20,6 @@ import { traceCommand } from "./traceCommand.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { keysCommand } from "./keysCommand.ts"
-import { bansCommand } from "./bansCommand.ts"
 import { publishCommand } from "./publishCommand.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
@@ -176,8 +176,6 @@ export const ctlCommand = <R>(
     Command.withSubcommands([listenersList, listenersStart, listenersStop])
   )
 
-  const bans = bansCommand(target)
-
   return shared.pipe(
     Command.withDescription("Show the state of a running node, and change it"),
     Command.withExamples([
@@ -204,7 +202,7 @@ export const ctlCommand = <R>(
       logCommand(target),
       settingsCommand(target),
       diagnosticsCommand(target),
-      bans,
+      bansCommand.pipe(withTarget),
       usersCommand(target),
       aclCommand(target),
       keysCommand(target),

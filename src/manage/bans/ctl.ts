@@ -1,0 +1,71 @@
+// `emqttd ctl bans`.
+import { Effect } from "effect"
+import { Argument, Command, Flag } from "effect/cli"
+import { type Ban, banSorts } from "./api.ts"
+import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { ask, print, printPage } from "../../cli/ctl/verb.ts"
+
+/** The command line has shorter words for the kinds of bans than the API. */
+const kindOf = { client: "client_id", user: "user_name", address: "address" } as const
+const wordOf = { client_id: "client", user_name: "user", address: "address" } as const
+
+const word = Argument.Literals("kind", Object.values(wordOf)).pipe(
+  Argument.withDescription("Whether the value is a client id, a user name or an address")
+)
+const value = namedArgument("value", "The client id, the user name, the IP address, or a network as in 10.0.0.0/8")
+
+const untilText = ({ until }: Ban): string => until === null ? "for ever" : `until ${new Date(until).toISOString()}`
+
+const list = Command.make("list", { ...listFlags, sort: sortFlag(banSorts) }, (query) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.bans.list({ query }))
+    yield* printPage({ ...page, rows: page.bans }, {
+      field: "bans",
+      headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
+      cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
+    })
+  })).pipe(Command.withDescription("List the bans with their end, origin and reason"))
+
+const durations = '"30m", "12h" or "7d"'
+
+const add = Command.make("add", {
+  word,
+  value,
+  lifetime: textFlag(
+    "for",
+    "DURATION",
+    `End the ban after this time, as in ${durations} (default: when you remove it)`
+  ),
+  reason: Flag.String("reason").pipe(
+    Flag.withMetavar("TEXT"),
+    Flag.withDescription("Note the reason. `bans list` shows it; clients do not get it."),
+    Flag.withDefault("")
+  )
+}, ({ lifetime, reason, value, word }) =>
+  Effect.gen(function* () {
+    const payload = { kind: kindOf[word], value, reason, milliseconds: yield* readLifetime(lifetime, durations) }
+    const ban = yield* ask((api) => api.bans.add({ payload }))
+    yield* print(ban, () => [`banned: ${word} ${plain(ban.value)}, ${untilText(ban)}`])
+  })).pipe(
+    Command.withDescription(
+      "Ban clients. The broker disconnects them (see bans.drop_connected) and refuses their next CONNECT with 0x8A."
+    ),
+    Command.withShortDescription("Ban clients by client id, user name or address"),
+    Command.withExamples([
+      { command: "emqttd ctl bans add client meter-17 --for 1h --reason 'floods'" },
+      { command: "emqttd ctl bans add address 203.0.113.0/24", description: "Ban a network until you remove the ban" }
+    ])
+  )
+
+const remove = Command.make("remove", { word, value }, ({ value, word }) =>
+  Effect.gen(function* () {
+    const query = { kind: kindOf[word], value }
+    yield* ask((api) => api.bans.remove({ query }))
+    yield* print({ removed: query }, () => [`ban removed: ${word} ${plain(value)}`])
+  })).pipe(Command.withDescription("Remove a ban"))
+
+export const bansCommand = Command.make("bans").pipe(
+  Command.withDescription("Refuse clients by client id, user name or address"),
+  Command.withSubcommands([list, add, remove])
+)
