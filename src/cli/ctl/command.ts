@@ -10,6 +10,7 @@ import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { bansCommand } from "../../manage/bans/ctl.ts"
+import { keysCommand } from "../../manage/keys/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { aclCommand, usersCommand } from "./accessCommands.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
@@ -19,7 +20,6 @@ import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { traceCommand } from "./traceCommand.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
-import { keysCommand } from "./keysCommand.ts"
 import { publishCommand } from "./publishCommand.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
@@ -205,7 +205,7 @@ export const ctlCommand = <R>(
       bansCommand.pipe(withTarget),
       usersCommand(target),
       aclCommand(target),
-      keysCommand(target),
+      keysCommand.pipe(withTarget),
       publishCommand(target),
       clusterCommand.pipe(withTarget),
       bridgesCommand.pipe(withTarget),

@@ -1,0 +1,82 @@
+// `emqttd ctl keys`.
+import { Effect } from "effect"
+import { Command, Flag } from "effect/cli"
+import { keyRoles } from "../../access/keys/ApiKey.ts"
+import type { ListedKey } from "./api.ts"
+import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/ctl/flags.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { ask, nodeClient, print, printPage } from "../../cli/ctl/verb.ts"
+
+const name = namedArgument("name", "The name of the key, which is also its user name")
+
+const list = Command.make("list", listFlags, (query) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.keys.list({ query }))
+    yield* printPage({ ...page, rows: page.keys }, {
+      field: "keys",
+      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
+      cells: ({ expires_at, from, name, role, topics }) => [
+        name,
+        role,
+        expires_at === null ? "never" : new Date(expires_at).toISOString(),
+        from,
+        topics.map(plain).join(" ") || "all"
+      ]
+    })
+  })).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
+
+/** A request that the key may make: its path, and for a publisher also its message. */
+const exampleFor = ({ role, topics: [filter = "test"] }: ListedKey): string => {
+  if (role !== "publisher") return "/api/v1/status"
+  const message = JSON.stringify({ topic: filter.replaceAll(/[+#]/g, "test"), payload: "hello" })
+  return `/api/v1/publish -d '${plain(message.replaceAll("'", "'\\''"))}'`
+}
+
+const durations = '"12h" or "90d"'
+
+const add = Command.make("add", {
+  name,
+  role: Flag.Literals("role", keyRoles).pipe(
+    Flag.withDescription("Let the key do everything, read, or publish"),
+    Flag.withDefault("administrator")
+  ),
+  topics: Flag.String("topic").pipe(
+    Flag.withMetavar("FILTER"),
+    Flag.withDescription("A publisher may publish only to topics that match. Repeat the flag for several filters."),
+    Flag.atLeast(0)
+  ),
+  lifetime: textFlag("for", "DURATION", `The key expires after this time, as in ${durations} (default: never)`)
+}, ({ lifetime, name, role, topics }) =>
+  Effect.gen(function* () {
+    const payload = { name, role, topics, milliseconds: yield* readLifetime(lifetime, durations) }
+    const added = yield* ask((api) => api.keys.add({ payload }))
+    const url = (yield* nodeClient).url ?? added.url
+    yield* print(added, ({ key, secret }) => [
+      `${name}:${secret}`,
+      "",
+      ...(url === undefined
+        ? ["This is the only time that the secret is shown. The node has no HTTP listener on a port (http.enabled)."]
+        : [
+          "This is the only time that the secret is shown. Try it:",
+          `  curl -u '${name}:${secret}' ${url}${exampleFor(key)}`
+        ])
+    ])
+  })).pipe(
+    Command.withDescription("Make a key for the HTTP API and print its secret, which the broker does not keep."),
+    Command.withShortDescription("Make a key for the HTTP API"),
+    Command.withExamples([
+      { command: "emqttd ctl keys add grafana --role viewer" },
+      { command: "emqttd ctl keys add shop --role publisher --topic 'orders/#' --for 90d" }
+    ])
+  )
+
+const remove = Command.make("delete", { name }, ({ name }) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.keys.remove({ params: { name } }))
+    yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
+  })).pipe(Command.withDescription("Delete a key"))
+
+export const keysCommand = Command.make("keys").pipe(
+  Command.withDescription("Manage the keys for the HTTP API"),
+  Command.withSubcommands([list, add, remove])
+)
