@@ -11,8 +11,9 @@ import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { bansCommand } from "../../manage/bans/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
+import { usersCommand } from "../../manage/users/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { aclCommand, usersCommand } from "./accessCommands.ts"
+import { aclCommand } from "./accessCommands.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { dashboardCommand } from "./dashboardCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
@@ -203,7 +204,7 @@ export const ctlCommand = <R>(
       settingsCommand(target),
       diagnosticsCommand(target),
       bansCommand.pipe(withTarget),
-      usersCommand(target),
+      usersCommand.pipe(withTarget),
       aclCommand(target),
       keysCommand.pipe(withTarget),
       publishCommand(target),

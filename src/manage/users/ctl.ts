@@ -1,0 +1,95 @@
+// `emqttd ctl users`: the users in the node's store.
+// Invariant: a password is never printed.
+import { Console, Effect } from "effect"
+import { Command } from "effect/cli"
+import type { UsersPage } from "./api.ts"
+import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { aligned, plain } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { askPassword } from "../../cli/passwd/askPassword.ts"
+
+const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
+const kick = switchFlag("kick", "Also disconnect the clients of this user")
+
+const userLines = ({ total, users }: UsersPage): ReadonlyArray<string> => [
+  ...(users.length === 0 ? ["no users"] : aligned([
+    ["USER", "SUPERUSER", "SCRAM"],
+    ...users.map(({ name, scram, superuser }) => [plain(name), superuser ? "yes" : "no", scram.join(" ") || "-"])
+  ])),
+  ...(total > users.length ? [`${users.length} of ${total} users`] : [])
+]
+
+const list = Command.make("list", {
+  limit: numberFlag("limit", "N", "Show at most this many users (default 1,000, at most 10,000)"),
+  after: textFlag("after", "NAME", "Start after this user name")
+}, (query) => askAndPrint((api) => api.users.list({ query }), userLines)).pipe(
+  Command.withDescription("List the users in the node's store by name")
+)
+
+const passwordSource = "The command asks for the password, or reads the first line of standard input"
+
+/** Finds the node first, so that nobody types a password for a command with a wrong flag. */
+const passwordFor = (name: string) =>
+  Effect.andThen(
+    nodeClient,
+    Effect.catch(askPassword(plain(name)), ({ message }) => exitWith(ExitCode.Usage, [`emqttd: ${message}`]))
+  )
+
+/** Warns if no listener checks the built-in users. Otherwise people would look for the fault in the password. */
+const warnIfUnused = Effect.gen(function* () {
+  const settings = yield* ask((api) => api.support.settings())
+  const isUsed = settings.some(({ key, value }) =>
+    /^(authentication\.links|listeners\..+\.authentication)$/.test(key) && Array.isArray(value) &&
+    value.includes("users")
+  )
+  if (isUsed) return
+  yield* Console.error('emqttd: the password has no effect yet, because authentication.links does not contain "users"')
+}).pipe(Effect.ignore)
+
+const add = Command.make("add", {
+  name,
+  superuser: switchFlag("superuser", "Allow this user everything: no access rule applies")
+}, ({ name, superuser }) =>
+  Effect.gen(function* () {
+    const password = yield* passwordFor(name)
+    yield* ask((api) => api.users.add({ payload: { name, password, superuser } }))
+    yield* print({ added: name }, () => [`added: ${plain(name)}`])
+    yield* warnIfUnused
+  })).pipe(
+    Command.withDescription(`Add a user. ${passwordSource}.`),
+    Command.withShortDescription("Add a user"),
+    Command.withExamples([
+      { command: "emqttd ctl users add bob" },
+      { command: "emqttd ctl users add meter-17 < password.txt", description: "Read the password from a file" }
+    ])
+  )
+
+const password = Command.make("password", { name, kick }, ({ kick, name }) =>
+  Effect.gen(function* () {
+    const password = yield* passwordFor(name)
+    yield* ask((api) => api.users.password({ params: { name }, payload: { password, kick } }))
+    yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
+  })).pipe(
+    Command.withDescription(`Change the password of a user. ${passwordSource}.`),
+    Command.withShortDescription("Change the password of a user")
+  )
+
+const remove = Command.make("delete", { name, kick }, ({ kick, name }) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.users.remove({ params: { name }, query: { kick: kick ? "true" : undefined } }))
+    yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
+  })).pipe(
+    Command.withDescription(
+      "Delete a user. Clients that are connected as this user stay connected, unless you add --kick."
+    ),
+    Command.withShortDescription("Delete a user")
+  )
+
+export const usersCommand = Command.make("users").pipe(
+  Command.withDescription(
+    `Manage the users in the node's store. The broker asks them if authentication.links has "users".`
+  ),
+  Command.withShortDescription("Manage the users in the node's store"),
+  Command.withSubcommands([list, add, password, remove])
+)
