@@ -12,8 +12,8 @@ import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { bansCommand } from "../../manage/bans/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
+import { aclCommand } from "../../manage/accessRules/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { aclCommand } from "./accessCommands.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { dashboardCommand } from "./dashboardCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
@@ -205,7 +205,7 @@ export const ctlCommand = <R>(
       diagnosticsCommand(target),
       bansCommand.pipe(withTarget),
       usersCommand.pipe(withTarget),
-      aclCommand(target),
+      aclCommand.pipe(withTarget),
       keysCommand.pipe(withTarget),
       publishCommand(target),
       clusterCommand.pipe(withTarget),

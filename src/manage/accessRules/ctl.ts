@@ -1,0 +1,111 @@
+// `emqttd ctl acl`: the access rules in the node's store, and the files with access rules.
+import { Effect, Predicate, Record } from "effect"
+import { Argument, Command } from "effect/cli"
+import type { KeptRule } from "./api.ts"
+import { numberFlag, switchFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { aligned, plain } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+
+type Json = KeptRule["rule"][string]
+
+const shown = (value: Json): string => plain(typeof value === "string" ? value : JSON.stringify(value))
+
+/** The conditions that a client has to meet, such as its user name. */
+const conditions = (rule: KeptRule["rule"]): string =>
+  Object.entries(rule)
+    .filter(([key]) => key !== "effect" && key !== "action" && key !== "topics")
+    .map(([key, value]) => `${plain(key)}=${shown(value)}`)
+    .join(" ") || "all"
+
+const topicsOf = (topics: Json | undefined): string =>
+  topics === undefined ? "all topics" : (Array.isArray(topics) ? topics : [topics]).map(shown).join(" ")
+
+const ruleLines = (rules: ReadonlyArray<KeptRule>): ReadonlyArray<string> =>
+  rules.length === 0 ? ["no rules"] : aligned([
+    ["RULE", "EFFECT", "ACTION", "CLIENTS", "TOPICS"],
+    ...rules.map(({ number, rule }) => [
+      String(number),
+      shown(rule["effect"] ?? ""),
+      shown(rule["action"] ?? "pubsub"),
+      conditions(rule),
+      topicsOf(rule["topics"])
+    ])
+  ])
+
+const list = Command.make("list", {}, () => askAndPrint((api) => api.rules.list(), ruleLines)).pipe(
+  Command.withDescription("List the rules in the order in which the broker checks them, each with its number")
+)
+
+const add = Command.make("add", {
+  effect: Argument.Literals("effect", ["allow", "deny"]).pipe(
+    Argument.withDescription("Whether the rule allows or denies")
+  ),
+  action: Argument.Literals("action", ["publish", "subscribe", "pubsub"]).pipe(
+    Argument.withDescription("Whether the rule applies to publish, subscribe or both")
+  ),
+  topics: Argument.String("topic").pipe(
+    Argument.withDescription("Topic filters. %u stands for the user name, %c for the client id"),
+    Argument.variadic()
+  ),
+  everyTopic: switchFlag("every-topic", "Apply the rule to all topics, instead of topic filters"),
+  user: textFlag("user", "NAME", "Apply the rule only to this user"),
+  client: textFlag("client", "ID", "Apply the rule only to this client id"),
+  address: textFlag(
+    "address",
+    "NETWORK",
+    "Apply the rule only to clients from this address or network, as in 10.0.0.0/8"
+  ),
+  listener: textFlag("listener", "NAME", "Apply the rule only to clients of this listener"),
+  before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)")
+}, ({ before, everyTopic, ...fields }) =>
+  Effect.gen(function* () {
+    // `deny publish` with a forgotten topic would stop all publishers at once. So a rule for all topics needs an
+    // explicit flag.
+    if (everyTopic === fields.topics.length > 0) {
+      return yield* exitWith(ExitCode.Usage, [
+        everyTopic
+          ? "emqttd: --every-topic takes no topic filter. Remove one of the two."
+          : "emqttd: the topics are missing. Add a topic filter, or --every-topic for all topics."
+      ])
+    }
+    const rule = Record.filter({ ...fields, topics: everyTopic ? undefined : fields.topics }, Predicate.isNotUndefined)
+    const added = yield* ask((api) => api.rules.add({ payload: { rule, before } }))
+    const hint = added.asked ? "" : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
+    yield* print(added, () => [`added: rule ${added.number}${hint}`])
+  })).pipe(
+    Command.withDescription("Add a rule to the node's store. It applies from the next packet on."),
+    Command.withShortDescription("Add a rule"),
+    Command.withExamples([
+      { command: "emqttd ctl acl add allow pubsub 'home/%u/#' --user bob" },
+      { command: "emqttd ctl acl add deny subscribe '#' --before 1", description: "Check this rule first" },
+      { command: "emqttd ctl acl add deny pubsub --every-topic", description: "Deny all that no earlier rule allows" }
+    ])
+  )
+
+const remove = Command.make("remove", {
+  number: Argument.Int("number").pipe(Argument.withDescription("The number that `emqttd ctl acl list` shows"))
+}, ({ number }) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.rules.remove({ params: { number } }))
+    yield* print({ removed: number }, () => [`removed: rule ${number}`])
+  })).pipe(Command.withDescription("Remove a rule"))
+
+const reload = Command.make("reload", {}, () =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.rules.reload())
+    yield* print({ reloaded: true }, () => ["access rules read again"])
+  })).pipe(
+    Command.withDescription(
+      "Read the files of authorization.sources again. If one has a fault, all former rules stay in force."
+    ),
+    Command.withShortDescription("Read the rule files again")
+  )
+
+export const aclCommand = Command.make("acl").pipe(
+  Command.withDescription(
+    `Manage the access rules in the node's store, and reload rule files. The broker checks the stored rules if authorization.sources has { type = "built_in" }.`
+  ),
+  Command.withShortDescription("Manage the access rules in the node's store, and reload rule files"),
+  Command.withSubcommands([reload, list, add, remove])
+)
