@@ -13,9 +13,9 @@ import { bansCommand } from "../../manage/bans/ctl.ts"
 import { keysCommand } from "../../manage/keys/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
 import { aclCommand } from "../../manage/accessRules/ctl.ts"
+import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
-import { dashboardCommand } from "./dashboardCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { traceCommand } from "./traceCommand.ts"
@@ -212,7 +212,7 @@ export const ctlCommand = <R>(
       bridgesCommand.pipe(withTarget),
       messageRulesCommand.pipe(withTarget),
       pluginsCommand.pipe(withTarget),
-      dashboardCommand(target),
+      dashboardCommand.pipe(withTarget),
       counters
     ]),
     Command.provideSync(JsonErrors, ({ json }) => json)
