@@ -14,6 +14,7 @@ import { keysCommand } from "../../manage/keys/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
 import { aclCommand } from "../../manage/accessRules/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
+import { publishCommand } from "../../manage/messages/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
@@ -21,7 +22,6 @@ import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { traceCommand } from "./traceCommand.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
-import { publishCommand } from "./publishCommand.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
 
@@ -207,7 +207,7 @@ export const ctlCommand = <R>(
       usersCommand.pipe(withTarget),
       aclCommand.pipe(withTarget),
       keysCommand.pipe(withTarget),
-      publishCommand(target),
+      publishCommand.pipe(withTarget),
       clusterCommand.pipe(withTarget),
       bridgesCommand.pipe(withTarget),
       messageRulesCommand.pipe(withTarget),
