@@ -67,7 +67,7 @@ const readsOwnJson = [
   "manage/server/mergePages.ts",
   "manage/support/diagnostics.ts",
   "cli/ctl/remoteNode.ts",
-  "cli/ctl/trace.ts",
+  "manage/trace/ctl.ts",
   "web/emqx/askApi.ts",
   "web/emqx/emqxPart.ts",
   // The page runs in the browser.

@@ -15,11 +15,11 @@ import { usersCommand } from "../../manage/users/ctl.ts"
 import { aclCommand } from "../../manage/accessRules/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
+import { traceCommand } from "../../manage/trace/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
-import { traceCommand } from "./traceCommand.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
@@ -199,7 +199,7 @@ export const ctlCommand = <R>(
       topicsCommand(target),
       retainedCommand(target),
       eventsCommand(target),
-      traceCommand(target),
+      traceCommand.pipe(withTarget),
       logCommand(target),
       settingsCommand(target),
       diagnosticsCommand(target),

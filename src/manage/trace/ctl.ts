@@ -1,0 +1,65 @@
+// `emqttd ctl trace`. It prints the lines of an event stream as they come.
+// Invariant: text from clients cannot control the terminal.
+import { Console, Effect, Stream } from "effect"
+import { Command, Flag } from "effect/cli"
+import { namedArgument, numberFlag } from "../../cli/ctl/flags.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { ask, printsJson } from "../../cli/ctl/verb.ts"
+import { payloadForms } from "../../trace/PayloadForm.ts"
+import type { TraceSubject } from "../../trace/TraceFilter.ts"
+import type { TraceLine } from "../../trace/TraceQueue.ts"
+
+const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
+
+/** An arrow to the right is a packet from the client to the broker. */
+const lineOf = ({ at, client_id, kind, name, peer, text }: TraceLine): string => {
+  const time = new Date(at).toISOString().slice(11, 23)
+  if (kind === "trace") return `${time}  ${plain(text)}`
+  const who = client_id === "" ? peer : client_id
+  return `${time}  ${plain(who)} ${arrows[kind]} ${kind === "event" ? plain(text) : `${name} ${plain(text)}`.trimEnd()}`
+}
+
+/** Returns the lines of an event stream. An event may arrive in several parts. */
+const linesOf = <E>(bytes: Stream.Stream<Uint8Array, E>): Stream.Stream<TraceLine, E> =>
+  bytes.pipe(
+    Stream.decodeText(),
+    Stream.splitLines,
+    Stream.filter((line) => line.startsWith("data: ")),
+    Stream.map((line): TraceLine => JSON.parse(line.slice("data: ".length)))
+  )
+
+const follow = (subject: TraceSubject, argument: string, about: string, description: string) =>
+  Command.make(subject, {
+    value: namedArgument(argument, about),
+    payload: Flag.Literals("payload", payloadForms).pipe(
+      Flag.withDescription("Show payloads only by their size, or also the first 1,024 bytes as text or hex"),
+      Flag.withDefault("size")
+    ),
+    seconds: numberFlag("seconds", "N", "End after N seconds, at most 3,600 (default: 600)")
+  }, ({ value, ...options }) =>
+    Effect.gen(function* () {
+      const format = (yield* printsJson) ? JSON.stringify : lineOf
+      const events = yield* ask((api) => api.trace.follow({ query: { [subject]: value, ...options } }))
+      yield* linesOf(events).pipe(
+        Stream.runForEach((line) => Console.log(format(line))),
+        // The reader of the output has gone, or the node has ended.
+        Effect.ignore
+      )
+    })).pipe(Command.withDescription(description))
+
+export const traceCommand = Command.make("trace").pipe(
+  Command.withDescription(
+    "Follow live what clients send and get, and what the broker denies and drops, until Ctrl-C. -> is a packet from the client, <- one to it."
+  ),
+  Command.withShortDescription("Follow live what clients send and get"),
+  Command.withExamples([
+    { command: "emqttd ctl trace client meter-17" },
+    { command: "emqttd ctl trace topic 'plant/+/alarm' --payload text" },
+    { command: "emqttd ctl trace address 10.0.4.0/24 --seconds 60" }
+  ]),
+  Command.withSubcommands([
+    follow("client", "client-id", "The id of the client, which need not be connected yet", "Follow one client"),
+    follow("topic", "filter", "A topic filter, as in SUBSCRIBE", "Follow the messages of matching topics"),
+    follow("address", "network", "An address, or a network such as 10.0.0.0/8", "Follow the clients of a network")
+  ])
+)
