@@ -16,11 +16,11 @@ import { aclCommand } from "../../manage/accessRules/ctl.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
 import { traceCommand } from "../../manage/trace/ctl.ts"
+import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
-import { diagnosticsCommand, logCommand, settingsCommand } from "./supportCommands.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
@@ -200,9 +200,9 @@ export const ctlCommand = <R>(
       retainedCommand(target),
       eventsCommand(target),
       traceCommand.pipe(withTarget),
-      logCommand(target),
-      settingsCommand(target),
-      diagnosticsCommand(target),
+      logCommand.pipe(withTarget),
+      settingsCommand.pipe(withTarget),
+      diagnosticsCommand.pipe(withTarget),
       bansCommand.pipe(withTarget),
       usersCommand.pipe(withTarget),
       aclCommand.pipe(withTarget),
