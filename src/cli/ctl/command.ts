@@ -17,9 +17,9 @@ import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { publishCommand } from "../../manage/messages/ctl.ts"
 import { traceCommand } from "../../manage/trace/ctl.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
+import { eventsCommand } from "../../manage/events/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
-import { eventsCommand } from "./eventsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
@@ -198,7 +198,7 @@ export const ctlCommand = <R>(
       subscriptionsCommand(target),
       topicsCommand(target),
       retainedCommand(target),
-      eventsCommand(target),
+      eventsCommand.pipe(withTarget),
       traceCommand.pipe(withTarget),
       logCommand.pipe(withTarget),
       settingsCommand.pipe(withTarget),

@@ -1,0 +1,49 @@
+// `emqttd ctl events`: what happened to a client or an address. `emqttd ctl clients show` prints events too.
+import { Effect } from "effect"
+import { Command } from "effect/cli"
+import type { ClientEvent } from "./api.ts"
+import { namedArgument, switchFlag } from "../../cli/ctl/flags.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { nodeClient, print, printsJson } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+
+const timeOf = (millis: number): string => new Date(millis).toISOString().replace("T", " ").replace("Z", "")
+
+export const eventLines = (events: ReadonlyArray<ClientEvent>): ReadonlyArray<string> =>
+  events.map(({ at, event, message, node, times, until }) => {
+    const often = times > 1 && event !== "messages_dropped" ? ` (${times} times until ${timeOf(until)})` : ""
+    return `${timeOf(at)}  ${plain(message)}${often}${node === undefined ? "" : `  [${plain(node)}]`}`
+  })
+
+/** Events name their worker only if they come from several. */
+export const askEvents = Effect.fnUntraced(function* (name: string, isAddress = false) {
+  const node = yield* nodeClient
+  const { events } = yield* node.ask((api) =>
+    isAddress
+      ? api.events.ofAddress({ params: { address: name } })
+      : api.events.ofClient({ params: { clientId: name } })
+  )
+  if (!node.hasWorkers) return events
+  const isOfOneWorker = events.every((event) => event.node === events[0]?.node)
+  return events.map(({ node, ...event }) => isOfOneWorker ? event : { ...event, node })
+})
+
+export const eventsCommand = Command.make("events", {
+  name: namedArgument("client-id", "The id of the client, or with --address its address"),
+  isAddress: switchFlag("address", "Show connections from an address that ended before they had a client id")
+}, ({ isAddress, name }) =>
+  Effect.gen(function* () {
+    const events = yield* askEvents(name, isAddress)
+    if (events.length > 0 || (yield* printsJson)) return yield* print({ events }, () => eventLines(events))
+    const reason = "It forgets them at a restart, and the oldest beyond the limits of [history]."
+    return yield* exitWith(ExitCode.Refused, [`emqttd: the node has no events of ${plain(name)}. ${reason}`])
+  })).pipe(
+    Command.withDescription(
+      "Show what happened to a client lately: why it was refused or disconnected, and what was denied or dropped. Also works for clients that are away or were never let in."
+    ),
+    Command.withShortDescription("Show why a client is gone, and what was denied to it"),
+    Command.withExamples([
+      { command: "emqttd ctl events meter-17" },
+      { command: "emqttd ctl events --address 192.168.1.20" }
+    ])
+  )
