@@ -18,8 +18,9 @@ import { publishCommand } from "../../manage/messages/ctl.ts"
 import { traceCommand } from "../../manage/trace/ctl.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
+import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { clientsCommand, sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
+import { sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
@@ -193,7 +194,7 @@ export const ctlCommand = <R>(
       reload,
       tree,
       listeners,
-      clientsCommand(target),
+      clientsCommand.pipe(withTarget),
       sessionsCommand(target),
       subscriptionsCommand(target),
       topicsCommand(target),

@@ -1,0 +1,119 @@
+// `emqttd ctl clients`.
+import { Effect } from "effect"
+import { Command } from "effect/cli"
+import { type ClientDetails, clientsSorts } from "./api.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
+import { ask, print, printPage } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { askEvents, eventLines } from "../events/ctl.ts"
+
+export const clientId = namedArgument("client-id", "The id of the client")
+export const userFlag = textFlag("user", "NAME", "Show only clients with this user name")
+
+const protocols: ReadonlyMap<number, string> = new Map([[3, "3.1"], [4, "3.1.1"], [5, "5"]])
+
+const protocolName = (level: number): string => protocols.get(level) ?? String(level)
+
+const list = Command.make("list", {
+  ...listFlags,
+  sort: sortFlag(clientsSorts),
+  user_name: userFlag,
+  address: textFlag("address", "NETWORK", "Show only clients from this address or network, as in 10.0.0.0/8"),
+  listener: textFlag("listener", "NAME", "Show only clients of this listener"),
+  protocol: numberFlag("protocol", "LEVEL", "Show only clients with this protocol: 3 (MQTT 3.1), 4 (3.1.1) or 5")
+}, (query) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.clients.list({ query }))
+    yield* printPage({ ...page, rows: page.clients }, {
+      field: "clients",
+      noun: "connections",
+      headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"],
+      cells: (client) => [
+        plain(client.client_id),
+        plain(client.user_name ?? "-"),
+        client.peer,
+        client.listener,
+        protocolName(client.protocol),
+        String(client.subscriptions),
+        String(client.owed)
+      ]
+    })
+  })).pipe(
+    Command.withDescription(
+      "List the connected clients with user, address, and the number of messages that wait for them"
+    ),
+    Command.withExamples([
+      { command: "emqttd ctl clients list", description: "Show the first thousand" },
+      { command: "emqttd ctl clients list --sort owed --order desc --limit 10", description: "Find slow clients" },
+      { command: "emqttd ctl clients list --limit 10000 --json", description: "Print JSON for a program" }
+    ])
+  )
+
+const expiryText = (seconds: number | null): string =>
+  seconds === null ? "never expires" : seconds === 0 ? "ends with the connection" : `expires after ${seconds} s`
+
+const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
+  const { connection, events, in_flight, queue, session, subscriptions, will } = client
+  return [
+    ...aligned([
+      ["client", plain(client.client_id)],
+      ["user", client.user_name === null ? "-" : plain(client.user_name)],
+      ...(connection === null ? [["connected", "no"]] : [
+        ["connected", `since ${timeText(connection.connected_at)} from ${connection.peer} on ${connection.listener}`],
+        ["protocol", `MQTT ${protocolName(connection.protocol)}, keep alive ${connection.keep_alive_seconds} s`]
+      ]),
+      [
+        "session",
+        `${expiryText(session.expiry_seconds)}${session.stored ? ", on disk" : ""}${
+          session.expires_at === null ? "" : `, ends ${timeText(session.expires_at)}`
+        }`
+      ],
+      ["queue", `${queue.in_memory + queue.on_disk} messages, ${bytesText(queue.bytes)} in memory`],
+      ["in flight", `${in_flight.total} messages`],
+      ["will", will === null ? "none" : `${plain(will.topic)}, ${bytesText(will.payload_bytes)}, QoS ${will.qos}`],
+      ["subscriptions", String(session.subscriptions)]
+    ]),
+    ...subscriptions.map(({ qos, topic_filter }) => `  ${plain(topic_filter)} (QoS ${qos})`),
+    ...(session.subscriptions > subscriptions.length ? ["  …"] : []),
+    ...(events.length === 0 ? [] : ["", ...eventLines(events)])
+  ]
+}
+
+export const showClient = Effect.fnUntraced(function* (params: { readonly clientId: string }) {
+  const client = yield* ask((api) => Effect.catchTag(api.clients.show({ params }), "NotFound", Effect.succeed))
+  if (!(client instanceof Error)) return yield* print(client, detailLines)
+  // The events say why the client is gone, or was never let in.
+  const events = yield* askEvents(params.clientId)
+  if (events.length === 0) return yield* exitWith(ExitCode.Refused, [`emqttd: ${plain(client.message)}`], "NotFound")
+  yield* print({ client_id: params.clientId, connection: null, session: null, events }, () => [
+    ...aligned([["client", plain(params.clientId)], ["connected", "no"], ["session", "none"]]),
+    "",
+    ...eventLines(events)
+  ])
+})
+
+const show = Command.make("show", { clientId }, showClient).pipe(
+  Command.withDescription(
+    "Show the details of a client: connection, session, subscriptions, waiting messages, will and latest events. Also works while it is away."
+  ),
+  Command.withShortDescription("Show the details of a client"),
+  Command.withExamples([{ command: "emqttd ctl clients show meter-17" }])
+)
+
+const kick = Command.make("kick", {
+  clientId: namedArgument("client-id", "The id of the client to disconnect")
+}, ({ clientId }) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.clients.kick({ params: { clientId } }))
+    yield* print({ kicked: clientId }, () => [`disconnected: ${plain(clientId)}`])
+  })).pipe(
+    Command.withDescription("Disconnect a client. Its session stays. An MQTT 5 client gets DISCONNECT 0x98."),
+    Command.withShortDescription("Disconnect a client"),
+    Command.withExamples([{ command: "emqttd ctl clients kick meter-17" }])
+  )
+
+export const clientsCommand = Command.make("clients").pipe(
+  Command.withDescription("List, show and disconnect clients"),
+  Command.withSubcommands([list, show, kick])
+)
