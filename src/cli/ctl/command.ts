@@ -19,8 +19,9 @@ import { traceCommand } from "../../manage/trace/ctl.ts"
 import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
+import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { sessionsCommand, subscriptionsCommand } from "./clientsCommand.ts"
+import { subscriptionsCommand } from "./clientsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
@@ -195,7 +196,7 @@ export const ctlCommand = <R>(
       tree,
       listeners,
       clientsCommand.pipe(withTarget),
-      sessionsCommand(target),
+      sessionsCommand.pipe(withTarget),
       subscriptionsCommand(target),
       topicsCommand(target),
       retainedCommand(target),
