@@ -20,8 +20,8 @@ import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/su
 import { eventsCommand } from "../../manage/events/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
+import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { subscriptionsCommand } from "./clientsCommand.ts"
 import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
@@ -197,7 +197,7 @@ export const ctlCommand = <R>(
       listeners,
       clientsCommand.pipe(withTarget),
       sessionsCommand.pipe(withTarget),
-      subscriptionsCommand(target),
+      subscriptionsCommand.pipe(withTarget),
       topicsCommand(target),
       retainedCommand(target),
       eventsCommand.pipe(withTarget),

@@ -1,0 +1,67 @@
+// `emqttd ctl subscriptions`.
+import { Effect } from "effect"
+import { Command, Flag } from "effect/cli"
+import { subscriptionsSorts } from "./api.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
+import { plain } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
+import { clientId } from "../clients/ctl.ts"
+
+const list = Command.make("list", {
+  ...listFlags,
+  sort: sortFlag(subscriptionsSorts),
+  client_id: textFlag("client", "ID", "Show only subscriptions of this client"),
+  topic_filter: textFlag("topic", "FILTER", "Show only subscriptions with exactly this filter"),
+  qos: numberFlag("qos", "QOS", "Show only subscriptions with this QoS"),
+  group: textFlag("group", "NAME", "Show only members of this shared group")
+}, (query) =>
+  Effect.gen(function* () {
+    const page = yield* ask((api) => api.subscriptions.list({ query }))
+    yield* printPage({ ...page, rows: page.subscriptions }, {
+      field: "subscriptions",
+      headings: ["CLIENT ID", "TOPIC FILTER", "QOS"],
+      cells: ({ client_id, qos, topic_filter }) => [plain(client_id), plain(topic_filter), String(qos)]
+    })
+  })).pipe(
+    Command.withDescription("List the subscriptions. --prefix and --search apply to the topic filter."),
+    Command.withExamples([{ command: "emqttd ctl subscriptions list --client meter-17" }])
+  )
+
+const subscription = {
+  client_id: clientId,
+  topic_filter: namedArgument("topic-filter", "The topic filter, with the mount point of the client if it has one")
+}
+
+const add = Command.make("add", {
+  ...subscription,
+  qos: Flag.Int("qos").pipe(
+    Flag.withMetavar("QOS"),
+    Flag.withDescription("The highest QoS of the messages"),
+    Flag.filter((qos) => qos >= 0 && qos <= 2, () => "--qos has to be 0, 1 or 2"),
+    Flag.withDefault(0),
+    Flag.map((qos) => qos as 0 | 1 | 2)
+  )
+}, (payload) =>
+  askAndPrint((api) => api.subscriptions.add({ payload }), ({ client_id, qos, topic_filter }) => [
+    `subscribed: ${plain(client_id)} to ${plain(topic_filter)} with QoS ${qos}`
+  ])).pipe(
+    Command.withDescription(
+      "Subscribe a client, as if it had asked for it. Its access rules do not apply until it connects again or the rules change."
+    ),
+    Command.withShortDescription("Subscribe a client"),
+    Command.withExamples([{ command: "emqttd ctl subscriptions add meter-17 'commands/#' --qos 1" }])
+  )
+
+const remove = Command.make("delete", subscription, (query) =>
+  Effect.gen(function* () {
+    yield* ask((api) => api.subscriptions.remove({ query }))
+    yield* print(
+      { deleted: query },
+      () => [`unsubscribed: ${plain(query.client_id)} from ${plain(query.topic_filter)}`]
+    )
+  })).pipe(Command.withDescription("Unsubscribe a client"))
+
+export const subscriptionsCommand = Command.make("subscriptions").pipe(
+  Command.withDescription("List subscriptions, and subscribe and unsubscribe clients"),
+  Command.withSubcommands([list, add, remove])
+)
