@@ -21,8 +21,9 @@ import { eventsCommand } from "../../manage/events/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
+import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { retainedCommand, topicsCommand } from "./topicsCommand.ts"
+import { topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
@@ -199,7 +200,7 @@ export const ctlCommand = <R>(
       sessionsCommand.pipe(withTarget),
       subscriptionsCommand.pipe(withTarget),
       topicsCommand(target),
-      retainedCommand(target),
+      retainedCommand.pipe(withTarget),
       eventsCommand.pipe(withTarget),
       traceCommand.pipe(withTarget),
       logCommand.pipe(withTarget),
