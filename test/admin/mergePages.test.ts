@@ -68,4 +68,23 @@ describe("pages of several nodes", () => {
       assert.deepStrictEqual(found, expected, `seed ${seed}, round ${round}`)
     }
   })
+
+  it.each(["asc", "desc"] as const)(
+    "have each entry on one page if the nodes are unequal, in the order %s",
+    (order) => {
+      const names = [["a", "b", "c", "d", "e", "f"], ["g"], [], ["aa", "h", "i"]]
+      const nodes = names.map((ofNode) => ofNode.map((name) => ({ name, key: 0 })))
+      const found: Array<string> = []
+      for (let pages = 0, after: string | undefined; pages < 20; pages++) {
+        const { next, rows, total } = pageOf(nodes, { limit: 2, order, ...(after === undefined ? {} : { after }) })
+        assert.strictEqual(total, 10)
+        assert.isAtMost(rows.length, 2)
+        found.push(...rows.map(({ name }: Entry) => name))
+        if (next === null) break
+        after = next
+      }
+      const all = names.flat().sort()
+      assert.deepStrictEqual(found, order === "asc" ? all : all.toReversed())
+    }
+  )
 })

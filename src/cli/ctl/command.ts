@@ -22,8 +22,8 @@ import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
+import { topicsCommand } from "../../manage/topics/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { topicsCommand } from "./topicsCommand.ts"
 import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
@@ -199,7 +199,7 @@ export const ctlCommand = <R>(
       clientsCommand.pipe(withTarget),
       sessionsCommand.pipe(withTarget),
       subscriptionsCommand.pipe(withTarget),
-      topicsCommand(target),
+      topicsCommand.pipe(withTarget),
       retainedCommand.pipe(withTarget),
       eventsCommand.pipe(withTarget),
       traceCommand.pipe(withTarget),

@@ -1,0 +1,30 @@
+// `emqttd ctl topics tree`.
+import { Command } from "effect/cli"
+import type { Branches } from "./api.ts"
+import { optionalArgument, textFlag } from "../../cli/ctl/flags.ts"
+import { aligned, plain } from "../../cli/ctl/render.ts"
+import { askAndPrint } from "../../cli/ctl/verb.ts"
+
+const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>
+  aligned([
+    ["TOPIC", "BELOW", "MESSAGES/S", "RETAINED", "VALUE"],
+    ...branches.map((one) => [
+      plain(one.topic),
+      `${one.children}${one.children_exact ? "" : "+"}`,
+      one.messages_per_second.toFixed(1),
+      one.retained ? "yes" : "no",
+      plain(one.preview ?? "")
+    ]),
+    ...total > branches.length ? [[`${total - branches.length} more: use --search`]] : []
+  ])
+
+export const topicTreeCommand = Command.make("tree", {
+  parent: optionalArgument("topic", "Show the level below this topic"),
+  search: textFlag("search", "TEXT", "Show topics at any depth that contain this text")
+}, (query) => askAndPrint((api) => api.topicTree.branches({ query }), branchLines)).pipe(
+  Command.withDescription(
+    "Show one level of the published topics. The node then counts messages for two minutes, so run it again for rates and values."
+  ),
+  Command.withShortDescription("Show one level of the published topics"),
+  Command.withExamples([{ command: "emqttd ctl topics tree plant" }])
+)
