@@ -23,8 +23,8 @@ import { sessionsCommand } from "../../manage/sessions/ctl.ts"
 import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { topicsCommand } from "../../manage/topics/ctl.ts"
+import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { attentionCommand, loadCommand } from "./overviewCommands.ts"
 import { Target } from "./verb.ts"
 import { namedArgument } from "./namedArgument.ts"
 
@@ -191,8 +191,8 @@ export const ctlCommand = <R>(
     ]),
     Command.withSubcommands([
       status,
-      loadCommand(target).pipe(Command.withExamples([{ command: "emqttd ctl load" }])),
-      attentionCommand(target).pipe(Command.withExamples([{ command: "emqttd ctl attention" }])),
+      loadCommand.pipe(withTarget),
+      attentionCommand.pipe(withTarget),
       reload,
       tree,
       listeners,

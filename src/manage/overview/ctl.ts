@@ -1,0 +1,32 @@
+// `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
+import { Command } from "effect/cli"
+import type { Attention, CurrentLoad } from "./api.ts"
+import { aligned, plain } from "../../cli/ctl/render.ts"
+import { askAndPrint } from "../../cli/ctl/verb.ts"
+
+const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>
+  aligned([
+    ["clients", String(load.clients)],
+    ["messages in/s", load.in_per_second.toFixed(1)],
+    ["messages out/s", load.out_per_second.toFixed(1)],
+    ["dropped/s", load.dropped_per_second.toFixed(1)]
+  ])
+
+export const loadCommand = Command.make("load", {}, () => askAndPrint((api) => api.overview.load(), loadLines)).pipe(
+  Command.withDescription("Show the number of clients and the rates of messages"),
+  Command.withExamples([{ command: "emqttd ctl load" }])
+)
+
+const concernLines = ({ concerns }: Attention): ReadonlyArray<string> =>
+  concerns.length === 0
+    ? ["Nothing needs attention."]
+    : aligned(concerns.map(({ kind, message, subject }) => [kind, plain(subject), plain(message)]))
+
+export const attentionCommand = Command.make(
+  "attention",
+  {},
+  () => askAndPrint((api) => api.overview.attention(), concernLines)
+).pipe(
+  Command.withDescription("List what needs attention"),
+  Command.withExamples([{ command: "emqttd ctl attention" }])
+)
