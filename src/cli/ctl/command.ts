@@ -24,9 +24,9 @@ import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
 import { retainedCommand } from "../../manage/retained/ctl.ts"
 import { topicsCommand } from "../../manage/topics/ctl.ts"
 import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
+import { listenersCommand } from "../../manage/listeners/ctl.ts"
 import { type ExitWith, JsonErrors } from "../Exit.ts"
 import { Target } from "./verb.ts"
-import { namedArgument } from "./namedArgument.ts"
 
 const text = (name: string, metavar: string, description: string) =>
   Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
@@ -149,37 +149,6 @@ export const ctlCommand = <R>(
       Command.withExamples([{ command: "emqttd ctl reload", description: "Apply changes of the configuration file" }])
     )
 
-  const listenersList = Command.make("list", {}, () =>
-    Effect.gen(function* () {
-      yield* (yield* questions).listenersList(yield* target)
-    })).pipe(Command.withDescription("List the listeners with address, state and number of clients"))
-
-  const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")
-
-  const listenersStart = Command.make("start", { name }, ({ name }) =>
-    Effect.gen(function* () {
-      yield* (yield* questions).listenerStart(yield* target, name)
-    })).pipe(Command.withDescription("Open a listener, even if it is disabled in the settings"))
-
-  const listenersStop = Command.make("stop", { name }, ({ name }) =>
-    Effect.gen(function* () {
-      yield* (yield* questions).listenerStop(yield* target, name)
-    })).pipe(
-      Command.withDescription(
-        "Close a listener until you start it again, and disconnect its clients. MQTT 5 clients get DISCONNECT 0x98."
-      ),
-      Command.withShortDescription("Close a listener and disconnect its clients")
-    )
-
-  const listeners = Command.make("listeners").pipe(
-    Command.withDescription("List, open and close the listeners"),
-    Command.withExamples([{
-      command: "emqttd ctl listeners stop tcp",
-      description: "Stop accepting clients without TLS"
-    }]),
-    Command.withSubcommands([listenersList, listenersStart, listenersStop])
-  )
-
   return shared.pipe(
     Command.withDescription("Show the state of a running node, and change it"),
     Command.withExamples([
@@ -195,7 +164,7 @@ export const ctlCommand = <R>(
       attentionCommand.pipe(withTarget),
       reload,
       tree,
-      listeners,
+      listenersCommand.pipe(withTarget),
       clientsCommand.pipe(withTarget),
       sessionsCommand.pipe(withTarget),
       subscriptionsCommand.pipe(withTarget),
