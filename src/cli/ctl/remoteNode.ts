@@ -50,9 +50,9 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
     return yield* badUsage(`--url ${plain(url)}: expected a URL such as https://host:18083`)
   }
   if (parsed.username !== "") return yield* badUsage("--url: the key does not belong in the URL. Use --key.")
-  const given = flags.key === undefined && flags.keyFile === undefined ? variables : flags
-  const file = given.key === undefined ? given.keyFile : undefined
-  const text = file === undefined ? given.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()
+  const source = flags.key === undefined && flags.keyFile === undefined ? variables : flags
+  const file = source.key === undefined ? source.keyFile : undefined
+  const text = file === undefined ? source.key : (yield* textOf(file, "--key-file")).split("\n")[0]?.trim()
   // A line of `http.keys_file` may have a role after the secret.
   const [, name, secret] = /^([^:]+):([^:]+)/.exec(text ?? "") ?? []
   if (text !== undefined && (name === undefined || secret === undefined)) {

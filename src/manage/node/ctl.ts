@@ -1,0 +1,149 @@
+// `emqttd ctl status`, `tree`, `counters` and `reload`. The first two also show each worker of the node.
+import { Array, Effect } from "effect"
+import { Command } from "effect/cli"
+import { combinedStatus, combinedTree, type Counts, type Status, type TreePart } from "./api.ts"
+import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
+import { numberFlag } from "../../cli/ctl/flags.ts"
+import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
+import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
+import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { listenerLines } from "../listeners/ctl.ts"
+
+const statusLines = (status: Status): ReadonlyArray<string> => {
+  const { memory, overload, retained, store } = status
+  return [
+    ...aligned([
+      ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
+      ["health", status.health.ok ? "ok" : `not ok: ${status.health.reasons.join("; ")}`],
+      ["up", spanText(status.uptime_seconds)],
+      ["connections", `${status.connections} connected, ${status.handshakes} connecting`],
+      ["sessions", String(status.sessions)],
+      ["subscriptions", String(status.subscriptions)],
+      ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
+      ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
+      ["event loop", `${status.event_loop_lag_ms} ms late`],
+      ["store", store.failure === "" ? "ok" : `cannot write: ${store.failure}`],
+      ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
+      ...overload.map(({ refused, setting, since }) => [
+        "",
+        `${setting} reached since ${new Date(since).toISOString()}, ${refused} clients refused`
+      ])
+    ]),
+    "",
+    ...listenerLines(status.listeners)
+  ]
+}
+
+const figureHeadings = ["UP", "CONNECTIONS", "SESSIONS", "MEMORY"]
+
+const figures = (one: Status): ReadonlyArray<string> => [
+  spanText(one.uptime_seconds),
+  String(one.connections),
+  String(one.sessions),
+  bytesText(one.memory.resident_bytes)
+]
+
+const workerLines = (
+  workers: ReadonlyArray<Status & { readonly worker: number }>,
+  missing: ReadonlyArray<MissingWorker>
+): ReadonlyArray<string> =>
+  aligned([
+    ["WORKER", "NODE", "PROCESS", ...figureHeadings],
+    ...workers.map((one) => [String(one.worker), one.node, String(one.process), ...figures(one)]),
+    ...missing.map(({ worker }) => [String(worker), "does not answer", "-", "-", "-", "-", "-"])
+  ])
+
+const nodeLines = (nodes: ReadonlyArray<Status>): ReadonlyArray<string> =>
+  aligned([
+    ["NODE", "HEALTH", ...figureHeadings],
+    ...nodes.map((one) => [plain(one.node), one.health.ok ? "ok" : "not ok", ...figures(one)])
+  ])
+
+export const statusCommand = Command.make("status", {}, () =>
+  Effect.gen(function* () {
+    const node = yield* nodeClient
+    const answers = yield* node.askEachWorker((api) => api.node.status())
+    // Over HTTP a member of a cluster has added up the figures already, and lists the nodes.
+    const { nodes } = answers[0].answer
+    const sum = nodes === undefined ? combinedStatus(Array.map(answers, ({ answer }) => answer)) : answers[0].answer
+    if (node.hasWorkers) {
+      const workers = answers.map(({ answer, worker }) => ({ worker, ...answer }))
+      const missing = node.missingWorkers
+      yield* print({ ...sum, workers, missing }, () => [...statusLines(sum), "", ...workerLines(workers, missing)])
+    } else yield* print(sum, () => [...statusLines(sum), ...(nodes === undefined ? [] : ["", ...nodeLines(nodes)])])
+    if (!sum.health.ok) return yield* exitWith(ExitCode.Refused, [])
+  })).pipe(
+    Command.withDescription(
+      "Show the state of the node. Exit code 0 if it is healthy, 1 if it is not, 69 if it does not answer."
+    ),
+    Command.withShortDescription("Show the state of the node"),
+    Command.withExamples([
+      { command: "emqttd ctl status", description: "Ask the node of ./emqttd.toml or ./data" },
+      {
+        command: "emqttd ctl status --socket /var/lib/emqttd/emqttd.sock --json",
+        description: "Use it as a health check"
+      }
+    ])
+  )
+
+const treeLines = (root: TreePart): ReadonlyArray<string> => {
+  const rows: Array<ReadonlyArray<string>> = [["NAME", "RESTART", "STATUS", "RESTARTS"]]
+  const add = (part: TreePart, indent: string, branch: string): void => {
+    rows.push([indent + branch + plain(part.name), part.restart, part.status, String(part.restarts)])
+    const below = branch === "" ? "" : indent + (branch === "└─ " ? "   " : "│  ")
+    const omitted = part.omitted ?? 0
+    for (const [at, child] of part.children.entries()) {
+      add(child, below, at === part.children.length - 1 && omitted === 0 ? "└─ " : "├─ ")
+    }
+    if (omitted > 0) rows.push([`${below}└─ and ${omitted} more`, "", "", ""])
+  }
+  add(root, "", "")
+  return aligned(rows)
+}
+
+export const treeCommand = Command.make("tree", {
+  limit: numberFlag("limit", "N", "Show at most this many entries (up to 10,000)")
+}, (query) =>
+  Effect.gen(function* () {
+    const node = yield* nodeClient
+    const trees = yield* node.askEachWorker((api) => api.node.tree({ query }))
+    const tree = node.hasWorkers ? combinedTree(trees.map(({ answer, worker }) => [worker, answer])) : trees[0].answer
+    yield* print(tree, treeLines)
+  })).pipe(
+    Command.withDescription("Show the supervision tree: the running parts and how often each was restarted"),
+    Command.withExamples([
+      { command: "emqttd ctl tree", description: "Show the first ten sessions and connections" },
+      { command: "emqttd ctl tree --limit 0", description: "Show no sessions and connections" }
+    ])
+  )
+
+const counterLines = (counts: Counts): ReadonlyArray<string> =>
+  aligned(Object.entries(counts).map(([name, count]) => [name, String(count)]))
+
+export const countersCommand = Command.make(
+  "counters",
+  {},
+  () => askAndPrint((api) => api.node.counters(), counterLines)
+).pipe(
+  Command.withDescription("Show all counters since the start, one a line"),
+  Command.withExamples([{
+    command: "emqttd ctl counters | grep dropped",
+    description: "Show dropped messages by reason"
+  }])
+)
+
+export const reloadCommand = Command.make("reload", {}, () =>
+  Effect.gen(function* () {
+    const { faults, need_restart } = yield* ask((api) => api.node.reload())
+    yield* print({ faults, need_restart }, () => [
+      ...(faults.length === 0 ? ["settings read again"] : []),
+      ...need_restart.map((key) => `changed, but needs a restart: ${key}`)
+    ])
+    if (faults.length > 0) return yield* exitWith(ExitCode.Refused, faults.map((fault) => `emqttd: ${fault}`))
+  })).pipe(
+    Command.withDescription(
+      "Read settings, access rules and certificates again, like SIGHUP. The command prints all faults, and then exits with 1."
+    ),
+    Command.withShortDescription("Read settings, access rules and certificates again, like SIGHUP"),
+    Command.withExamples([{ command: "emqttd ctl reload", description: "Apply changes of the configuration file" }])
+  )
