@@ -1,5 +1,5 @@
 // `emqttd --workers N`: several processes that are one broker. The real program, started and stopped as a user would.
-import { afterEach, describe, expect, it } from "vitest"
+import { afterEach, describe, expect, it, onTestFinished } from "vitest"
 import * as fs from "node:fs"
 import * as net from "node:net"
 import * as os from "node:os"
@@ -7,7 +7,8 @@ import * as path from "node:path"
 import { once } from "node:events"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { nodeOfWorker, workerSettings, workersFault } from "../../src/config/workerSettings.ts"
-import { run } from "./EmqttdProcess.ts"
+import { eventually } from "../support/eventually.ts"
+import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { isAlive, until, WorkerNode } from "./WorkerNode.ts"
 
 let node: WorkerNode | undefined
@@ -101,6 +102,7 @@ describe("workers", { timeout: 300_000 }, () => {
     const joined = await node.ctl("cluster", "join", "127.0.0.1:4370")
     expect(joined.code).toBe(1)
     expect(joined.stderr).toMatch(/a cluster on the network needs cluster\.listen/)
+    expect(joined.stderr.trimEnd().split("\n"), "both workers refuse, and ctl says it once").toHaveLength(1)
     expect((await node.ctl("status")).stdout).toMatch(/WORKER +NODE +PROCESS/)
     const pids = (await node.status()).workers.map((one) => one.process)
     node.process.signal("SIGTERM")
@@ -139,6 +141,19 @@ describe("workers", { timeout: 300_000 }, () => {
     expect(workers[0]?.connections).toBeGreaterThan(0)
   })
 
+  it("a trace names one that is killed, and goes on with the other", async () => {
+    const node = await start()
+    const [, second] = (await node.status()).workers
+    if (second === undefined) throw new Error("no second worker")
+    const trace = new EmqttdProcess(["ctl", "trace", "client", "c", "--data", node.directory])
+    onTestFinished(() => trace.kill())
+    await until(() => trace.stdout.match(/following client c/g)?.length === 2)
+    process.kill(second.process, "SIGKILL")
+    await eventually("the trace names the worker", () => trace.stdout.includes("the trace has ended on worker 2"))
+    node.process.signal("SIGTERM")
+    expect((await trace.ended).code).toBe(0)
+  })
+
   it("while one is away ctl answers for the others and names it; when the parent is killed they end", async () => {
     const node = await start()
     const clients = await node.spread()
@@ -165,6 +180,11 @@ describe("workers", { timeout: 300_000 }, () => {
         const there = JSON.parse(list.stdout).clients.length
         expect(there).toBeGreaterThan(0)
         expect(there).toBeLessThan(clients.length)
+        await run(["ctl", "users", "add", "bob", "--data", node.directory], { input: "sesame\n" })
+        const kicked = await node.ctl("users", "delete", "bob", "--kick")
+        expect(kicked.code).toBe(0)
+        expect(kicked.stderr).toMatch(reason)
+        expect(await node.ctl("reload")).toMatchObject({ code: 69, stdout: "" })
         const stopped = await node.ctl("listeners", "stop", "tcp")
         expect(stopped.code).toBe(69)
         expect(stopped.stderr).toMatch(reason)

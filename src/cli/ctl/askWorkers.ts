@@ -1,15 +1,16 @@
-// Sends one request of `emqttd ctl` to the workers of a local node, and makes one answer of theirs. The endpoint declares
-// how, and the code is the same that combines the nodes of a cluster. A node without workers counts as one worker.
+// Sends one request of `emqttd ctl` to the workers of a local node, and makes one answer of theirs. The endpoint
+// declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
 // Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
 import { Data, Effect } from "effect"
 import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
 import { combiningAt } from "../../manage/Api.ts"
 import { type Combining, everyone } from "../../manage/combining.ts"
-import { answerOf, jointAnswer, type Question, responseOf } from "../../manage/server/jointAnswer.ts"
-import type { JointNodeAnswer } from "../../manage/server/OtherNodes.ts"
 import { linesType } from "../../manage/pages.ts"
+import { answerOf, jointAnswer, responseOf } from "../../manage/server/jointAnswer.ts"
+import type { JointNodeAnswer } from "../../manage/server/OtherNodes.ts"
 import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { atOnce } from "../../otp/inSlices.ts"
+import { invariant } from "../../otp/invariant.ts"
 
 export interface Worker {
   /** The first worker has the number 1. */
@@ -91,8 +92,10 @@ const askTogether = Effect.fnUntraced(function* (
   const byName = new Map(workers.map((one) => [`worker ${one.worker}`, one]))
   const answers = new Map<string, JointNodeAnswer>()
   const unreached = new Map<string, ReadonlyArray<Unreached>>()
-  const ask: Question["ask"] = async (node) => {
-    const sent = await Effect.runPromise(Effect.result(send(byName.get(node)!, { ...request, headers })))
+  const ask = async (node: string) => {
+    const worker = byName.get(node)
+    invariant(worker !== undefined, "only workers of this node are asked")
+    const sent = await Effect.runPromise(Effect.result(send(worker, { ...request, headers })))
     if (sent._tag === "Failure") {
       unreached.set(node, sent.failure.missing)
       return { node, reason: "it does not answer" }

@@ -1,10 +1,10 @@
 // `emqttd ctl bans`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { type Ban, banSorts } from "./api.ts"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
+import { type Ban, banSorts } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
 const kindOf = { client: "client_id", user: "user_name", address: "address" } as const

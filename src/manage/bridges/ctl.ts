@@ -2,12 +2,12 @@
 // but a node and a topic.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "./api.ts"
 import { namedArgument, optionalArgument } from "../../cli/ctl/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../cli/Exit.ts"
 import { addressOfNode, madeBridgeName } from "../../config/madeBridges.ts"
+import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "./api.ts"
 
 const stateText = ({ reason, retry_at, state }: BridgeConnection): string => {
   const more = reason === "" ? "" : `: ${plain(reason)}`

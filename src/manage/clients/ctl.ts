@@ -1,12 +1,12 @@
 // `emqttd ctl clients`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { type ClientDetails, clientsSorts } from "./api.ts"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
+import { type ClientDetails, clientsSorts } from "./api.ts"
 
 export const clientId = namedArgument("client-id", "The id of the client")
 export const userFlag = textFlag("user", "NAME", "Show only clients with this user name")

@@ -1,12 +1,12 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import { type ClusterStatus, combinedCluster } from "./api.ts"
 import { namedArgument } from "../../cli/ctl/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import type { ClusterStatus } from "./api.ts"
 
 const states: { readonly [State in ClusterStatus["state"]]: string } = {
   member: "a member",
@@ -80,6 +80,7 @@ const status = Command.make("status", {}, () =>
   Effect.gen(function* () {
     const node = yield* nodeClient
     const answers = yield* node.askEachWorker((api) => api.cluster.status())
+    const { combinedCluster } = yield* Effect.promise(() => import("./api.ts"))
     const status = combinedCluster(Array.map(answers, ({ answer }) => answer))
     const workers = answers.map(({ answer, worker }) => ({ worker, ...answer }))
     const details = node.hasWorkers ? { workers, missing: node.missingWorkers } : {}

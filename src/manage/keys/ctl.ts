@@ -2,10 +2,10 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
-import type { ListedKey } from "./api.ts"
 import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/ctl/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, nodeClient, print, printPage } from "../../cli/ctl/verb.ts"
+import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")
 

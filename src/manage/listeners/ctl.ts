@@ -1,11 +1,11 @@
 // `emqttd ctl listeners`. `emqttd ctl status` prints the listeners too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import type { ListenerStatus } from "./api.ts"
 import { namedArgument } from "../../cli/ctl/flags.ts"
 import { aligned } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print } from "../../cli/ctl/verb.ts"
 import { hostPort } from "../../platform/hostPort.ts"
+import type { ListenerStatus } from "./api.ts"
 
 const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")
 

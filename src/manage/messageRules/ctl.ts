@@ -1,11 +1,11 @@
 // `emqttd ctl message-rules`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { combinedSetAside, type ListedMessageRule, type MessageRulesList, type SetAsideList } from "./api.ts"
 import { namedArgument } from "../../cli/ctl/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printsJson } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import type { ListedMessageRule, MessageRulesList, SetAsideList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
 
@@ -98,6 +98,8 @@ const refused = Command.make("refused", { name }, ({ name }) =>
     // An export has all refused results.
     const wanted = (yield* printsJson) ? first.total : 0
     for (let skip = refusedPage; skip < wanted; skip += refusedPage) further.push(yield* page(skip))
+    // The merge also restores the long numbers that reading the answers has rounded.
+    const { combinedSetAside } = yield* Effect.promise(() => import("./api.ts"))
     yield* print({ ...combinedSetAside([first, ...further]), total: first.total }, refusedLines)
   })).pipe(
     Command.withDescription("List the results that the sink refuses for good, with the reason. --json exports them."),

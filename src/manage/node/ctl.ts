@@ -1,13 +1,13 @@
 // `emqttd ctl status`, `tree`, `counters` and `reload`. The first two also show each worker of the node.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import { combinedStatus, combinedTree, type Counts, type Status, type TreePart } from "./api.ts"
 import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
 import { numberFlag } from "../../cli/ctl/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { listenerLines } from "../listeners/ctl.ts"
+import type { Counts, Status, TreePart } from "./api.ts"
 
 const statusLines = (status: Status): ReadonlyArray<string> => {
   const { memory, overload, retained, store } = status
@@ -63,6 +63,7 @@ export const statusCommand = Command.make("status", {}, () =>
   Effect.gen(function* () {
     const node = yield* nodeClient
     const answers = yield* node.askEachWorker((api) => api.node.status())
+    const { combinedStatus } = yield* Effect.promise(() => import("./api.ts"))
     // Over HTTP a member of a cluster has added up the figures already, and lists the nodes.
     const { nodes } = answers[0].answer
     const sum = nodes === undefined ? combinedStatus(Array.map(answers, ({ answer }) => answer)) : answers[0].answer
@@ -107,6 +108,7 @@ export const treeCommand = Command.make("tree", {
   Effect.gen(function* () {
     const node = yield* nodeClient
     const trees = yield* node.askEachWorker((api) => api.node.tree({ query }))
+    const { combinedTree } = yield* Effect.promise(() => import("./api.ts"))
     const tree = node.hasWorkers ? combinedTree(trees.map(({ answer, worker }) => [worker, answer])) : trees[0].answer
     yield* print(tree, treeLines)
   })).pipe(

@@ -1,8 +1,8 @@
 // `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
 import { Command } from "effect/cli"
-import type { Attention, CurrentLoad } from "./api.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { askAndPrint } from "../../cli/ctl/verb.ts"
+import type { Attention, CurrentLoad } from "./api.ts"
 
 const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>
   aligned([

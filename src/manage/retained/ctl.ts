@@ -1,11 +1,11 @@
 // `emqttd ctl retained`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { type RetainedMessage, retainedSorts } from "./api.ts"
 import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { type RetainedMessage, retainedSorts } from "./api.ts"
 
 const conditions = {
   qos: numberFlag("qos", "QOS", "Only messages with this QoS"),

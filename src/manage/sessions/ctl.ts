@@ -1,11 +1,11 @@
 // `emqttd ctl sessions`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { sessionsSorts } from "./api.ts"
 import { choiceFlag, listFlags, sortFlag } from "../../cli/ctl/flags.ts"
 import { plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, print, printPage } from "../../cli/ctl/verb.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
+import { sessionsSorts } from "./api.ts"
 
 const list = Command.make("list", {
   ...listFlags,

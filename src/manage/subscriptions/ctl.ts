@@ -1,11 +1,11 @@
 // `emqttd ctl subscriptions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { subscriptionsSorts } from "./api.ts"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/ctl/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, print, printPage } from "../../cli/ctl/verb.ts"
 import { clientId } from "../clients/ctl.ts"
+import { subscriptionsSorts } from "./api.ts"
 
 const list = Command.make("list", {
   ...listFlags,

@@ -2,13 +2,13 @@
 import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
-import type { ListedSetting, LogLines } from "./api.ts"
 import { switchFlag } from "../../cli/ctl/flags.ts"
 import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { fileErrorReason } from "../../cli/fileErrorReason.ts"
 import { logLevels } from "../../config/Settings.ts"
+import type { ListedSetting, LogLines } from "./api.ts"
 
 const logLines = ({ lines }: LogLines): ReadonlyArray<string> =>
   aligned(lines.map(({ at, fields, level, message }) => [

@@ -1,9 +1,9 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import type { Branches } from "./api.ts"
 import { optionalArgument, textFlag } from "../../cli/ctl/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { askAndPrint } from "../../cli/ctl/verb.ts"
+import type { Branches } from "./api.ts"
 
 const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>
   aligned([

@@ -1,12 +1,12 @@
 // `emqttd ctl topics`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { withinLimit, writeCursor } from "../pages.ts"
-import type { ListedTopic, TopicsQuery } from "./api.ts"
 import { listFlags, namedArgument } from "../../cli/ctl/flags.ts"
 import { plain } from "../../cli/ctl/render.ts"
 import { ask, nodeClient, printPage } from "../../cli/ctl/verb.ts"
+import { withinLimit, writeCursor } from "../pages.ts"
 import { topicTreeCommand } from "../topicTree/ctl.ts"
+import type { ListedTopic, TopicsQuery } from "./api.ts"
 
 /** Adds up the rows that have the same filter. */
 export const oneRowPerFilter = (routes: ReadonlyArray<ListedTopic>): ReadonlyArray<ListedTopic> =>

@@ -2,12 +2,12 @@
 // Invariant: a password is never printed.
 import { Console, Effect } from "effect"
 import { Command } from "effect/cli"
-import type { UsersPage } from "./api.ts"
 import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/ctl/flags.ts"
 import { aligned, plain } from "../../cli/ctl/render.ts"
 import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/verb.ts"
 import { ExitCode, exitWith } from "../../cli/Exit.ts"
 import { askPassword } from "../../cli/passwd/askPassword.ts"
+import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
 const kick = switchFlag("kick", "Also disconnect the clients of this user")
