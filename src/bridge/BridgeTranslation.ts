@@ -112,7 +112,7 @@ export class BridgeTranslation implements Translation {
   private isTooFar(message: Message): boolean {
     const { maxHops, tally } = this.parts
     const counted = Number(message.userProperty(hiveMqHops) ?? 0) || 0
-    const hops = Math.max(counted, message.mark?.way.hops ?? 0)
+    const hops = Math.max(counted, message.mark?.trail.hops ?? 0)
     if (hops <= maxHops) return false
     tally.drop("loop", message.topic, `it crosses ${hops} bridges, and max_hops is ${maxHops}`)
     return true

@@ -15,6 +15,7 @@ import { clientSubcommands, completionsWithClients } from "./client/command.ts"
 import { copyCommand } from "./copy/command.ts"
 import { ctlCommand } from "./ctl/command.ts"
 import { ExitCode, type ExitWith, exitWith, jsonError } from "./Exit.ts"
+import { optionalFlag, qosFlag, switchFlag, textFlag } from "./flags.ts"
 import { helpText } from "./helpText.ts"
 import { importCommand } from "./import/command.ts"
 import { passwdCommand } from "./passwd/command.ts"
@@ -22,50 +23,49 @@ import { pluginCommand } from "./plugin/command.ts"
 import { collectHangUps } from "./reloadSettings.ts"
 import { storeCommand } from "./store/command.ts"
 
-const setting = (name: string, metavar: string, description: string) =>
-  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
-
 const choice = <const Choices extends ReadonlyArray<string>>(name: string, choices: Choices, description: string) =>
   Flag.Literals(name, choices).pipe(Flag.withMetavar("WORD"), Flag.withDescription(description), Flag.optional)
 
 const base = Command.make("emqttd").pipe(
   Command.withSharedFlags({
-    config: setting(
+    config: optionalFlag(
       "config",
       "FILE",
       "Read the settings from this TOML or YAML file (default: $EMQTTD_CONFIG, ./emqttd.toml or /etc/emqttd/emqttd.toml)"
     ).pipe(Flag.withAlias("c")),
-    port: setting("port", "N", "Set the port of the tcp listener (listeners.tcp.port, default 1883)").pipe(
+    port: optionalFlag("port", "N", "Set the port of the tcp listener (listeners.tcp.port, default 1883)").pipe(
       Flag.withAlias("p")
     ),
-    host: setting("host", "ADDRESS", "Set the address of the tcp listener (listeners.tcp.address, default 0.0.0.0)"),
-    data: setting("data", "DIRECTORY", "Keep the node's state in this directory (node.data_dir, default ./data)"),
+    host: optionalFlag(
+      "host",
+      "ADDRESS",
+      "Set the address of the tcp listener (listeners.tcp.address, default 0.0.0.0)"
+    ),
+    data: optionalFlag("data", "DIRECTORY", "Keep the node's state in this directory (node.data_dir, default ./data)"),
     logLevel: choice("log-level", logLevels, "Log messages of this level and above (log.level, default info)"),
     logFormat: choice("log-format", logFormats, "Set the format of log lines (log.format, default auto)"),
-    nodeName: setting("node-name", "NAME", "Name this node (node.name, default emqttd@127.0.0.1)"),
-    cluster: Flag.String("cluster").pipe(
-      Flag.withMetavar("HOST:PORT"),
-      Flag.withDescription("Join the cluster of this member (cluster.peers); repeat the flag for more members"),
-      Flag.atLeast(0)
-    ),
-    clusterListen: setting(
+    nodeName: optionalFlag("node-name", "NAME", "Name this node (node.name, default emqttd@127.0.0.1)"),
+    cluster: textFlag(
+      "cluster",
+      "HOST:PORT",
+      "Join the cluster of this member (cluster.peers); repeat the flag for more members"
+    ).pipe(Flag.atLeast(0)),
+    clusterListen: optionalFlag(
       "cluster-listen",
       "HOST:PORT",
       "Accept connections from other nodes on this address (cluster.listen)"
     ),
-    workers: setting("workers", "N", "Run this many processes on the same ports (node.workers, default 1)"),
-    clusterSecretFile: setting(
+    workers: optionalFlag("workers", "N", "Run this many processes on the same ports (node.workers, default 1)"),
+    clusterSecretFile: optionalFlag(
       "cluster-secret-file",
       "FILE",
       "Read the secret that all nodes of the cluster share from this file (cluster.secret_file)"
     ),
-    set: Flag.String("set").pipe(
-      Flag.withMetavar("KEY=VALUE"),
-      Flag.withDescription(
-        "Change any setting, as in --set session.max_inflight=64; repeat the flag for more settings"
-      ),
-      Flag.atLeast(0)
-    )
+    set: textFlag(
+      "set",
+      "KEY=VALUE",
+      "Change any setting, as in --set session.max_inflight=64; repeat the flag for more settings"
+    ).pipe(Flag.atLeast(0))
   })
 )
 
@@ -140,7 +140,7 @@ const check = Command.make("check", {}, () =>
   )
 
 const dump = Command.make("dump", {
-  json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON instead of TOML"), Flag.withDefault(false))
+  json: switchFlag("json", "Print JSON instead of TOML")
 }, ({ json }) =>
   Effect.gen(function* () {
     const loaded = yield* settings(yield* base)
@@ -190,24 +190,17 @@ const copy = copyCommand(Effect.flatMap(base, settings))
 const bridge = bridgeCommand(Effect.flatMap(base, settings))
 
 const aclTest = Command.make("test", {
-  client: setting("client", "ID", "Use this client id (default: none)"),
-  user: setting("user", "NAME", "Use this user name (default: none, an anonymous client)"),
-  address: setting("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
-  listener: setting("listener", "NAME", "Let the client use this listener (default tcp)"),
-  certificateName: setting(
+  client: optionalFlag("client", "ID", "Use this client id (default: none)"),
+  user: optionalFlag("user", "NAME", "Use this user name (default: none, an anonymous client)"),
+  address: optionalFlag("address", "IP", "Let the client connect from this address (default 127.0.0.1)"),
+  listener: optionalFlag("listener", "NAME", "Let the client use this listener (default tcp)"),
+  certificateName: optionalFlag(
     "certificate-cn",
     "NAME",
     "Use this common name of the client's certificate (default: none)"
   ),
-  qos: Flag.Literals("qos", ["0", "1", "2"]).pipe(
-    Flag.withMetavar("N"),
-    Flag.withDescription("Set the QoS of the PUBLISH, or the QoS that the SUBSCRIBE requests (default 0)"),
-    Flag.withDefault("0" as const)
-  ),
-  retain: Flag.Boolean("retain").pipe(
-    Flag.withDescription("Set the RETAIN flag of the PUBLISH"),
-    Flag.withDefault(false)
-  ),
+  qos: qosFlag("Set the QoS of the PUBLISH, or the QoS that the SUBSCRIBE requests (default 0)"),
+  retain: switchFlag("retain", "Set the RETAIN flag of the PUBLISH"),
   action: Argument.Literals("action", ["publish", "subscribe"]).pipe(Argument.withDescription("The client's request")),
   topic: Argument.String("topic").pipe(
     Argument.withDescription("A topic name for publish, a topic filter for subscribe")

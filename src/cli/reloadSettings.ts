@@ -49,8 +49,8 @@ export const reloadSettings = <R>(
         })
     )
   )
-  const told = manager.reloading.pipe(Effect.andThen(read), Effect.tap(manager.ready("settings read again")))
-  return Semaphore.makeUnsafe(1).withPermits(1)(told)
+  const announced = manager.reloading.pipe(Effect.andThen(read), Effect.tap(manager.ready("settings read again")))
+  return Semaphore.makeUnsafe(1).withPermits(1)(announced)
 }
 
 const notChanged = (faults: ReadonlyArray<string>): Effect.Effect<Reloaded> => {

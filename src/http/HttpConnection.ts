@@ -138,7 +138,7 @@ export class HttpConnection {
   }
 
   /** Closes the connection, because another client needs the memory of its body. */
-  giveWay(fault: RequestFault): void {
+  evict(fault: RequestFault): void {
     if (this.state === "waiting") return this.refuse(fault)
     this.server.onRefused(fault, this.socket)
     this.server.end(this)

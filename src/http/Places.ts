@@ -13,7 +13,7 @@ export interface Occupant {
   /** False while the broker works for it. */
   readonly waitsForClient: boolean
   /** Closes the connection, and calls `end`. */
-  giveWay(fault: RequestFault): void
+  evict(fault: RequestFault): void
 }
 
 /** A request, from its head to the end of its answer. */
@@ -109,7 +109,7 @@ export class Places<A extends Occupant> {
     while (!this.bodies.take(caller ?? strangers, maxBodyMemoryBytes, bytes, maxBodyBytes)) {
       const other = this.unknownWithBody.firstToGo(network, (one) => one !== connection && one.waitsForClient)
       if (other === undefined) return tooManyBodyBytes(caller)
-      other.giveWay(tooManyBodyBytes())
+      other.evict(tooManyBodyBytes())
     }
     visit.bodyBytes += bytes
     if (caller === undefined) this.unknownWithBody.add(connection, network)

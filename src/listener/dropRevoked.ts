@@ -24,8 +24,8 @@ export const dropRevoked = Effect.fnUntraced(function* (
       user_name: connection.subject.userName,
       reason
     })
-    const told = "not allowed any more"
-    const detail = `${told}: ${reason}`
-    connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: told, detail })
+    const shownReason = "not allowed any more"
+    const detail = `${shownReason}: ${reason}`
+    connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: shownReason, detail })
   }
 })

@@ -84,7 +84,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   settings: ListenerSettings,
   services: TlsServices,
   overload: Overload,
-  oldestGivesWay = false
+  endsOldest = false
 ) {
   const { ciphers, clientCertificate, handshakeTimeoutMillis, maxHandshakes, name, tlsVersions } = settings
   const { counters, log } = services
@@ -99,7 +99,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
       versions: tlsVersions,
       handshakeTimeoutMillis,
       maxHandshakes,
-      oldestGivesWay,
+      endsOldest,
       onFailed: (reason, peer) => {
         counters.tls_handshakes_failed_total++
         log.info("TLS handshake failed", { listener: name, peer, reason })

@@ -13,7 +13,7 @@ const optionsOf = (
   { counters, log, scheduler, wheel }: WebSocketServices,
   access: () => AccessSettings
 ): WebSocketOptions => {
-  let isTold = false
+  let isLogged = false
   const peerOf = (socket: TcpSocket): string => `${socket.remoteAddress}:${socket.remotePort}`
   return {
     rules: {
@@ -35,8 +35,8 @@ const optionsOf = (
       log.history.turnedAway(socket.remoteAddress, `WebSocket refused with ${status}: ${reason}`, limit)
     },
     onUntrustedProxy: () => {
-      if (isTold) return
-      isTold = true
+      if (isLogged) return
+      isLogged = true
       log.warning("clients of a proxy on this machine do not count as local, and their own addresses are not known", {
         listener: settings.name,
         remedy: `set listeners.${settings.name}.trust_forwarded_for = true if only the proxy reaches this listener`

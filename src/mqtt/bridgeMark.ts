@@ -28,7 +28,7 @@ const dot = 0x2e
 const longest = pathAt + 1_000 + sealLength
 
 /** The part of a mark that many messages share: the series, and the brokers that they have crossed. */
-export class MarkWay {
+export class MarkTrail {
   readonly series: string
   /** A space and a name for each broker. */
   readonly path: string
@@ -53,7 +53,7 @@ export class MarkWay {
 /** Belongs to one message. The digest is the hash of its payload. */
 export interface Mark extends Digest {
   /** Changes once, when the message has entered this broker. */
-  way: MarkWay
+  trail: MarkTrail
   /** Below 2 ** 48. */
   readonly number: number
   /** Random, so that nobody can foresee the mark of a message. 0 if the first broker has made no seal. */
@@ -70,11 +70,11 @@ export const seal = (mark: Mark, message: WithPayload): void => hashPayload(mess
 export const fittingMark = (mark: Mark, message: WithPayload): Mark | undefined => {
   const { high, low } = mark
   seal(mark, message)
-  return !mark.way.isSealed || (mark.high === high && mark.low === low) ? mark : undefined
+  return !mark.trail.isSealed || (mark.high === high && mark.low === low) ? mark : undefined
 }
 
-/** The last ways that were read. Messages of one broker follow each other, so a few are enough. */
-const ways: Array<MarkWay | undefined> = new Array<undefined>(64).fill(undefined)
+/** The last trails that were read. Messages of one broker follow each other, so a few are enough. */
+const trails: Array<MarkTrail | undefined> = new Array<undefined>(64).fill(undefined)
 
 /** Returns undefined if the property in buffer[at..next) is not the mark property, or if its text is not a mark. */
 export const readMark = (buffer: Buffer, at: number, next: number): Mark | undefined => {
@@ -87,18 +87,18 @@ export const readMark = (buffer: Buffer, at: number, next: number): Mark | undef
   const number = high * 0x1_0000_0000 + middle * 0x1_0000 + low
   const sealAt = findSeal(buffer, at + pathAt, next)
   if (sealAt < 0) {
-    const way = wayOf(buffer, at, next, false)
-    return way === undefined ? undefined : { way, number, salt: 0, high: 0, low: 0 }
+    const trail = trailOf(buffer, at, next, false)
+    return trail === undefined ? undefined : { trail, number, salt: 0, high: 0, low: 0 }
   }
-  const way = sealAt + sealLength === next ? wayOf(buffer, at, sealAt, true) : wayOf(
+  const trail = sealAt + sealLength === next ? trailOf(buffer, at, sealAt, true) : trailOf(
     Buffer.concat([buffer.subarray(at, sealAt), buffer.subarray(sealAt + sealLength, next)]),
     0,
     size - sealLength,
     true
   )
-  if (way === undefined) return undefined
+  if (trail === undefined) return undefined
   const salt = wordAt(buffer, sealAt + 1)
-  return { way, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
+  return { trail, number, salt, high: wordAt(buffer, sealAt + 9), low: wordAt(buffer, sealAt + 17) }
 }
 
 /** Returns the position of the last seal that ends a name in buffer[from..to), or -1. */
@@ -113,10 +113,10 @@ const findSeal = (buffer: Buffer, from: number, to: number): number => {
 }
 
 /** buffer[at..end) is the property without its seal. */
-const wayOf = (buffer: Buffer, at: number, end: number, isSealed: boolean): MarkWay | undefined => {
+const trailOf = (buffer: Buffer, at: number, end: number, isSealed: boolean): MarkTrail | undefined => {
   const size = end - at
-  const slot = (buffer.readInt32LE(at + seriesAt) ^ buffer.readInt32LE(end - 4) ^ size) & (ways.length - 1)
-  const known = ways[slot]
+  const slot = (buffer.readInt32LE(at + seriesAt) ^ buffer.readInt32LE(end - 4) ^ size) & (trails.length - 1)
+  const known = trails[slot]
   if (
     known?.isSealed === isSealed && pathAt + known.path.length === size &&
     isEqual(buffer, at + seriesAt, known.property, seriesAt, numberAt) &&
@@ -124,7 +124,7 @@ const wayOf = (buffer: Buffer, at: number, end: number, isSealed: boolean): Mark
   ) return known
   const series = buffer.toString("latin1", at + seriesAt, at + numberAt)
   const path = buffer.toString("latin1", at + pathAt, end)
-  return /^[!-~]{8}( [!-~]+)+$/.test(series + path) ? ways[slot] = new MarkWay(series, path, isSealed) : undefined
+  return /^[!-~]{8}( [!-~]+)+$/.test(series + path) ? trails[slot] = new MarkTrail(series, path, isSealed) : undefined
 }
 
 /** Compares the bytes from `at` on with known[from..to). */
@@ -137,11 +137,11 @@ const isEqual = (buffer: Buffer, at: number, known: Buffer, from: number, to: nu
 }
 
 /** The size of the property in bytes. */
-export const markSize = ({ way }: Mark): number => way.property.length
+export const markSize = ({ trail }: Mark): number => trail.property.length
 
 /** Writes the property and returns the position after it. */
 export const writeMark = (mark: Mark, target: Buffer, at: number): number => {
-  const { number, way: { isSealed, property } } = mark
+  const { number, trail: { isSealed, property } } = mark
   const end = at + property.length
   copyBytes(property, 0, property.length, target, at)
   target.writeInt32LE(textOf(Math.floor(number / 0x1_0000_0000)), at + numberAt)

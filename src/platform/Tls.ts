@@ -34,7 +34,7 @@ export interface TlsOptions extends TlsPolicy {
   readonly handshakeTimeoutMillis: number
   readonly maxHandshakes: number
   /** True closes the oldest unfinished handshake at the limit, and not the new connection. */
-  readonly oldestGivesWay?: boolean
+  readonly endsOldest?: boolean
   /** A handshake failed: the client made an error, or it rejected our certificate. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
   /** A connection was closed before a byte was read, because too many handshakes were under way. */
@@ -217,7 +217,7 @@ const tlsServer = <S>(
   const isUnix = unixPath(listenOptions.address) !== undefined
   server.on("connection", (socket: Socket) => {
     const address = named.get(socket)?.address ?? socket.remoteAddress ?? ""
-    if (options.oldestGivesWay === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
+    if (options.endsOldest === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
     const isFull = handshakes.size >= options.maxHandshakes
     if (isFull) options.onRefused(address)
     if (isFull || options.handshakeLimit?.begins(socket, address) === false) {

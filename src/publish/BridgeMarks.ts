@@ -7,7 +7,7 @@
 import { randomBytes, randomFillSync, randomInt } from "node:crypto"
 import type { ClientEvents } from "../metrics/ClientEvents.ts"
 import type { Counters } from "../metrics/Counters.ts"
-import { fittingMark, type Mark, MarkWay, seal, seriesLength } from "../mqtt/bridgeMark.ts"
+import { fittingMark, type Mark, MarkTrail, seal, seriesLength } from "../mqtt/bridgeMark.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Marks } from "../router/Router.ts"
 import { fnv1a, mixed } from "../router/textHash.ts"
@@ -50,12 +50,12 @@ export class BridgeMarks implements Marks {
   /** Random numbers for the next messages. */
   private readonly salts = new Int32Array(256)
   /** The way of messages that begin here. */
-  private own: MarkWay | undefined = undefined
+  private own: MarkTrail | undefined = undefined
   /**
    * A way lists the brokers that a message has crossed. This maps each incoming way to the same way with this broker
    * added. Null: the way has crossed this broker already.
    */
-  private longer = new WeakMap<MarkWay, MarkWay | null>()
+  private longer = new WeakMap<MarkTrail, MarkTrail | null>()
 
   constructor(parts: BridgeMarksParts) {
     this.parts = parts
@@ -65,17 +65,17 @@ export class BridgeMarks implements Marks {
   mark(message: Message): void {
     if (message.mark !== undefined) return
     const { salts } = this
-    const way = this.own ??= new MarkWay(this.series, ` ${this.parts.names().current}`)
+    const trail = this.own ??= new MarkTrail(this.series, ` ${this.parts.names().current}`)
     if (this.number % salts.length === 0) randomFillSync(salts)
     const salt = salts[this.number % salts.length] as number
-    seal(message.mark = { way, number: ++this.number, salt, high: 0, low: 0 }, message)
+    seal(message.mark = { trail, number: ++this.number, salt, high: 0, low: 0 }, message)
   }
 
   enter(message: Message, batch: number, isChanged: boolean): boolean {
     const { mark } = message
     if (mark === undefined) return true
-    const way = this.longerOf(mark.way)
-    if (way === null) return this.repeated(message, cameBack)
+    const trail = this.longerOf(mark.trail)
+    if (trail === null) return this.repeated(message, cameBack)
     if (this.uncommitted.length > 0) this.forgetLost()
     // The decoder has bound the mark to the payload that arrived. So a plugin may change each copy in another way.
     const fingerprint = this.fingerprintOf(mark, message)
@@ -84,7 +84,7 @@ export class BridgeMarks implements Marks {
     if (message.qos > 0 && batch > this.parts.journal.committed) {
       this.uncommitted.push({ mark, fingerprint, message, batch })
     }
-    mark.way = way
+    mark.trail = trail
     if (isChanged) seal(mark, message)
     return true
   }
@@ -92,7 +92,7 @@ export class BridgeMarks implements Marks {
   enterFromNode(message: Message): boolean {
     const { mark } = message
     // Messages that begin in this cluster have crossed no other broker.
-    if (mark === undefined || mark.way.hops < 2) return true
+    if (mark === undefined || mark.trail.hops < 2) return true
     // Nobody has checked the seal if the message comes from a node of an earlier release, or over HTTP.
     if ((message.mark = fittingMark(mark, message)) === undefined) return true
     return this.seen.add(mark, this.fingerprintOf(mark, message), message) || this.repeated(message, arrivedBefore)
@@ -125,12 +125,12 @@ export class BridgeMarks implements Marks {
     return false
   }
 
-  private longerOf(way: MarkWay): MarkWay | null {
-    const known = this.longer.get(way)
+  private longerOf(trail: MarkTrail): MarkTrail | null {
+    const known = this.longer.get(trail)
     if (known !== undefined) return known
-    const isHere = way.path.split(" ").some((name) => this.isOwnName(name))
-    const longer = isHere ? null : new MarkWay(way.series, `${way.path} ${this.parts.names().current}`)
-    this.longer.set(way, longer)
+    const isHere = trail.path.split(" ").some((name) => this.isOwnName(name))
+    const longer = isHere ? null : new MarkTrail(trail.series, `${trail.path} ${this.parts.names().current}`)
+    this.longer.set(trail, longer)
     return longer
   }
 

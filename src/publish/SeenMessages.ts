@@ -93,7 +93,7 @@ export class SeenMessages {
     }
   }
 
-  private rangeOf({ number, way: { series } }: Mark): string {
+  private rangeOf({ number, trail: { series } }: Mark): string {
     const index = Math.floor(number / blockSize)
     if (index === this.lastIndex && series === this.lastSeries) return this.lastRange
     this.lastSeries = series

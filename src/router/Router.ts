@@ -203,9 +203,9 @@ export class Router extends MailboxActor<Request> {
     for (let route of routes) {
       // [MQTT5-3.8.3-3] `forOwn` differs only if a matching subscription has No Local
       if (route.forOwn !== route) {
-        const way = this.withNoLocal(route, message)
-        if (way === undefined) continue
-        route = way
+        const allowed = this.withNoLocal(route, message)
+        if (allowed === undefined) continue
+        route = allowed
       }
       route.subscriber.deliver(message, route)
       receivers++
@@ -240,9 +240,9 @@ export class Router extends MailboxActor<Request> {
     const matches = this.match(message.topicName)
     for (let route of isForwarded ? matches.forwardedRoutes : matches.routes) {
       if (route.forOwn !== route) {
-        const way = this.withNoLocal(route, message)
-        if (way === undefined) continue
-        route = way
+        const allowed = this.withNoLocal(route, message)
+        if (allowed === undefined) continue
+        route = allowed
       }
       route.subscriber.deliver(message, route)
       receivers++
@@ -266,8 +266,8 @@ export class Router extends MailboxActor<Request> {
     for (const route of this.match(message.topicName).forwardedRoutes) {
       const { clientId } = route.subscriber
       if (!clientIds.has(clientId)) continue
-      const way = this.withNoLocal(route, message)
-      way?.subscriber.deliver(message, way)
+      const allowed = this.withNoLocal(route, message)
+      allowed?.subscriber.deliver(message, allowed)
     }
   }
 

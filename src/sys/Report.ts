@@ -80,7 +80,7 @@ export class Peaks {
 const at = (counts: Float64Array, type: number): number => counts[type] ?? 0
 
 /** Packet types that the original counts in one direction only. In the original, only clients sent DISCONNECT. */
-const oneWay: ReadonlyArray<readonly [name: string, type: number, way: "received" | "sent"]> = [
+const oneDirection: ReadonlyArray<readonly [name: string, type: number, direction: "received" | "sent"]> = [
   ["connect", PacketType.Connect, "received"],
   ["connack", PacketType.Connack, "sent"],
   ["subscribe", PacketType.Subscribe, "received"],
@@ -92,8 +92,8 @@ const oneWay: ReadonlyArray<readonly [name: string, type: number, way: "received
   ["disconnect", PacketType.Disconnect, "received"]
 ]
 
-const bothWays: ReadonlyArray<
-  readonly [name: string, type: number, ways: ReadonlyArray<"received" | "sent" | "missed">]
+const bothDirections: ReadonlyArray<
+  readonly [name: string, type: number, directions: ReadonlyArray<"received" | "sent" | "missed">]
 > = [
   ["puback", PacketType.Puback, ["received", "sent", "missed"]],
   ["pubrec", PacketType.Pubrec, ["received", "sent", "missed"]],
@@ -129,9 +129,9 @@ export const metricsOf = (counters: Counters, { retained }: Gauges): Figures => 
     ["packets/publish/dropped", counters.messages_refused_total],
     ["packets/connack/auth_error", counters.authentications_denied_total],
     ["packets/subscribe/auth_error", counters.subscriptions_denied_total],
-    ...oneWay.map(([name, type, way]) => [`packets/${name}`, at(counters[way], type)] as const),
-    ...bothWays.flatMap(([name, type, ways]) =>
-      ways.map((way) => [`packets/${name}/${way}`, at(counters[way], type)] as const)
+    ...oneDirection.map(([name, type, direction]) => [`packets/${name}`, at(counters[direction], type)] as const),
+    ...bothDirections.flatMap(([name, type, directions]) =>
+      directions.map((direction) => [`packets/${name}/${direction}`, at(counters[direction], type)] as const)
     ),
     ["messages/received", receivedOf(counters)],
     ["messages/sent", counters.publishesSent],

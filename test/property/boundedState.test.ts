@@ -13,7 +13,7 @@ import { Traffic } from "../../src/manage/topicTree/Traffic.ts"
 import { ChunkMailbox } from "../../src/connection/ChunkMailbox.ts"
 import { bucketMillis, Histogram } from "../../src/metrics/Histogram.ts"
 import { LastLines } from "../../src/metrics/LastLines.ts"
-import { MarkWay } from "../../src/mqtt/bridgeMark.ts"
+import { MarkTrail } from "../../src/mqtt/bridgeMark.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { RestartLimit } from "../../src/otp/RestartLimit.ts"
 import { SeenMessages } from "../../src/publish/SeenMessages.ts"
@@ -196,7 +196,7 @@ describe("the path of packets", () => {
       const key = `${series} ${block}`
       if (!blocks.some((one) => one.key === key)) blocks = [...blocks, { key, offsets: new Set() }].slice(-4)
       const { offsets } = blocks.find((one) => one.key === key)
-      const mark = { way: new MarkWay(series, " far"), number: block * 1_024 + offset, salt: 0, high: 0, low: 0 }
+      const mark = { trail: new MarkTrail(series, " far"), number: block * 1_024 + offset, salt: 0, high: 0, low: 0 }
       same(
         seen.add(mark, 8, { publisher: "c", qos: 1, retain: false }),
         !offsets.has(offset),

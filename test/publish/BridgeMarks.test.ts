@@ -85,7 +85,7 @@ describe("BridgeMarks", () => {
     assert.isFalse(b.get(sent).isNew)
     const atC = c.get(atB.message)
     assert.isTrue(atC.isNew)
-    assert.strictEqual(atC.message.mark?.way.path, " a b c")
+    assert.strictEqual(atC.message.mark?.trail.path, " a b c")
     assert.isFalse(c.get(sent).isNew, "the direct way")
     assert.isFalse(a.get(atC.message).isNew, "round")
     assert.isFalse(b.get(atC.message).isNew, "back")
@@ -131,10 +131,10 @@ describe("BridgeMarks", () => {
   it("are not fooled by the next numbers with the right topic and payload", () => {
     const [a, b] = [new TestedBroker("a"), new TestedBroker("b")]
     const first = a.publish({ payload: "ON" })
-    const { salt, way } = first.mark ?? assert.fail("no mark")
+    const { salt, trail } = first.mark ?? assert.fail("no mark")
     for (let number = 2; number < 12; number++) {
       const forged = message({ payload: "ON" })
-      forged.mark = { way, number, salt, high: 0, low: 0 }
+      forged.mark = { trail, number, salt, high: 0, low: 0 }
       hashPayload(forged, salt, number, forged.mark)
       for (const mark of [textOf(forged), textOf(forged).replace(/\.\w+$/, "")]) {
         assert.isTrue(b.takes({ mark, payload: "ON" }))
@@ -177,7 +177,7 @@ describe("BridgeMarks", () => {
     assert.deepStrictEqual([textOf(atB), old].map((mark) => c.takes({ mark })), [true, false])
     assert.isTrue(c.takes({ mark: old, payload: "8" }))
     const passed = `${textOf(a.publish())} old older`
-    assert.strictEqual(received({ mark: passed }).mark?.way.path, " a old older")
+    assert.strictEqual(received({ mark: passed }).mark?.trail.path, " a old older")
     assert.deepStrictEqual(["7", "8"].map((payload) => a.takes({ mark: passed, payload })), [false, true])
   })
 
@@ -200,7 +200,7 @@ describe("BridgeMarks", () => {
     a.names.former.push("a")
     a.marks.renamed()
     assert.isFalse(a.get(back).isNew)
-    assert.strictEqual(a.publish().mark?.way.path, " cluster")
+    assert.strictEqual(a.publish().mark?.trail.path, " cluster")
   })
 
   it("forget the oldest messages above the limit, and no others", () => {

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import { expect, it } from "vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
-import { MarkWay } from "../../src/mqtt/bridgeMark.ts"
+import { MarkTrail } from "../../src/mqtt/bridgeMark.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
@@ -21,7 +21,7 @@ import { type DeliveriesWanted, StoreReads } from "../../src/store/StoreReads.ts
 import { seeded } from "../otp/turns.ts"
 import { delivery, session as sessionRow } from "../store/rows.ts"
 
-const way = new MarkWay("12345678", " here")
+const trail = new MarkTrail("12345678", " here")
 const route = Route.stored({ clientId: "c", connected: true, deliver: () => {} }, delivery(1, 1, 1))
 
 it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) => {
@@ -60,7 +60,7 @@ it.each([1, 2, 3, 4, 5, 6])("a backlog keeps its invariants, seed %i", (seed) =>
       properties: null,
       now: 1
     })
-    if (random(2) === 0) message.mark = { way, number, salt: 0, high: 0, low: 0 }
+    if (random(2) === 0) message.mark = { trail, number, salt: 0, high: 0, low: 0 }
     return { message, route, record: durable.deliver(message, route, false) as DurableDelivery }
   }
   const add = (one: RecordedDelivery) => {

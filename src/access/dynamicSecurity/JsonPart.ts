@@ -35,7 +35,7 @@ export class JsonPart {
     return undefined
   }
 
-  truth(key: string): boolean | undefined {
+  boolean(key: string): boolean | undefined {
     return this.#typed(key, "true or false", (value) => typeof value === "boolean")
   }
 

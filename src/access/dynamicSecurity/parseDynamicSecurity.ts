@@ -68,7 +68,7 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
 
   const roles = new Map<string, Role>()
   for (const [name, part] of named(root.list("roles"), "rolename")) {
-    const allowsWildcards = part.truth("allowwildcardsubs") ?? true
+    const allowsWildcards = part.boolean("allowwildcardsubs") ?? true
     roles.set(name, { name, allowsWildcards, acls: aclsOf(part, version, warnings) })
     yield
   }
@@ -98,7 +98,7 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
     clients.set(name, {
       hash: hashOf(part, warnings),
       clientId: part.text("clientid"),
-      isDisabled: part.truth("disabled") ?? false,
+      isDisabled: part.boolean("disabled") ?? false,
       roles: [...rolesOf(part), ...ofGroups.flatMap((group) => groups.get(group.name) ?? [])]
     })
     yield
@@ -110,10 +110,10 @@ export function* parseDynamicSecurity(file: string, text: string): Steps<Dynamic
   }
   const access = root.table("defaultACLAccess")
   const defaults = {
-    send: access.truth("publishClientSend") ?? false,
-    receive: access.truth("publishClientReceive") ?? false,
-    subscribe: access.truth("subscribe") ?? false,
-    unsubscribe: access.truth("unsubscribe") ?? false
+    send: access.boolean("publishClientSend") ?? false,
+    receive: access.boolean("publishClientReceive") ?? false,
+    subscribe: access.boolean("subscribe") ?? false,
+    unsubscribe: access.boolean("unsubscribe") ?? false
   }
   const anonymousRoles = anonymous === undefined ? [] : groups.get(anonymous) ?? []
   return { clients, roles: [...roles.values()], anonymousRoles, defaults, version, hasPlaceholders, warnings, faults }
@@ -166,7 +166,7 @@ const aclsOf = (role: JsonPart, version: DynamicSecurity["version"], warnings: A
     // A role may repeat a topic. Then 2.1 takes the first rule. 2.0 takes the last literal, and all other rules.
     const key = version === "2.1" || type.endsWith("Literal") ? `${type} ${topic}` : part.place
     if (version === "2.1" && found.has(key)) continue
-    found.set(key, { type, topic, allow: part.truth("allow") ?? false, priority: part.whole("priority") ?? 0 })
+    found.set(key, { type, topic, allow: part.boolean("allow") ?? false, priority: part.whole("priority") ?? 0 })
   }
   return Map.groupBy([...found.values()].toSorted((a, b) => b.priority - a.priority), ({ type }) => type)
 }

@@ -1,22 +1,19 @@
 // Defines the command `emqttd bridge` with its help. bridgeTest.ts does the work and is loaded only when the command
 // runs.
 import { Effect, Option } from "effect"
-import { Argument, Command, Flag } from "effect/cli"
+import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
-
-const truth = (name: string, description: string) =>
-  Flag.Boolean(name).pipe(Flag.withDescription(description), Flag.withDefault(false))
+import { optionalFlag, switchFlag } from "../flags.ts"
 
 export const bridgeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const test = Command.make("test", {
-    publish: Flag.String("publish").pipe(
-      Flag.withMetavar("TOPIC"),
-      Flag.withDescription("Also publish one message to this topic at the peer"),
-      Flag.optional
+    publish: optionalFlag("publish", "TOPIC", "Also publish one message to this topic at the peer"),
+    sameId: switchFlag(
+      "same-id",
+      "Use the client id of the bridge itself. The peer then disconnects the running bridge."
     ),
-    sameId: truth("same-id", "Use the client id of the bridge itself. The peer then disconnects the running bridge."),
-    json: truth("json", "Print JSON, for programs"),
+    json: switchFlag("json", "Print JSON, for programs"),
     name: Argument.String("name").pipe(Argument.withDescription("The name of the bridge, as in [bridges.<name>]"))
   }, ({ publish, ...asked }) =>
     Effect.gen(function* () {

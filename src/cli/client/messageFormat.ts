@@ -3,7 +3,7 @@
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { JsonFault, readJson } from "../../platform/json/readJson.ts"
-import { UsageFault } from "./Given.ts"
+import { UsageFault } from "./ClientArguments.ts"
 import { prettyJson } from "./prettyJson.ts"
 import { strftime } from "./strftime.ts"
 
@@ -188,7 +188,7 @@ const partOf = (piece: string): Part => {
 const widest = 10_000
 
 /** Throws a UsageFault. */
-export const givenFormat = (format: string, end: string, isPretty = false): MessageFormat => {
+export const formatOption = (format: string, end: string, isPretty = false): MessageFormat => {
   const all = (format.match(/%-?0?\d*(?:\.\d*)?(?:.|$)|[@\\](?:.|$)|[^%@\\]+/gs) ?? []).map((piece): Part => {
     const part = partOf(piece)
     return isPretty && /^%.*j$/i.test(piece) ? (message, time, warn) => prettyJson(part(message, time, warn)) : part

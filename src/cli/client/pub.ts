@@ -5,47 +5,47 @@ import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { BrokerClient } from "./BrokerClient.ts"
 import { reasonText } from "./BrokerFailed.ts"
-import { type Given, UsageFault } from "./Given.ts"
-import { contentOf, givenBroker, givenSession, givenUrl } from "./givenBroker.ts"
-import { givenProperties } from "./givenProperties.ts"
+import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
+import { brokerOf, contentOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { propertiesOf } from "./propertiesOf.ts"
 import type { pubOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
 import { publishLines } from "./publishLines.ts"
 import { pause } from "./reconnecting.ts"
 import { StandardOutput } from "./StandardOutput.ts"
 
-type PubGiven = Given<keyof typeof pubOptions>
+type PubArguments = ClientArguments<keyof typeof pubOptions>
 
 const sources = ["message", "file", "lines", "input", "empty"] as const
 
 /** Reads and checks all options before the client connects. */
-const requestOf = (given: PubGiven, warn: Warn) => {
-  const url = givenUrl(given.text("url"))
-  const topic = given.text("topic") ?? url?.topic
+const requestOf = (args: PubArguments, warn: Warn) => {
+  const url = urlOf(args.text("url"))
+  const topic = args.text("topic") ?? url?.topic
   if (topic === undefined) throw new UsageFault("say where to publish: -t TOPIC")
   if (!validateTopicName(topic)) throw new UsageFault(`-t ${topic}: not a topic name; only filters can have + and #`)
-  const [source, ...others] = sources.filter((name) => given.has(name))
+  const [source, ...others] = sources.filter((name) => args.has(name))
   if (source === undefined) {
     throw new UsageFault("say what to publish: -m TEXT, -f FILE, -n, or -l or -s for standard input")
   }
-  if (others.length > 0) throw new UsageFault(`use only one of ${sources.map((name) => given.nameOf(name)).join(", ")}`)
-  const properties = givenProperties(given.groups("property"))
+  if (others.length > 0) throw new UsageFault(`use only one of ${sources.map((name) => args.nameOf(name)).join(", ")}`)
+  const properties = propertiesOf(args.groups("property"))
   const alias = properties.publish.find(([identifier]) => identifier === Property.TopicAlias)?.[1]
   return {
-    broker: givenBroker(given, warn, url),
-    session: givenSession(given, properties),
+    broker: brokerOf(args, warn, url),
+    session: sessionOf(args, properties),
     properties,
     topic,
     topicAlias: typeof alias === "number" ? alias : 0,
     source,
-    message: given.bytes("message") ?? Buffer.alloc(0),
-    file: given.text("file") ?? "",
-    qos: given.qos("qos"),
-    retain: given.has("retain"),
-    repeat: given.integer("repeat", 1, Number.MAX_SAFE_INTEGER) ?? 1,
-    repeatDelaySeconds: given.decimal("repeatDelay", 0, 2_000_000) ?? 0,
-    inflight: given.integer("inflight", 1, 65_535) ?? 20,
-    debug: given.has("debug")
+    message: args.bytes("message") ?? Buffer.alloc(0),
+    file: args.text("file") ?? "",
+    qos: args.qos("qos"),
+    retain: args.has("retain"),
+    repeat: args.integer("repeat", 1, Number.MAX_SAFE_INTEGER) ?? 1,
+    repeatDelaySeconds: args.decimal("repeatDelay", 0, 2_000_000) ?? 0,
+    inflight: args.integer("inflight", 1, 65_535) ?? 20,
+    debug: args.has("debug")
   }
 }
 
@@ -59,8 +59,8 @@ const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer
  * Returns the exit code. Rejects with a BrokerFailed or a UsageFault, or if a file cannot be read. `warn` gets lines
  * for people.
  */
-export const pub = async (given: PubGiven, warn: Warn): Promise<number> => {
-  const request = requestOf(given, warn)
+export const pub = async (args: PubArguments, warn: Warn): Promise<number> => {
+  const request = requestOf(args, warn)
   const { broker, properties, qos, retain, session, source, topic, topicAlias } = request
   const payload = source === "file"
     ? contentOf(request.file)

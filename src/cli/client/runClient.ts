@@ -2,7 +2,7 @@
 // Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
 // mosquitto clients.
 import { BrokerFailed, type Failure } from "./BrokerFailed.ts"
-import { Given, UsageFault } from "./Given.ts"
+import { ClientArguments, UsageFault } from "./ClientArguments.ts"
 import { printError, type Warn } from "./printError.ts"
 import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
 
@@ -59,13 +59,13 @@ const orFailed = async (command: () => Promise<number>, warn: Warn): Promise<num
 }
 
 /** Returns undefined if the user asked for the help, which is then printed. */
-const givenFor = async <Name extends string>(
+const argumentsOf = async <Name extends string>(
   command: ClientCommandName,
   options: { readonly [K in Name | "help"]: ClientOption },
   words: ReadonlyArray<string>
-): Promise<Given<Name> | undefined> => {
-  const given = new Given<Name | "help">(options, words)
-  if (!given.has("help")) return given
+): Promise<ClientArguments<Name> | undefined> => {
+  const args = new ClientArguments<Name | "help">(options, words)
+  if (!args.has("help")) return args
   const { clientHelp } = await import("./clientHelp.ts")
   console.log(clientHelp(command))
   return undefined
@@ -75,24 +75,24 @@ const commands: {
   readonly [name in ClientCommandName]: (words: ReadonlyArray<string>) => Promise<number>
 } = {
   pub: async (words) => {
-    const given = await givenFor("pub", pubOptions, words)
-    if (given === undefined) return 0
-    const warn = given.has("quiet") ? () => {} : tell("pub")
+    const args = await argumentsOf("pub", pubOptions, words)
+    if (args === undefined) return 0
+    const warn = args.has("quiet") ? () => {} : tell("pub")
     const { pub } = await import("./pub.ts")
-    return await orFailed(() => pub(given, warn), warn)
+    return await orFailed(() => pub(args, warn), warn)
   },
   sub: async (words) => {
-    const given = await givenFor("sub", subOptions, words)
-    if (given === undefined) return 0
-    const warn = given.has("quiet") ? () => {} : tell("sub")
+    const args = await argumentsOf("sub", subOptions, words)
+    if (args === undefined) return 0
+    const warn = args.has("quiet") ? () => {} : tell("sub")
     const [{ sub }, { subRequest }] = await Promise.all([import("./sub.ts"), import("./subRequest.ts")])
-    return await orFailed(() => sub(subRequest(given, warn), warn), warn)
+    return await orFailed(() => sub(subRequest(args, warn), warn), warn)
   },
   bench: async (words) => {
-    const given = await givenFor("bench", benchOptions, words)
-    if (given === undefined) return 0
+    const args = await argumentsOf("bench", benchOptions, words)
+    if (args === undefined) return 0
     const { bench } = await import("./bench/bench.ts")
-    return await orFailed(() => bench(given, tell("bench")), tell("bench"))
+    return await orFailed(() => bench(args, tell("bench")), tell("bench"))
   }
 }
 

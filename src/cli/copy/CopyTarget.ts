@@ -42,11 +42,11 @@ export const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =
 export const connected = (broker: BrokerAccess): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
   Effect.acquireRelease(talking(() => BrokerClient.open(broker)), (client) => Effect.promise(() => client.close()))
 
-const mostUnderWay = 100
+const mostInflight = 100
 
 const publishAll = async (client: BrokerClient, messages: ReadonlyArray<Message>, now: number) => {
   const refused: Array<Refusal> = []
-  const atOnce = Math.min(client.receiveMaximum, mostUnderWay)
+  const atOnce = Math.min(client.receiveMaximum, mostInflight)
   for (let from = 0; from < messages.length; from += atOnce) {
     await Promise.all(
       messages.slice(from, from + atOnce).map(async (message) => {
@@ -74,8 +74,8 @@ export const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, to
         // A broker cannot refuse a QoS 0 or MQTT 3 message. So read the retained messages again, and find the missing
         // ones.
         const after = yield* talking(() => findRetained(reader, topicFilter))
-        const told = new Set(refused.map(({ topic }) => topic))
-        const lost = messages.filter(({ topic }) => !told.has(topic) && !after.messages.has(topic))
+        const reported = new Set(refused.map(({ topic }) => topic))
+        const lost = messages.filter(({ topic }) => !reported.has(topic) && !after.messages.has(topic))
         return [
           ...refused,
           ...lost.map(({ topic }) => ({ topic, reason: "the node did not retain it. Its log may name the reason." }))
@@ -85,7 +85,7 @@ export const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, to
   return target
 })
 
-const told = <A, R>(work: Effect.Effect<A, StoreFailure, R>) =>
+const orExit = <A, R>(work: Effect.Effect<A, StoreFailure, R>) =>
   Effect.catch(work, ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
 
 const pageSize = 1_000
@@ -106,10 +106,10 @@ export const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
   yield* prepareDataDirectory(node.dataDir).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
   )
-  const engine = yield* told(openEngine(store, node.dataDir, (_, message) => console.error(message)))
+  const engine = yield* orExit(openEngine(store, node.dataDir, (_, message) => console.error(message)))
   const topics = new Set<string>()
   for (let after = "", more = true; more;) {
-    const page = yield* told(engine.readRetained(after, pageSize))
+    const page = yield* orExit(engine.readRetained(after, pageSize))
     for (const { topic } of page) topics.add(topic)
     after = page.at(-1)?.topic ?? after
     more = page.length > 0
@@ -126,7 +126,7 @@ export const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
           group.retained.push({ topic: message.topic, message: contentOf(message) })
           bytes += message.end - message.start
           if (bytes < groupBytes && index < messages.length - 1) continue
-          yield* told(engine.commit(group, now))
+          yield* orExit(engine.commit(group, now))
           group = growingChanges()
           bytes = 0
         }

@@ -4,40 +4,36 @@ import { Effect, Option } from "effect"
 import { Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
-
-const text = (name: string, metavar: string, description: string) =>
-  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description))
-const optional = (name: string, metavar: string, description: string) =>
-  text(name, metavar, description).pipe(Flag.optional)
-const truth = (name: string, description: string) =>
-  Flag.Boolean(name).pipe(Flag.withDescription(description), Flag.withDefault(false))
+import { optionalFlag, switchFlag, textFlag } from "../flags.ts"
 
 /** `settings` identify the node that gets the messages. */
 export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const retained = Command.make("retained", {
-    from: text("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),
-    tls: truth("tls", "Connect to the other broker with TLS"),
-    ca: optional("ca", "FILE", "Trust the certificate authority in this file (default: those of the system)"),
-    user: optional("user", "NAME", "Log in to the other broker with this user name"),
-    passwordFile: optional(
+    from: textFlag("from", "HOST[:PORT]", "Copy from this broker (default port 1883, or 8883 with --tls)"),
+    tls: switchFlag("tls", "Connect to the other broker with TLS"),
+    ca: optionalFlag("ca", "FILE", "Trust the certificate authority in this file (default: those of the system)"),
+    user: optionalFlag("user", "NAME", "Log in to the other broker with this user name"),
+    passwordFile: optionalFlag(
       "password-file",
       "FILE",
       "Read the password for the other broker from the first line of this file"
     ),
-    topic: text("topic", "FILTER", "Copy only topics that match this filter (default #)").pipe(Flag.withDefault("#")),
-    to: optional(
+    topic: textFlag("topic", "FILTER", "Copy only topics that match this filter (default #)").pipe(
+      Flag.withDefault("#")
+    ),
+    to: optionalFlag(
       "to",
       "HOST[:PORT]",
       "Connect to this node at this address (default: a tcp listener that the running node reports)"
     ),
-    toUser: optional("to-user", "NAME", "Log in to this node with this user name"),
-    toPasswordFile: optional(
+    toUser: optionalFlag("to-user", "NAME", "Log in to this node with this user name"),
+    toPasswordFile: optionalFlag(
       "to-password-file",
       "FILE",
       "Read the password for this node from the first line of this file"
     ),
-    replace: truth("replace", "Also replace retained messages that this node already has"),
-    json: truth("json", "Print JSON, for programs")
+    replace: switchFlag("replace", "Also replace retained messages that this node already has"),
+    json: switchFlag("json", "Print JSON, for programs")
   }, (asked) =>
     Effect.gen(function* () {
       const { copyRetained } = yield* Effect.promise(() => import("./copyRetained.ts"))

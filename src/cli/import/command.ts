@@ -2,6 +2,7 @@
 // command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
+import { optionalFlag } from "../flags.ts"
 
 export const importCommand = Command.make("import", {
   file: Argument.String("file").pipe(
@@ -9,11 +10,8 @@ export const importCommand = Command.make("import", {
       "The other broker's settings: mosquitto.conf, emq.conf, emqttd.config, emqx.conf or cluster.hocon"
     )
   ),
-  output: Flag.String("output").pipe(
-    Flag.withAlias("o"),
-    Flag.withMetavar("FILE"),
-    Flag.withDescription("Write the result to this new file (default: standard output)"),
-    Flag.optional
+  output: optionalFlag("output", "FILE", "Write the result to this new file (default: standard output)").pipe(
+    Flag.withAlias("o")
   )
 }, ({ file, output }) =>
   Effect.gen(function* () {

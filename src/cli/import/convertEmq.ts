@@ -6,7 +6,7 @@ import type { FlatSetting } from "./flatSettings.ts"
 type Convert = (value: string) => unknown
 
 const isEndless = (value: string): boolean => /^(?:infinity|0[a-z]*)$/.test(value)
-const truth: Convert = (value) => ["true", "on", "yes", "1"].includes(value)
+const toBoolean: Convert = (value) => ["true", "on", "yes", "1"].includes(value)
 const count = (endless: number): Convert => (value) => isEndless(value) ? endless : Number(value)
 /** In these brokers, KB means 1,024 bytes. */
 const size: Convert = (value) => /^\d+$/.test(value) ? Number(value) : value.replace(/^(\d+)([KMG])B$/i, "$1$2iB")
@@ -22,9 +22,9 @@ const settings: ReadonlyArray<readonly [names: RegExp, path: string, convert: Co
   [/\bmax_topic_levels$/, "connection.max_topic_levels", count(1024)],
   [/\bmax_topic_alias$/, "connection.topic_alias_maximum", Number],
   [/\bmax_qos_allowed$/, "connection.maximum_qos", Number],
-  [/\bretain_available$/, "connection.retain_available", truth],
-  [/\bwildcard_subscription$/, "connection.wildcard_available", truth],
-  [/\bshared_subscription$/, "connection.shared_available", truth],
+  [/\bretain_available$/, "connection.retain_available", toBoolean],
+  [/\bwildcard_subscription$/, "connection.wildcard_available", toBoolean],
+  [/\bshared_subscription$/, "connection.shared_available", toBoolean],
   [/\bkeepalive_backoff$/, "connection.keep_alive_multiplier", (value) => 2 * Number(value)],
   [/\bkeepalive_multiplier$/, "connection.keep_alive_multiplier", Number],
   [/\bmax_publish_rate$/, "limits.message_rate", Number],
@@ -40,7 +40,7 @@ const settings: ReadonlyArray<readonly [names: RegExp, path: string, convert: Co
   ],
   [/\b(?:session\.|session_|mqtt\.)(?:expiry_interval|expired_after)$/, "session.persistent_expiry", duration("never")],
   [/\b(?:m?queue\.max_length|max_mqueue_len)$/, "queue.capacity", count(10_000_000)],
-  [/\b(?:(?:mqueue_)?(?:store|queue)_qos0|queue\.qos0)$/, "queue.store_qos0", truth],
+  [/\b(?:(?:mqueue_)?(?:store|queue)_qos0|queue\.qos0)$/, "queue.store_qos0", toBoolean],
   [/\b(?:max_message_num|max_retained_messages)$/, "retain.max_messages", count(100_000_000)],
   [/\bretainer\.max_payload_size$/, "retain.max_payload", size],
   [/\bsys_(?:msg_)?interval$/, "sys.interval", duration("0s")],
@@ -53,9 +53,9 @@ const ofListener: ReadonlyMap<string, readonly [key: string, convert: Convert]> 
   ["max_connections", ["max_connections", count(10_000_000)]],
   ["mountpoint", ["mountpoint", (value) => value.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")]],
   ["backlog", ["backlog", Number]],
-  ["enable", ["enabled", truth]],
-  ["enabled", ["enabled", truth]],
-  ["proxy_protocol", ["proxy_protocol", truth]],
+  ["enable", ["enabled", toBoolean]],
+  ["enabled", ["enabled", toBoolean]],
+  ["proxy_protocol", ["proxy_protocol", toBoolean]],
   ["proxy_protocol_timeout", ["proxy_protocol_timeout", duration("10m")]],
   ["handshake_timeout", ["handshake_timeout", duration("10m")]],
   ["certfile", ["certificate", String]],
@@ -115,7 +115,7 @@ export const convertEmq = (lines: ReadonlyArray<FlatSetting>, to: Conversion): C
     else if (ofOtherZone.test(key)) to.note(line, "applies to one zone only; see zones and listeners.*.authentication")
     else if (known !== undefined) to.set(known[1], known[2](value), line)
     else if (/\ballow_anonymous$/.test(key)) {
-      admitsAnonymous &&= truth(value) === true
+      admitsAnonymous &&= toBoolean(value) === true
       to.set("access.anonymous", admitsAnonymous ? "anywhere" : "nowhere", line)
     } else if (/\bauth\.anonymous$/.test(key)) {
       if (links.length > 0) to.note(line, "emqttd refuses clients with a user name that no other authenticator knows")
@@ -184,7 +184,7 @@ const listenerOption = (to: Conversion, listener: Listener, parts: ReadonlyArray
     return
   }
   if (option === "fail_if_no_peer_cert") {
-    listener.isRequired = truth(value) === true
+    listener.isRequired = toBoolean(value) === true
     return
   }
   if (option === "peer_cert_as_username") return set("certificate_as", `user_name_${value}`)

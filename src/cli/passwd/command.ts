@@ -4,22 +4,13 @@
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"
+import { switchFlag } from "../flags.ts"
 
 export const passwdCommand = Command.make("passwd", {
-  remove: Flag.Boolean("delete").pipe(
-    Flag.withAlias("D"),
-    Flag.withDescription("Delete the user from the file"),
-    Flag.withDefault(false)
-  ),
-  batch: Flag.Boolean("batch").pipe(
-    Flag.withAlias("b"),
-    Flag.withDescription("Take the password from the command line. Other users of this machine can see it there."),
-    Flag.withDefault(false)
-  ),
-  superuser: Flag.Boolean("superuser").pipe(
-    Flag.withDescription("Allow this user everything: no access rule applies"),
-    Flag.withDefault(false)
-  ),
+  remove: switchFlag("delete", "Delete the user from the file").pipe(Flag.withAlias("D")),
+  batch: switchFlag("batch", "Take the password from the command line. Other users of this machine can see it there.")
+    .pipe(Flag.withAlias("b")),
+  superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
   algorithm: Flag.Literals("algorithm", algorithms).pipe(
     Flag.withMetavar("NAME"),
     Flag.withDescription(

@@ -6,15 +6,16 @@ import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
+import { optionalFlag, qosFlag, switchFlag, textFlag } from "../flags.ts"
 
 /** `settings` have the time limit and the values for the plugin. */
 export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const create = Command.make("new", {
-    directory: Flag.String("directory").pipe(
-      Flag.withMetavar("DIR"),
-      Flag.withDescription("Write the files there. It is created if it does not exist (default: this directory)."),
-      Flag.withDefault(".")
-    ),
+    directory: textFlag(
+      "directory",
+      "DIR",
+      "Write the files there. It is created if it does not exist (default: this directory)."
+    ).pipe(Flag.withDefault(".")),
     name: Argument.String("name").pipe(Argument.withDescription("The name of the plugin: letters, digits, - and _"))
   }, ({ directory, name }) =>
     Effect.gen(function* () {
@@ -29,36 +30,17 @@ export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWit
     )
 
   const test = Command.make("test", {
-    topic: Flag.String("topic").pipe(
-      Flag.withAlias("t"),
-      Flag.withMetavar("TOPIC"),
-      Flag.withDescription("Set the topic of the message")
-    ),
-    message: Flag.String("message").pipe(
+    topic: textFlag("topic", "TOPIC", "Set the topic of the message").pipe(Flag.withAlias("t")),
+    message: textFlag("message", "TEXT", "Set the payload of the message (default: empty)").pipe(
       Flag.withAlias("m"),
-      Flag.withMetavar("TEXT"),
-      Flag.withDescription("Set the payload of the message (default: empty)"),
       Flag.withDefault("")
     ),
-    qos: Flag.Literals("qos", ["0", "1", "2"]).pipe(
-      Flag.withMetavar("N"),
-      Flag.withDescription("Set the QoS of the message (default 0)"),
-      Flag.withDefault("0" as const)
-    ),
-    retain: Flag.Boolean("retain").pipe(
-      Flag.withDescription("Set the RETAIN flag of the message"),
-      Flag.withDefault(false)
-    ),
-    client: Flag.String("client").pipe(
-      Flag.withMetavar("ID"),
-      Flag.withDescription("Set the client id of the publisher (default test)"),
+    qos: qosFlag("Set the QoS of the message (default 0)"),
+    retain: switchFlag("retain", "Set the RETAIN flag of the message"),
+    client: textFlag("client", "ID", "Set the client id of the publisher (default test)").pipe(
       Flag.withDefault("test")
     ),
-    user: Flag.String("user").pipe(
-      Flag.withMetavar("NAME"),
-      Flag.withDescription("Set the user name of the publisher (default: none)"),
-      Flag.optional
-    ),
+    user: optionalFlag("user", "NAME", "Set the user name of the publisher (default: none)"),
     file: Argument.String("file").pipe(Argument.withDescription("The file of the plugin"))
   }, ({ user, ...asked }) =>
     Effect.gen(function* () {

@@ -1,18 +1,16 @@
 // Defines the command `emqttd rule` with its help. ruleTest.ts does the work and is loaded only when the command runs.
 import { Effect, Option } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-
-const text = (name: string, metavar: string, description: string) =>
-  Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description), Flag.optional)
+import { optionalFlag } from "../flags.ts"
 
 const test = Command.make("test", {
-  topic: text("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),
-  payload: text("payload", "TEXT", "The payload of the message"),
-  clientId: text("client-id", "ID", "The client id of the publisher"),
-  userName: text("username", "NAME", "The user name of the publisher"),
+  topic: optionalFlag("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),
+  payload: optionalFlag("payload", "TEXT", "The payload of the message"),
+  clientId: optionalFlag("client-id", "ID", "The client id of the publisher"),
+  userName: optionalFlag("username", "NAME", "The user name of the publisher"),
   qos: Flag.Int("qos").pipe(Flag.withDescription("The QoS of the message: 0, 1 or 2"), Flag.withDefault(0)),
-  fields: text("fields", "JSON", "More fields, for example of an event"),
-  template: text("template", "TEXT", "Also print this template with the values of each result"),
+  fields: optionalFlag("fields", "JSON", "More fields, for example of an event"),
+  template: optionalFlag("template", "TEXT", "Also print this template with the values of each result"),
   sql: Argument.String("sql").pipe(Argument.withDescription("The rule, or @FILE for a file with it"))
 }, (given) =>
   Effect.gen(function* () {

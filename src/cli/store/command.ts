@@ -3,9 +3,10 @@
 // Invariant: exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the engine does not support the
 // command.
 import { Effect, Option } from "effect"
-import { Argument, Command, Flag } from "effect/cli"
+import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import type { ExitWith } from "../Exit.ts"
+import { switchFlag } from "../flags.ts"
 
 const file = (name: string, description: string) => Argument.String(name).pipe(Argument.withDescription(description))
 
@@ -25,7 +26,7 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
     )
 
   const stats = Command.make("stats", {
-    json: Flag.Boolean("json").pipe(Flag.withDescription("Print JSON, for programs"), Flag.withDefault(false))
+    json: switchFlag("json", "Print JSON, for programs")
   }, ({ json }) =>
     Effect.gen(function* () {
       yield* (yield* jobs).stats(yield* storeSettings, json)

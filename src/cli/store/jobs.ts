@@ -16,7 +16,7 @@ import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { linesOf } from "./linesOf.ts"
 
-const told = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
+const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
   Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`]))
 
 const keepsNothing = ({ store }: Settings) => store.engine === "memory" || store.durability === "memory"
@@ -38,7 +38,7 @@ const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   if (keepsNothing(settings)) return yield* nothingKept
-  const { description, faults, rows } = yield* told(Effect.scoped(Effect.gen(function* () {
+  const { description, faults, rows } = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const reader = yield* openReader(settings)
     let rows = -1
     yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
@@ -52,7 +52,7 @@ export const check = Effect.fnUntraced(function* (settings: Settings) {
 
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
   if (keepsNothing(settings)) return yield* nothingKept
-  const { counts, description, highest } = yield* told(Effect.scoped(Effect.gen(function* () {
+  const { counts, description, highest } = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const reader = yield* openReader(settings)
     return { description: reader.description, highest: reader.highest, counts: yield* reader.stats }
   })))
@@ -74,7 +74,7 @@ const onlySqlite = (settings: Settings, instead: string) =>
 
 export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* onlySqlite(settings, "pg_dump")
-  yield* told(backupSqlite(storeFile(settings.node.dataDir), file))
+  yield* orExit(backupSqlite(storeFile(settings.node.dataDir), file))
   yield* Console.log(`${file}: ${megabytes(fs.statSync(file).size)}`)
 })
 
@@ -82,7 +82,7 @@ export const restore = Effect.fnUntraced(function* (settings: Settings, file: st
   yield* onlySqlite(settings, "pg_restore")
   yield* prepared(settings)
   const to = storeFile(settings.node.dataDir)
-  const kept = yield* told(restoreSqlite(file, to, yield* stamp))
+  const kept = yield* orExit(restoreSqlite(file, to, yield* stamp))
   yield* Console.log(`${to}: restored${kept === undefined ? "" : `. The replaced database is now ${kept}`}`)
 })
 
@@ -103,7 +103,7 @@ const writeAll = (handle: number, text: string, file: string) =>
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
   if (keepsNothing(settings)) return yield* nothingKept
   const name = file ?? "stdout"
-  const damaged = yield* told(Effect.scoped(Effect.gen(function* () {
+  const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const reader = yield* openReader(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
       Effect.try({
@@ -134,7 +134,7 @@ export const importFrom = Effect.fnUntraced(function* (settings: Settings, file:
   if (keepsNothing(settings)) return yield* nothingKept
   yield* prepared(settings)
   const now = yield* Clock.currentTimeMillis
-  const { description, lines } = yield* told(Effect.scoped(Effect.gen(function* () {
+  const { description, lines } = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const handle = yield* Effect.acquireRelease(
       Effect.try({
         try: () => fs.openSync(file, "r"),

@@ -2,31 +2,31 @@
 import { performance } from "node:perf_hooks"
 import { hostPort } from "../../../platform/hostPort.ts"
 import { onSignals } from "../../../platform/Signals.ts"
-import { type Given, UsageFault } from "../Given.ts"
-import { givenBroker, givenVersion } from "../givenBroker.ts"
+import { type ClientArguments, UsageFault } from "../ClientArguments.ts"
+import { brokerOf, versionOf } from "../brokerOf.ts"
 import type { benchOptions } from "../options.ts"
 import { printError, type Warn } from "../printError.ts"
 import { pause } from "../reconnecting.ts"
 import { GeneratorLoad } from "./GeneratorLoad.ts"
 import { Load, type LoadRequest } from "./Load.ts"
 
-type BenchGiven = Given<keyof typeof benchOptions>
+type BenchArguments = ClientArguments<keyof typeof benchOptions>
 
-const requestOf = (given: BenchGiven, warn: Warn): LoadRequest => {
-  const clients = given.integer("clients", 1, 60_000) ?? 10
-  const publishers = given.integer("publishers", 1, 60_000) ?? clients
-  const topics = given.integer("topics", 1, 60_000) ?? clients
+const requestOf = (args: BenchArguments, warn: Warn): LoadRequest => {
+  const clients = args.integer("clients", 1, 60_000) ?? 10
+  const publishers = args.integer("publishers", 1, 60_000) ?? clients
+  const topics = args.integer("topics", 1, 60_000) ?? clients
   if (publishers > clients) throw new UsageFault(`--publishers ${publishers}: there are only ${clients} clients (-n)`)
   if (topics > clients) throw new UsageFault(`-t ${topics}: there are only ${clients} clients (-n)`)
   return {
-    broker: givenBroker(given, warn),
-    version: givenVersion(given),
+    broker: brokerOf(args, warn),
+    version: versionOf(args),
     clients,
     publishers,
     topics,
-    qos: given.qos("qos"),
-    sizeBytes: given.integer("size", 8, 200_000_000) ?? 64,
-    rate: given.integer("rate", 1, 100_000_000)
+    qos: args.qos("qos"),
+    sizeBytes: args.integer("size", 8, 200_000_000) ?? 64,
+    rate: args.integer("rate", 1, 100_000_000)
   }
 }
 
@@ -94,9 +94,9 @@ const limits = {
 }
 
 /** Returns the exit code. Rejects with a BrokerFailed if no client can connect. */
-export const bench = async (given: BenchGiven, warn: Warn): Promise<number> => {
-  const request = requestOf(given, warn)
-  const seconds = given.integer("seconds", 1, 2_000_000) ?? 10
+export const bench = async (args: BenchArguments, warn: Warn): Promise<number> => {
+  const request = requestOf(args, warn)
+  const seconds = args.integer("seconds", 1, 2_000_000) ?? 10
   const load = new Load(request)
   await load.connect()
   const { cores, elapsed, limit, receivedPerSecond, sentPerSecond } = await measure(load, seconds)
@@ -104,7 +104,7 @@ export const bench = async (given: BenchGiven, warn: Warn): Promise<number> => {
   const lost = Math.max(0, load.expected - load.received)
   const connectionsLost = load.lost
   await load.close()
-  if (given.has("json")) {
+  if (args.has("json")) {
     console.log(JSON.stringify({
       clients: request.clients,
       publishers: request.publishers,

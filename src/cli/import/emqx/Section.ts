@@ -46,7 +46,7 @@ export class Section implements ForeignLine {
     return parts.map(([name, part]) => this.#below(String(name), part)).filter(({ exists }) => exists)
   }
 
-  /** Undefined if this is not a text, a number or a truth value. The caller converts the value or names it. */
+  /** Undefined if this is not a text, a number or a boolean. The caller converts the value or names it. */
   get value(): string | undefined {
     if (this.#value?._tag !== "Text") return undefined
     this.#asked.add(this.text)

@@ -10,7 +10,7 @@ export interface HoconTable {
 export type Hocon =
   | HoconTable
   | { readonly _tag: "List"; readonly location: string; readonly items: ReadonlyArray<Hocon> }
-  /** Also a number or a truth value. */
+  /** Also a number or a boolean. */
   | { readonly _tag: "Text"; readonly location: string; readonly text: string }
   /** Removes an earlier value. */
   | { readonly _tag: "Null"; readonly location: string }

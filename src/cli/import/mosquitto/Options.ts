@@ -28,7 +28,7 @@ export const wordsOf = (value: string): ReadonlyArray<string> => {
   return comment === -1 ? words : words.slice(0, comment)
 }
 
-/** Mosquitto ignores what follows a truth value, a number or a keyword. */
+/** Mosquitto ignores what follows a boolean, a number or a keyword. */
 export const wordOf = (line: MosquittoLine | undefined): string | undefined => line && (wordsOf(line.value)[0] ?? "")
 
 export interface Range {

@@ -24,7 +24,7 @@ export class RemoteKeySet implements KeySet {
   private fetchedAt = -Infinity
   private triedAt = -Infinity
   private failure = ""
-  private underWay: Deferred.Deferred<void> | undefined
+  private fetching: Deferred.Deferred<void> | undefined
 
   constructor(options: RemoteKeySetOptions) {
     this.options = options
@@ -35,7 +35,7 @@ export class RemoteKeySet implements KeySet {
       const { cooldownMillis, maxAgeMillis, refreshMillis } = this.options
       const now = yield* monotonicMillis
       if (now - this.fetchedAt > maxAgeMillis) this.keys = undefined
-      const mayTry = this.underWay !== undefined || now - this.triedAt >= cooldownMillis
+      const mayTry = this.fetching !== undefined || now - this.triedAt >= cooldownMillis
       const { keys } = this
       if (keys !== undefined) {
         if (mayTry && now - this.fetchedAt >= refreshMillis) yield* Effect.forkDetach(this.refresh(now))
@@ -55,16 +55,16 @@ export class RemoteKeySet implements KeySet {
   /** Waits for the request under way, or makes one. The request continues if nobody waits for it any more. */
   private refresh(now: number): Effect.Effect<void> {
     return Effect.suspend(() => {
-      if (this.underWay !== undefined) return Deferred.await(this.underWay)
+      if (this.fetching !== undefined) return Deferred.await(this.fetching)
       // The request that the caller saw may have ended in the meantime.
       if (now - this.triedAt < this.options.cooldownMillis) return Effect.void
-      const underWay = this.underWay = Deferred.makeUnsafe<void>()
+      const fetching = this.fetching = Deferred.makeUnsafe<void>()
       this.triedAt = now
       const done = Effect.suspend(() => {
-        this.underWay = undefined
-        return Deferred.succeed(underWay, undefined)
+        this.fetching = undefined
+        return Deferred.succeed(fetching, undefined)
       })
-      return Effect.andThen(Effect.forkDetach(Effect.ensuring(this.fetch(now), done)), Deferred.await(underWay))
+      return Effect.andThen(Effect.forkDetach(Effect.ensuring(this.fetch(now), done)), Deferred.await(fetching))
     })
   }
 

@@ -47,7 +47,7 @@ const unknown = (word: string, names: Iterable<string>): UsageFault => {
 const valuesOf = ({ value = "" }: ClientOption, words: ReadonlyArray<string>): number =>
   value === "" ? 0 : value === "PACKET NAME VALUE" ? (words[1] === "user-property" ? 4 : 3) : 1
 
-export class Given<Name extends string> {
+export class ClientArguments<Name extends string> {
   private readonly options: { readonly [K in Name]: ClientOption }
   private readonly found = new Map<string, Array<ReadonlyArray<string>>>()
 

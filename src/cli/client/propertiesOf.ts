@@ -8,7 +8,7 @@ import {
   propertyNames
 } from "../../mqtt/propertyList.ts"
 import { nearest } from "../../config/suggest.ts"
-import { asBytes, asText, UsageFault } from "./Given.ts"
+import { asBytes, asText, UsageFault } from "./ClientArguments.ts"
 
 const message = [
   Property.PayloadFormatIndicator,
@@ -41,7 +41,7 @@ const allowed = {
 
 type PacketName = keyof typeof allowed
 
-export type GivenProperties = { readonly [packet in PacketName]: PropertyList }
+export type PacketProperties = { readonly [packet in PacketName]: PropertyList }
 
 const largest: { readonly [form in PropertyForm]?: number } = {
   byte: 0xff,
@@ -65,7 +65,7 @@ const entryOf = (identifier: number, name: string, values: ReadonlyArray<string>
 }
 
 /** `groups`: the words after each `-D`. Throws a UsageFault. */
-export const givenProperties = (groups: ReadonlyArray<ReadonlyArray<string>>): GivenProperties => {
+export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): PacketProperties => {
   const lists: { [packet in PacketName]: Array<PropertyEntry> } = {
     connect: [],
     publish: [],

@@ -12,8 +12,8 @@ import { pemBlocks } from "../../platform/pem.ts"
 import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 import type { ClientSession } from "./BrokerClient.ts"
 import type { BrokerAccess, BrokerTls } from "./BrokerAccess.ts"
-import { type Given, UsageFault } from "./Given.ts"
-import type { GivenProperties } from "./givenProperties.ts"
+import { type ClientArguments, UsageFault } from "./ClientArguments.ts"
+import type { PacketProperties } from "./propertiesOf.ts"
 import type { benchOptions, pubOptions, subOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
 
@@ -28,7 +28,7 @@ export const contentOf = (file: string): Buffer => {
   }
 }
 
-interface GivenUrl {
+interface BrokerUrl {
   readonly isSecure: boolean
   readonly username: string | undefined
   readonly password: string | undefined
@@ -38,7 +38,7 @@ interface GivenUrl {
 }
 
 /** The URL has the user name and the password without percent encoding. */
-export const givenUrl = (url: string | undefined): GivenUrl | undefined => {
+export const urlOf = (url: string | undefined): BrokerUrl | undefined => {
   if (url === undefined) return undefined
   const parts = /^mqtt(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?(\[[^\]/]+\]|[^:/]+)(?::(\d{1,5}))?\/(.+)$/is.exec(url)
   if (parts === null) {
@@ -84,13 +84,13 @@ const certificatesIn = (file: string, warn: Warn): ReadonlyArray<string> => {
 }
 
 /** Undefined = those of the system. */
-const givenAuthorities = (given: Given<BrokerOption>, warn: Warn): string | undefined => {
-  const [file, directory] = [given.text("caFile"), given.text("caPath")]
+const authoritiesOf = (args: ClientArguments<BrokerOption>, warn: Warn): string | undefined => {
+  const [file, directory] = [args.text("caFile"), args.text("caPath")]
   if (file === undefined && directory === undefined) return undefined
   const all = new Set([
     ...file === undefined ? [] : [pemOf(file)],
     ...directory === undefined ? [] : authoritiesIn(directory, warn),
-    ...given.has("systemCa") ? systemAuthorities() : []
+    ...args.has("systemCa") ? systemAuthorities() : []
   ])
   if (all.size === 0) throw new Error(`--capath ${directory}: it has no certificate in a file *.pem, *.crt or *.0`)
   return [...all].join("\n")
@@ -102,37 +102,37 @@ const tlsVersions: ReadonlyMap<string, SecureVersion> = new Map<string, SecureVe
   ["tlsv1.3", "TLSv1.3"]
 ])
 
-const givenTlsVersion = (given: Given<BrokerOption>): SecureVersion | undefined => {
-  const text = given.text("tlsVersion")
+const tlsVersionOf = (args: ClientArguments<BrokerOption>): SecureVersion | undefined => {
+  const text = args.text("tlsVersion")
   if (text === undefined) return undefined
   const version = tlsVersions.get(text.toLowerCase())
   if (version === undefined) throw new UsageFault(`--tls-version ${text}: expected tlsv1.3, tlsv1.2 or tlsv1.1`)
   return version
 }
 
-const givenTls = (given: Given<BrokerOption>, isSecure: boolean, warn: Warn): BrokerTls | undefined => {
-  const [certificate, key] = [given.text("certificate"), given.text("key")]
+const tlsOf = (args: ClientArguments<BrokerOption>, isSecure: boolean, warn: Warn): BrokerTls | undefined => {
+  const [certificate, key] = [args.text("certificate"), args.text("key")]
   if ((certificate === undefined) !== (key === undefined)) throw new UsageFault("--cert and --key need each other")
-  const oldestVersion = givenTlsVersion(given)
-  const ca = givenAuthorities(given, warn)
-  if (ca === undefined && !given.has("systemCa") && !isSecure) {
-    if (certificate === undefined && !given.has("insecure")) return undefined
+  const oldestVersion = tlsVersionOf(args)
+  const ca = authoritiesOf(args, warn)
+  if (ca === undefined && !args.has("systemCa") && !isSecure) {
+    if (certificate === undefined && !args.has("insecure")) return undefined
     throw new UsageFault("--cert, --key and --insecure need TLS: add --cafile FILE or --tls-use-os-certs")
   }
   const read = (file: string | undefined) => file === undefined ? undefined : pemOf(file)
-  return { ca, certificate: read(certificate), key: read(key), oldestVersion, isAnyHost: given.has("insecure") }
+  return { ca, certificate: read(certificate), key: read(key), oldestVersion, isAnyHost: args.has("insecure") }
 }
 
-export const givenBroker = (given: Given<BrokerOption>, warn: Warn, url?: GivenUrl): BrokerAccess => {
-  const port = given.integer("port", 1, 65_535) ?? url?.port
-  const tls = givenTls(given, url?.isSecure === true || port === 8883, warn)
-  const path = given.text("unix")
+export const brokerOf = (args: ClientArguments<BrokerOption>, warn: Warn, url?: BrokerUrl): BrokerAccess => {
+  const port = args.integer("port", 1, 65_535) ?? url?.port
+  const tls = tlsOf(args, url?.isSecure === true || port === 8883, warn)
+  const path = args.text("unix")
   return {
-    host: path === undefined ? given.text("host") ?? url?.host ?? "localhost" : `unix:${path}`,
+    host: path === undefined ? args.text("host") ?? url?.host ?? "localhost" : `unix:${path}`,
     port: port ?? (tls === undefined ? 1883 : 8883),
     tls: path === undefined ? tls : undefined,
-    username: given.text("username") ?? url?.username,
-    password: given.bytes("password") ?? url?.password
+    username: args.text("username") ?? url?.username,
+    password: args.bytes("password") ?? url?.password
   }
 }
 
@@ -145,17 +145,17 @@ const versions: ReadonlyMap<string, ProtocolVersion> = new Map<string, ProtocolV
   ["mqttv31", 3]
 ])
 
-export const givenVersion = (given: Given<"version">): ProtocolVersion => {
-  const text = given.text("version") ?? "311"
+export const versionOf = (args: ClientArguments<"version">): ProtocolVersion => {
+  const text = args.text("version") ?? "311"
   const version = versions.get(text)
   if (version === undefined) throw new UsageFault(`-V ${text}: expected 5, 311 or 31`)
   return version
 }
 
-const givenWill = (given: Given<SessionName>, properties: PropertyList): ClientWill | undefined => {
-  const topic = given.text("willTopic")
+const willOf = (args: ClientArguments<SessionName>, properties: PropertyList): ClientWill | undefined => {
+  const topic = args.text("willTopic")
   if (topic === undefined) {
-    if (given.has("willPayload") || given.has("willQoS") || given.has("willRetain") || properties.length > 0) {
+    if (args.has("willPayload") || args.has("willQoS") || args.has("willRetain") || properties.length > 0) {
       throw new UsageFault("a will needs --will-topic")
     }
     return undefined
@@ -163,9 +163,9 @@ const givenWill = (given: Given<SessionName>, properties: PropertyList): ClientW
   if (!validateTopicName(topic)) throw new UsageFault(`--will-topic ${topic}: not a topic name`)
   return {
     topic,
-    payload: given.bytes("willPayload") ?? Buffer.alloc(0),
-    qos: given.qos("willQoS"),
-    retain: given.has("willRetain"),
+    payload: args.bytes("willPayload") ?? Buffer.alloc(0),
+    qos: args.qos("willQoS"),
+    retain: args.has("willRetain"),
     properties
   }
 }
@@ -173,26 +173,26 @@ const givenWill = (given: Given<SessionName>, properties: PropertyList): ClientW
 const forever = 0xffff_ffff
 
 /** -1 and ∞ are the words of mosquitto for a session that does not expire. */
-const givenExpiry = (given: Given<SessionName>, isPersistent: boolean): number => {
-  if (given.text("expiry") === "∞") return forever
-  const seconds = given.integer("expiry", -1, forever) ?? (isPersistent ? forever : 0)
+const expiryOf = (args: ClientArguments<SessionName>, isPersistent: boolean): number => {
+  if (args.text("expiry") === "∞") return forever
+  const seconds = args.integer("expiry", -1, forever) ?? (isPersistent ? forever : 0)
   return seconds === -1 ? forever : seconds
 }
 
-export const givenSession = (
-  given: Given<SessionName>,
-  properties: GivenProperties,
+export const sessionOf = (
+  args: ClientArguments<SessionName>,
+  properties: PacketProperties,
   receiveMaximum?: number
 ): ClientSession => {
   // Any property selects MQTT 5, as in the mosquitto clients.
-  const version = given.has("property") ? 5 : givenVersion(given)
-  const [id, prefix] = [given.text("clientId"), given.text("idPrefix")]
+  const version = args.has("property") ? 5 : versionOf(args)
+  const [id, prefix] = [args.text("clientId"), args.text("idPrefix")]
   if (id !== undefined && prefix !== undefined) throw new UsageFault("use either -i or -I")
-  if (version !== 5 && given.has("password") && !given.has("username") && !given.has("url")) {
+  if (version !== 5 && args.has("password") && !args.has("username") && !args.has("url")) {
     throw new UsageFault("-P needs -u, except with MQTT 5 (-V 5)")
   }
-  const isPersistent = given.has("persistent")
-  const expiry = givenExpiry(given, isPersistent)
+  const isPersistent = args.has("persistent")
+  const expiry = expiryOf(args, isPersistent)
   if (id === undefined && (version === 5 ? expiry === forever : isPersistent)) {
     throw new UsageFault("a session that stays needs a client id: add -i ID")
   }
@@ -208,8 +208,8 @@ export const givenSession = (
     // MQTT 3.1 has no empty client id.
     clientId: id ?? (prefix !== undefined || version === 3 ? `${prefix ?? "emqttd-"}${process.pid}` : ""),
     cleanStart: !isPersistent,
-    keepAliveSeconds: given.integer("keepAlive", 5, 65_535) ?? 60,
-    will: givenWill(given, properties.will),
+    keepAliveSeconds: args.integer("keepAlive", 5, 65_535) ?? 60,
+    will: willOf(args, properties.will),
     properties: [...own, ...properties.connect]
   }
 }
