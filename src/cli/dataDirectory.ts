@@ -7,6 +7,7 @@ import * as path from "node:path"
 import { processFacts } from "../config/processFacts.ts"
 import { createDataFolder } from "../platform/dataFiles.ts"
 import { type DirectoryConcern, directoryConcern, directoryFacts } from "../platform/directoryOwner.ts"
+import { errorCode } from "../platform/errors.ts"
 import { ExitCode, exitWith } from "./Exit.ts"
 import { fileErrorReason } from "./fileErrorReason.ts"
 
@@ -21,9 +22,7 @@ export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusab
 
 /** mkdir reports EEXIST if the path is a file. */
 const reasonOf = (error: unknown): string =>
-  error instanceof Error && "code" in error && error.code === "EEXIST"
-    ? "it is not a directory"
-    : fileErrorReason(error)
+  errorCode(error) === "EEXIST" ? "it is not a directory" : fileErrorReason(error)
 
 export interface DataDirectory {
   /** Absolute. */

@@ -1,4 +1,5 @@
 // Says in words why a file or directory cannot be used. The subcommands put the reason into their error messages.
+import { errorCode, errorMessage } from "../platform/errors.ts"
 
 const reasons: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "no such file or directory"],
@@ -16,7 +17,5 @@ const reasons: ReadonlyMap<string, string> = new Map([
 ])
 
 /** `error` is an error of a file operation. An unknown code appears as it is. */
-export const fileErrorReason = (error: unknown): string => {
-  if (!(error instanceof Error)) return String(error)
-  return "code" in error ? reasons.get(String(error.code)) ?? String(error.code) : error.message
-}
+export const fileErrorReason = (error: unknown): string =>
+  reasons.get(errorCode(error)) ?? (errorCode(error) || errorMessage(error))

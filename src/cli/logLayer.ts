@@ -7,6 +7,7 @@ import { LogTail } from "../manage/support/LogTail.ts"
 import { noColour } from "../config/environment.ts"
 import type { LogFormat, LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { type Field, formatJson, formatLogfmt, formatPretty, type LogRecord } from "../metrics/logLines.ts"
+import { errorMessage } from "../platform/errors.ts"
 
 const levels: { readonly [Level in LevelSetting]: LogLevel.LogLevel } = {
   trace: "Trace",
@@ -22,7 +23,7 @@ const recordOf = ({ cause, date, fiber, logLevel, message }: Logger.Options<unkn
   const words: Array<string> = []
   for (const part of Array.isArray(message) ? message : [message]) {
     if (Predicate.isObject(part) && !(part instanceof Error)) fields.push(...Object.entries(part))
-    else words.push(part instanceof Error ? part.message : String(part))
+    else words.push(errorMessage(part))
   }
   if (cause.reasons.length > 0) fields.push(["error", Cause.pretty(cause)])
   const level = logLevel === "Warn" ? "warning" : logLevel.toLowerCase()

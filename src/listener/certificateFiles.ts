@@ -5,6 +5,7 @@ import { Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
 import { decodePem } from "../config/decodeText.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
+import { errorCode } from "../platform/errors.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
 
 export class FileUnreadable extends Data.TaggedError("FileUnreadable")<{ readonly message: string }> {}
@@ -17,7 +18,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
 ])
 
 const reasonOf = (error: unknown): string => {
-  const code = error instanceof Error && "code" in error ? String(error.code) : ""
+  const code = errorCode(error)
   return reasons.get(code) ?? `cannot be read (${code === "" ? String(error) : code})`
 }
 

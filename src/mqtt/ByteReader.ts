@@ -1,6 +1,5 @@
 import type { Buffer } from "node:buffer"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed } from "./ProtocolError.ts"
 import { illFormed, sawNull, scanUtf8 } from "./scanUtf8.ts"
 
 /**
@@ -99,6 +98,3 @@ export class ByteReader {
     if (this.position + bytes > this.end) throw malformed("MQTT5-4.13.1", "a packet that ends before its contents do")
   }
 }
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)

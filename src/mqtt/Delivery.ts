@@ -3,8 +3,7 @@ import { ByteReader } from "./ByteReader.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import type { ProtocolVersion, QoS } from "./Packet.ts"
 import { type PropertyList, readPropertyList } from "./propertyList.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed } from "./ProtocolError.ts"
 
 /**
  * A PUBLISH as a subscriber receives it from a broker. Unlike `Message` it can have subscription identifiers and an
@@ -37,7 +36,7 @@ export class Delivery {
     this.packetIdentifier = this.qos === 0 ? 0 : bytes.uint16()
     const length = version === 5 ? bytes.variableByteInteger() : 0
     if (length > bytes.left) {
-      throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-2.2.2.1", "a property length beyond the packet")
+      throw malformed("MQTT5-2.2.2.1", "a property length beyond the packet")
     }
     this.propertiesStart = bytes.position
     this.propertiesEnd = bytes.position + length
@@ -57,5 +56,5 @@ export class Delivery {
 const qosOf = (header: number): QoS => {
   const qos = (header >> 1) & 3
   if (qos === 0 || qos === 1 || qos === 2) return qos
-  throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT-3.3.1-4", "a PUBLISH with QoS 3")
+  throw malformed("MQTT-3.3.1-4", "a PUBLISH with QoS 3")
 }

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
@@ -151,16 +151,12 @@ export const measure = (bytes: Buffer, start: number, available: number): number
     if (byte < 0x80) {
       // [MQTT-1.5.5-1] The encoding must use the fewest bytes possible.
       if (byte === 0 && i > 1) {
-        throw new ProtocolError(
-          ReasonCode.MalformedPacket,
-          "MQTT-1.5.5-1",
-          "a remaining length with more bytes than it needs"
-        )
+        throw malformed("MQTT-1.5.5-1", "a remaining length with more bytes than it needs")
       }
       return remaining + i + 1
     }
     if (i === 4) {
-      throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-1.5.5", "a remaining length of more than four bytes")
+      throw malformed("MQTT5-1.5.5", "a remaining length of more than four bytes")
     }
   }
   return 0

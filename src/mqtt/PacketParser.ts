@@ -2,8 +2,7 @@ import type { Buffer } from "node:buffer"
 import { parser } from "mqtt-packet"
 import type { Packet as ParsedPacket, PacketCmd, Parser } from "mqtt-packet"
 import type { ProtocolVersion } from "./Packet.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed } from "./ProtocolError.ts"
 
 /**
  * Turns mqtt-packet's event-based parser into a function: one whole packet in, one object out. Live traces use it, with
@@ -44,11 +43,7 @@ export const parsePacket = <C extends PacketCmd>(
   // The parser may still hold half a packet, so a new one replaces it.
   parsers = { ...parsers, [which]: make(which === 1 ? 4 : which) }
   const reason = refused instanceof Error ? refused.message : "no packet"
-  throw new ProtocolError(
-    ReasonCode.MalformedPacket,
-    "MQTT5-4.13.1",
-    `a ${command} that mqtt-packet cannot read: ${reason}`
-  )
+  throw malformed("MQTT5-4.13.1", `a ${command} that mqtt-packet cannot read: ${reason}`)
 }
 
 const isCommand = <C extends PacketCmd>(

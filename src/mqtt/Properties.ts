@@ -1,7 +1,6 @@
 import { ByteReader } from "./ByteReader.ts"
 import type { UserProperties } from "./Packet.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed, protocolError } from "./ProtocolError.ts"
 import { hasWildcard } from "./Topic.ts"
 
 /**
@@ -202,9 +201,3 @@ const readFlag = (section: ByteReader, identifier: number): 0 | 1 => {
   if (value === 0 || value === 1) return value
   throw protocolError("MQTT5-3.1.2.11", `property ${identifier} is neither 0 nor 1`)
 }
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
-
-const protocolError = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.ProtocolError, clause, message)

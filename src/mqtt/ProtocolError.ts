@@ -1,4 +1,4 @@
-import { reasonName } from "./ReasonCode.ts"
+import { ReasonCode, reasonName } from "./ReasonCode.ts"
 
 /**
  * The only error that the codec throws: the received bytes break the protocol. `reasonCode` is the answer for an MQTT 5
@@ -16,3 +16,9 @@ export class ProtocolError extends Error {
     this.clause = clause
   }
 }
+
+export const malformed = (clause: string, message: string): ProtocolError =>
+  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
+
+export const protocolError = (clause: string, message: string): ProtocolError =>
+  new ProtocolError(ReasonCode.ProtocolError, clause, message)

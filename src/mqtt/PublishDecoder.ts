@@ -5,7 +5,7 @@ import { Message } from "./Message.ts"
 import type { Origin } from "./Origin.ts"
 import type { ProtocolVersion } from "./Packet.ts"
 import { Property } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
 import { Shape } from "./publishLayout.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
@@ -298,12 +298,6 @@ const checkText = (buffer: Buffer, start: number, end: number): number => {
   if ((seen & sawNull) !== 0) throw malformed("MQTT-1.5.4-2", "a property with U+0000")
   return seen
 }
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
-
-const protocolError = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.ProtocolError, clause, message)
 
 const truncated = (): ProtocolError => malformed("MQTT5-4.13.1", "a PUBLISH that ends before its contents do")
 

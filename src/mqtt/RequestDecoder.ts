@@ -2,8 +2,7 @@ import { ByteReader } from "./ByteReader.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import type { ProtocolVersion, Subscribe, SubscriptionRequest, Unsubscribe } from "./Packet.ts"
 import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
 import { sawNonAscii } from "./scanUtf8.ts"
 import { parseSharedFilter, validateTopicFilter } from "./Topic.ts"
 
@@ -116,9 +115,3 @@ const dollar = 0x24
 
 const empty = (clause: string, version: ProtocolVersion, message: string): ProtocolError =>
   version === 5 ? protocolError(clause, message) : malformed(clause, message)
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
-
-const protocolError = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.ProtocolError, clause, message)

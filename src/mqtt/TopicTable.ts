@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNonAscii, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
 import { isSystemTopic, levelsOf } from "./Topic.ts"
@@ -95,8 +95,7 @@ export class TopicName {
 const noBytes = Buffer.alloc(0)
 const noName = new TopicName("", 0)
 
-const notUtf8 = (): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, "MQTT-1.5.4-1", "a topic name that is not UTF-8")
+const notUtf8 = (): ProtocolError => malformed("MQTT-1.5.4-1", "a topic name that is not UTF-8")
 
 const checked = (buffer: Buffer, start: number, end: number): TopicName => {
   // [MQTT-4.7.3-1]
@@ -108,7 +107,7 @@ const checked = (buffer: Buffer, start: number, end: number): TopicName => {
   if (seen === illFormed) throw notUtf8()
   // [MQTT-4.7.3-2] [MQTT-1.5.3-2] [MQTT-1.5.4-2]
   if ((seen & sawNull) !== 0) {
-    throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT-4.7.3-2", "a topic name with U+0000")
+    throw malformed("MQTT-4.7.3-2", "a topic name with U+0000")
   }
   // [MQTT-3.3.2-2] [MQTT-4.7.1-1] [MQTT5-4.7.0-1]
   if ((seen & sawWildcard) !== 0) {

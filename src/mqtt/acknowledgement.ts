@@ -3,7 +3,7 @@ import type { Output } from "./Output.ts"
 import { type AcknowledgementType, PacketType, type ProtocolVersion } from "./Packet.ts"
 import { ByteReader } from "./ByteReader.ts"
 import { PacketKind, readProperties } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, protocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /**
@@ -22,7 +22,7 @@ export const decodeAcknowledgement = (reader: FrameReader, version: ProtocolVers
   const packetIdentifier = ((buffer[body] as number) << 8) | (buffer[body + 1] as number)
   // [MQTT-2.3.1-1] [MQTT-2.2.1-3]
   if (packetIdentifier === 0) {
-    throw new ProtocolError(ReasonCode.ProtocolError, "MQTT-2.3.1-1", "packet identifier 0 in an acknowledgement")
+    throw protocolError("MQTT-2.3.1-1", "packet identifier 0 in an acknowledgement")
   }
   return length === 2 ? packetIdentifier : packetIdentifier | (longForm(reader, version) << 16)
 }
@@ -58,9 +58,6 @@ export const writeAcknowledgement = (
   }
 }
 
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
-
 const checkFlags = (header: number, version: ProtocolVersion): void => {
   const pubrel = header >> 4 === PacketType.Pubrel
   // [MQTT31-6] In MQTT 3.1 a client sets DUP when it sends PUBREL again.
@@ -76,11 +73,7 @@ const longForm = (reader: FrameReader, version: ProtocolVersion): number => {
   const allowed = type <= PacketType.Pubrec ? receiptReasons : releaseReasons
   // [MQTT-3.4.2-1] [MQTT-3.5.2-1] [MQTT-3.6.2-1] [MQTT-3.7.2-1]
   if (!allowed.includes(reasonCode)) {
-    throw new ProtocolError(
-      ReasonCode.ProtocolError,
-      `MQTT-3.${type}.2-1`,
-      `reason code ${reasonCode}, which this acknowledgement does not allow`
-    )
+    throw protocolError(`MQTT-3.${type}.2-1`, `reason code ${reasonCode}, which this acknowledgement does not allow`)
   }
   // The property length may be missing if nothing follows the reason code.
   if (reader.end - reader.bodyStart > 3) {

@@ -3,7 +3,7 @@ import type { FrameReader } from "./FrameReader.ts"
 import { noMaximumPacketSize, type ProtocolVersion, type QoS } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { type PropertyValue, readPropertyList } from "./propertyList.ts"
-import { ProtocolError } from "./ProtocolError.ts"
+import { protocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 
 /** Decodes the CONNACK that this program gets as a client of another broker. */
@@ -67,7 +67,7 @@ const connack = (
   // Sections 3.2.2.3.3 and 3.2.2.3.6. With such a limit the client could never send a message.
   if (numberOf(Property.ReceiveMaximum) === 0 || numberOf(Property.MaximumPacketSize) === 0) {
     const fault = "a CONNACK with 0 as Receive Maximum or Maximum Packet Size"
-    throw new ProtocolError(ReasonCode.ProtocolError, "MQTT5-3.2.2.3", fault)
+    throw protocolError("MQTT5-3.2.2.3", fault)
   }
   const maximumQoS = numberOf(Property.MaximumQoS)
   return {

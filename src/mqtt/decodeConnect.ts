@@ -2,7 +2,7 @@ import { ByteReader } from "./ByteReader.ts"
 import type { FrameReader } from "./FrameReader.ts"
 import { type Connect, noMaximumPacketSize, type ProtocolVersion, type QoS, type Will } from "./Packet.ts"
 import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, ProtocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { hasWildcard } from "./Topic.ts"
 
@@ -140,6 +140,3 @@ const readWill = (bytes: ByteReader, version: ProtocolVersion, flags: number): W
     properties: Object.keys(properties).length === 0 ? null : properties
   }
 }
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)

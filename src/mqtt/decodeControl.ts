@@ -10,7 +10,7 @@ import {
   type ProtocolVersion
 } from "./Packet.ts"
 import { nothingFound, PacketKind, readProperties } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
+import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { RequestDecoder } from "./RequestDecoder.ts"
 
@@ -127,9 +127,3 @@ const expectFlags = (flags: number, expected: number, clause: string): void => {
   // [MQTT-2.2.2-1] [MQTT-2.2.2-2] [MQTT-2.1.3-1]
   if (flags !== expected) throw malformed(clause, `fixed header flags ${flags} where they must be ${expected}`)
 }
-
-const malformed = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.MalformedPacket, clause, message)
-
-const protocolError = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.ProtocolError, clause, message)

@@ -4,7 +4,7 @@ import type { IConnackPacket, Packet } from "mqtt-packet"
 import { headerLength } from "./FrameReader.ts"
 import type { ProtocolVersion, QoS, UserProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
-import { writeString } from "./publishProperties.ts"
+import { lengthPrefixed } from "./propertyList.ts"
 import { connackReturnCode, ReasonCode } from "./ReasonCode.ts"
 import { variableByteInteger, variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
@@ -98,14 +98,8 @@ export const encodeSuback = (
   properties?: ReasonProperties
 ): Uint8Array => {
   if (version !== 5 || properties === undefined) return plainSuback(packetIdentifier, reasonCodes, version)
-  const packet: Packet = {
-    // [MQTT5-2.2.1-6] [MQTT5-3.9.3-2] [MQTT5-3.9.2-1] [MQTT5-3.9.2-2] There are no texts unless the caller adds some.
-    cmd: "suback",
-    messageId: packetIdentifier,
-    granted: [...reasonCodes],
-    properties: defined<{ reasonString?: string }>({ reasonString: properties?.reasonString })
-  }
-  return encode(packet, 2, properties?.userProperties)
+  // [MQTT5-2.2.1-6] [MQTT5-3.9.3-2] [MQTT5-3.9.2-1] [MQTT5-3.9.2-2] There are no texts unless the caller adds some.
+  return encodeCodes("suback", packetIdentifier, reasonCodes, properties)
 }
 
 /** Only MQTT 5 clients get the reason codes. */
@@ -117,15 +111,18 @@ export const encodeUnsuback = (
 ): Uint8Array => {
   // [MQTT-2.3.1-7] [MQTT-3.10.4-4] The packet identifier is the one of the UNSUBSCRIBE.
   if (version !== 5) return Uint8Array.of(0xb0, 2, packetIdentifier >>> 8, packetIdentifier & 0xff)
-  const packet: Packet = {
-    // [MQTT5-2.2.1-6] [MQTT5-3.11.3-1] [MQTT5-3.11.3-2] [MQTT5-3.11.2-1] [MQTT5-3.11.2-2] There are no texts unless the
-    // caller adds some.
-    cmd: "unsuback",
-    messageId: packetIdentifier,
-    granted: [...reasonCodes],
-    properties: defined<{ reasonString?: string }>({ reasonString: properties?.reasonString })
-  }
-  return encode(packet, 2, properties?.userProperties)
+  // [MQTT5-2.2.1-6] [MQTT5-3.11.3-1] [MQTT5-3.11.3-2] [MQTT5-3.11.2-1] [MQTT5-3.11.2-2]
+  return encodeCodes("unsuback", packetIdentifier, reasonCodes, properties)
+}
+
+const encodeCodes = (
+  cmd: "suback" | "unsuback",
+  messageId: number,
+  codes: ReadonlyArray<number>,
+  more?: ReasonProperties
+) => {
+  const properties = defined<{ reasonString?: string }>({ reasonString: more?.reasonString })
+  return encode({ cmd, messageId, granted: [...codes], properties }, 2, more?.userProperties)
 }
 
 /** Only for MQTT 5: in older versions a server does not send DISCONNECT. */
@@ -176,7 +173,9 @@ const withUserProperties = (bytes: Buffer, propertiesAt: number, userProperties:
     length |= (byte & 0x7f) << shift
     more = byte >= 0x80
   }
-  const added = Buffer.concat(userProperties.flatMap(([name, value]) => [pair, stringBytes(name), stringBytes(value)]))
+  const added = Buffer.concat(
+    userProperties.flatMap(([name, value]) => [pair, lengthPrefixed(name), lengthPrefixed(value)])
+  )
   const newLength = length + added.length
   const parts = [
     bytes.subarray(body, body + propertiesAt),
@@ -190,12 +189,6 @@ const withUserProperties = (bytes: Buffer, propertiesAt: number, userProperties:
 }
 
 const pair = Buffer.of(Property.UserProperty)
-
-const stringBytes = (text: string): Buffer => {
-  const bytes = Buffer.alloc(2 + Buffer.byteLength(text))
-  writeString(bytes, 0, text)
-  return bytes
-}
 
 /** A SUBACK without properties, as nearly every client gets it. */
 const plainSuback = (

@@ -2,8 +2,7 @@ import { Buffer } from "node:buffer"
 import type { ByteReader } from "./ByteReader.ts"
 import type { PublishProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
-import { ProtocolError } from "./ProtocolError.ts"
-import { ReasonCode } from "./ReasonCode.ts"
+import { malformed } from "./ProtocolError.ts"
 import { variableByteInteger } from "./variableByteInteger.ts"
 
 /**
@@ -52,7 +51,7 @@ const forms: ReadonlyMap<number, PropertyForm> = new Map<number, PropertyForm>([
 export const formOf = (identifier: number): PropertyForm => {
   const form = forms.get(identifier)
   if (form !== undefined) return form
-  throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-2.2.2.2", `unknown property ${identifier}`)
+  throw malformed("MQTT5-2.2.2.2", `unknown property ${identifier}`)
 }
 
 /** "content-type" for `Property.ContentType`. */

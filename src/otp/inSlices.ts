@@ -11,7 +11,7 @@ export const stepsPerSlice = 1_000
 export type Work<A> = Generator<number, A, void>
 
 /** Does all of the work now. For work that is known to be short. */
-export const atOnce = <A>(work: Work<A>): A => {
+export const atOnce = <A>(work: Generator<unknown, A, void>): A => {
   for (;;) {
     const step = work.next()
     if (step.done === true) return step.value

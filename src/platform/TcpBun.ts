@@ -8,6 +8,7 @@ import type { Socket, SocketHandler, UnixSocketOptions } from "bun"
 import { Effect } from "effect"
 import type { Socket as NodeSocket } from "node:net"
 import { closeInTurn } from "./closeInTurn.ts"
+import { errorMessage } from "./errors.ts"
 import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
@@ -143,8 +144,6 @@ class UnixBunSocket<S> extends BunSocket<S> {
   }
 }
 
-const messageOf = (error: Error): string => error.message
-
 const bunHandlers = <S>(reasonOf: (error: Error) => string): SocketHandler<BunSocket<S> | undefined> => ({
   data(socket, chunk) {
     socket.data?.data(chunk)
@@ -176,7 +175,7 @@ export const acceptOnBun = <S>(
   socket: NodeSocket,
   { remoteAddress, remotePort }: Pick<TcpSocket, "remoteAddress" | "remotePort">,
   handlers: TcpHandlers<S>,
-  reasonOf: (error: Error) => string = messageOf
+  reasonOf: (error: Error) => string = errorMessage
 ): boolean => {
   const below = bunSocketBelow<S>(socket)
   if (below === undefined) return false
@@ -206,7 +205,7 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
   const Seen = path === undefined ? BunSocket : UnixBunSocket
   const common: Omit<UnixSocketOptions<BunSocket<S> | undefined>, "unix"> = {
     socket: {
-      ...bunHandlers<S>(messageOf),
+      ...bunHandlers<S>(errorMessage),
       open(socket) {
         socket.data = new Seen(socket, handlers)
       },

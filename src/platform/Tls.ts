@@ -7,6 +7,7 @@
 import { Effect } from "effect"
 import type { Socket } from "node:net"
 import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls"
+import { errorMessage } from "./errors.ts"
 import { peerNameOf } from "./peerName.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
@@ -145,7 +146,7 @@ const under = (socket: object): object =>
 
 /** Turns "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" into readable words. */
 const reasonOf = (error: unknown): string => {
-  const text = error instanceof Error ? error.message : String(error)
+  const text = errorMessage(error)
   const name = /^error:[0-9a-f]+:SSL routines:[^:]*:(\w+)$/i.exec(text)?.[1]
   return name === undefined ? text : name.toLowerCase().replaceAll("_", " ")
 }

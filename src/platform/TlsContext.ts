@@ -6,6 +6,7 @@
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { createSecureContext, type SecureContext } from "node:tls"
+import { errorMessage } from "./errors.ts"
 import { pemBlocks, privateKeyIn } from "./pem.ts"
 import { revokedIn } from "./revocation.ts"
 
@@ -44,7 +45,7 @@ export const onBun = process.versions["bun"] !== undefined
 const judged = <A>(what: string, make: () => A): Effect.Effect<A, TlsInvalid> =>
   Effect.try({
     try: make,
-    catch: (error) => new TlsInvalid({ message: `${what}: ${error instanceof Error ? error.message : String(error)}` })
+    catch: (error) => new TlsInvalid({ message: `${what}: ${errorMessage(error)}` })
   })
 
 /** Fails if the certificate or the key cannot be read, or if they do not belong together. */

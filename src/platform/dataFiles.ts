@@ -5,6 +5,7 @@
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { processFacts } from "../config/processFacts.ts"
+import { errorCode } from "./errors.ts"
 
 /** O_NONBLOCK: a pipe must not block the process. O_NOFOLLOW: no link is followed. Windows has neither. */
 const { O_NOFOLLOW = 0, O_NONBLOCK = 0, O_RDONLY } = fs.constants
@@ -88,7 +89,7 @@ export const createDataFile = (file: string, content: string | Uint8Array = "", 
     // "x" also fails for a link, even for one without a target.
     handle = fs.openSync(file, "wx", 0o600)
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EEXIST") return false
+    if (errorCode(error) === "EEXIST") return false
     throw error
   }
   try {

@@ -1,5 +1,6 @@
 // Says in words why the connection to a peer failed or ended. Errors are recognised by their codes, which Bun and Deno
 // write differently for some alerts of TLS. Pure.
+import { errorCode } from "./errors.ts"
 
 export interface DialFailure {
   readonly step: "name" | "tcp" | "tls" | "websocket"
@@ -50,14 +51,12 @@ const tlsReasons: ReadonlyMap<string, string> = new Map([
   ["WRONG_VERSION_NUMBER", "the peer does not speak TLS on this port"]
 ])
 
-export const codeOf = (error: Error): string => "code" in error && typeof error.code === "string" ? error.code : ""
-
 /**
  * Returns the name of a TLS error, such as CERTIFICATE_REQUIRED. It is usually part of the code
  * (ERR_SSL_TLSV13_ALERT_…). For an open connection, Bun has it in an error line of OpenSSL.
  */
 const tlsNameOf = (error: Error): string | undefined => {
-  const name = /^ERR_SSL_(\w+)$/.exec(codeOf(error))?.[1] ??
+  const name = /^ERR_SSL_(\w+)$/.exec(errorCode(error))?.[1] ??
     /^error:[0-9a-f]+:SSL routines:[^:]*:(\w+)$/i.exec(error.message)?.[1]
   return name?.replace(/^(?:TLSV1|TLSV13|SSLV3)_ALERT_/, "")
 }
@@ -66,12 +65,12 @@ const tlsNameOf = (error: Error): string | undefined => {
 export const connectionReason = (error: Error): string => {
   const name = tlsNameOf(error)
   if (name !== undefined) return tlsReasons.get(name) ?? `TLS: ${name.toLowerCase().replaceAll("_", " ")}`
-  return systemReasons.get(codeOf(error)) ?? error.message
+  return systemReasons.get(errorCode(error)) ?? error.message
 }
 
 /** `isConnected` is true if TCP was ready, so TLS has failed. */
 export const dialFailure = (error: Error, isConnected: boolean): DialFailure => {
-  const code = codeOf(error)
+  const code = errorCode(error)
   const isName = "syscall" in error && error.syscall === "getaddrinfo"
   if (isName) return { step: "name", code, reason: nameReasons.get(code) ?? error.message }
   if (!isConnected) return { step: "tcp", code, reason: connectionReason(error) }

@@ -5,7 +5,8 @@
 import { Effect, Result } from "effect"
 import { isIP } from "node:net"
 import * as tls from "node:tls"
-import { codeOf, type DialFailure } from "./dialFailure.ts"
+import { type DialFailure } from "./dialFailure.ts"
+import { errorCode, errorMessage } from "./errors.ts"
 import { pemBlocks } from "./pem.ts"
 import { systemAuthorities } from "./systemAuthorities.ts"
 import { checkedPair } from "./TlsContext.ts"
@@ -58,7 +59,7 @@ const contextOf = (options: DialTls): tls.SecureContext | string => {
     contexts.set(options, made)
     return made
   } catch (error) {
-    return error instanceof Error ? error.message : String(error)
+    return errorMessage(error)
   }
 }
 
@@ -148,7 +149,7 @@ const faultCode = (error: unknown, { validFrom, validTo }: SeenCertificate): str
   const now = Date.now()
   if (validTo.getTime() < now) return "CERT_HAS_EXPIRED"
   if (validFrom.getTime() > now) return "CERT_NOT_YET_VALID"
-  return typeof error === "string" ? error : error instanceof Error ? codeOf(error) : ""
+  return typeof error === "string" ? error : errorCode(error)
 }
 
 /** Returns the reason to reject the peer after the handshake, or undefined to accept it. */

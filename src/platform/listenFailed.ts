@@ -1,4 +1,5 @@
 // Turns errors of a failed listen into the same reasons and texts on both runtimes.
+import { errorCode, errorMessage } from "./errors.ts"
 import { ListenFailed, type ListenFailure, type TcpListenOptions } from "./Tcp.ts"
 
 const notAvailable: [ListenFailure, string] = ["AddressNotAvailable", "no interface of this machine has the address"]
@@ -21,8 +22,8 @@ const reasons: Readonly<Record<string, [ListenFailure, string]>> = {
 }
 
 export const listenFailed = (options: TcpListenOptions, error: unknown): ListenFailed => {
-  const code = error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : ""
-  const message = error instanceof Error ? error.message : String(error)
+  const code = errorCode(error)
+  const message = errorMessage(error)
   // Bun reports an unknown host name with this message and without a code.
   const unknown = code === "" && message === `Failed to listen at ${options.address}`
   const [reason, detail] = (unknown ? nameUnknown : reasons[code]) ?? ["Other", message]

@@ -7,6 +7,7 @@ import { Data, Effect, type Scope } from "effect"
 import { chmodSync, lstatSync, rmSync, unlinkSync } from "node:fs"
 import { connect } from "node:net"
 import { isMainThread } from "node:worker_threads"
+import { errorCode, errorMessage } from "./errors.ts"
 import { listenFailed } from "./listenFailed.ts"
 import { ListenFailed, type TcpListenOptions, unixPath } from "./Tcp.ts"
 
@@ -37,10 +38,7 @@ const reasons: ReadonlyMap<string, string> = new Map([
 const maximumPathBytes = process.platform === "linux" ? 107 : 103
 
 export const socketFileFailed = (path: string, error: unknown): SocketFileFailed =>
-  new SocketFileFailed({
-    path,
-    code: String(error instanceof Error ? "code" in error ? error.code : error.message : error)
-  })
+  new SocketFileFailed({ path, code: errorCode(error) || errorMessage(error) })
 
 /**
  * Checks what is at the path: nothing, a stale socket on which no process listens, or a live one. Fails if it is

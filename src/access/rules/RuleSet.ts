@@ -2,12 +2,13 @@
 // are in a table for this kind of name. All other rules are in a common table. So a new client costs a few look-ups for
 // any number of rules. An Authorization owns the set, and only RuleDatabase changes it. Invariant: a name replaces %u
 // or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
+import { atOnce } from "../../otp/inSlices.ts"
 import { addressBytes } from "./AddressRange.ts"
 import { ClientFacts } from "./ClientFacts.ts"
 import { ClientRules } from "./ClientRules.ts"
 import { type Entry, everyPacket, packetsOf } from "./Entry.ts"
 import { type Decision, nobodyKnown, type Rule, type RuleFile, type Subject, type TopicSpec, type Who } from "./Rule.ts"
-import { atOnce, type Steps } from "./steps.ts"
+import { type Steps } from "./steps.ts"
 import { TopicIndex } from "./TopicIndex.ts"
 import { type RuleTable, TopicList } from "./TopicList.ts"
 

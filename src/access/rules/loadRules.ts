@@ -4,6 +4,7 @@
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
+import { atOnce } from "../../otp/inSlices.ts"
 import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
@@ -18,7 +19,7 @@ import { parseTomlRules } from "./parseTomlRules.ts"
 import { builtIn } from "./RuleDatabase.ts"
 import { formatRuleFault, type ParsedRules, type RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
-import { atOnce, inSlices, type Steps } from "./steps.ts"
+import { inSlices, type Steps } from "./steps.ts"
 
 /** Each fault is one line. */
 export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly faults: ReadonlyArray<string> }> {

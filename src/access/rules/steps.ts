@@ -1,6 +1,6 @@
 // Runs long work in short steps, so that a large file of access rules does not block the clients. A generator does the
-// work and yields after each small part. `atOnce` runs it to its end. `inSlices` lets other work run every few
-// milliseconds.
+// work and yields after each small part. `inSlices` lets other work run every few milliseconds. Unlike
+// otp/inSlices.ts it needs no scheduler, so commands use it too.
 import { Effect } from "effect"
 
 /** Yields nothing and returns the result. One step takes microseconds. */
@@ -8,13 +8,6 @@ export type Steps<A> = Generator<void, A>
 
 /** In ms. Other clients wait no longer than one slice and its last step. */
 const sliceMillis = 2
-
-export const atOnce = <A>(steps: Steps<A>): A => {
-  for (;;) {
-    const { done, value } = steps.next()
-    if (done === true) return value
-  }
-}
 
 export const inSlices = <A>(steps: Steps<A>): Effect.Effect<A> =>
   Effect.suspend(() => {

@@ -21,7 +21,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import { type AcknowledgementType, noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { codeOf } from "../../platform/dialFailure.ts"
+import { errorCode, errorMessage } from "../../platform/errors.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
@@ -132,7 +132,7 @@ export class BrokerClient {
     })
     socket.on("data", (chunk: Buffer) => client.onData(chunk))
     socket.on("drain", () => client.writer.onDrain())
-    socket.on("error", (error) => client.lost(error.message, codeOf(error)))
+    socket.on("error", (error) => client.lost(error.message, errorCode(error)))
     socket.on("close", () => {
       client.lost("the broker closed the connection", "")
       client.closed.resolve()
@@ -335,7 +335,7 @@ export class BrokerClient {
         if (this.watch.admits?.(this.reader) !== false) this.onPacket()
       }
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error)
+      const reason = errorMessage(error)
       this.fail(new BrokerFailed(`${this.name}: ${reason}`, { _tag: "Lost", reason, fault: error }))
     }
   }

@@ -8,6 +8,7 @@ import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
+import { errorMessage } from "../../platform/errors.ts"
 import { pemBlocks } from "../../platform/pem.ts"
 import { systemAuthorities } from "../../platform/systemAuthorities.ts"
 import type { ClientSession } from "./BrokerClient.ts"
@@ -24,7 +25,7 @@ export const contentOf = (file: string): Buffer => {
   try {
     return readFileSync(file)
   } catch (error) {
-    throw new Error(`cannot read ${file}: ${error instanceof Error ? error.message : String(error)}`, { cause: error })
+    throw new Error(`cannot read ${file}: ${errorMessage(error)}`, { cause: error })
   }
 }
 
@@ -78,7 +79,7 @@ const certificatesIn = (file: string, warn: Warn): ReadonlyArray<string> => {
   try {
     return [...pemBlocks(pemOf(file), "CERTIFICATE")]
   } catch (error) {
-    warn(`--capath skips a file: ${error instanceof Error ? error.message : String(error)}`)
+    warn(`--capath skips a file: ${errorMessage(error)}`)
     return []
   }
 }

@@ -1,6 +1,7 @@
 // Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts.
 // Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
 // mosquitto clients.
+import { errorMessage } from "../../platform/errors.ts"
 import { BrokerFailed, type Failure } from "./BrokerFailed.ts"
 import { ClientArguments, UsageFault } from "./ClientArguments.ts"
 import { printError, type Warn } from "./printError.ts"
@@ -101,7 +102,7 @@ export const runClient = async (name: ClientCommandName, words: ReadonlyArray<st
   try {
     return await commands[name](words)
   } catch (error) {
-    tell(name)(error instanceof Error ? error.message : String(error))
+    tell(name)(errorMessage(error))
     if (!(error instanceof UsageFault)) return 1
     printError(`Try 'emqttd ${name} --help'.`)
     return 2

@@ -5,6 +5,7 @@ import { adminSocketPath } from "../../manage/server/socket.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { errorMessage } from "../../platform/errors.ts"
 import { probeSocket } from "../../platform/unixSocket.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { growingChanges, type StoreFailure } from "../../store/Engine.ts"
@@ -34,7 +35,7 @@ export interface CopyTarget {
 /** Runs work of an MQTT client. A failure prints one line and ends the program. */
 export const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =>
   Effect.catch(
-    Effect.tryPromise({ try: work, catch: (error) => error instanceof Error ? error.message : String(error) }),
+    Effect.tryPromise({ try: work, catch: errorMessage }),
     (message) => exitWith(ExitCode.Unavailable, [`emqttd: ${message}`])
   )
 

@@ -4,13 +4,14 @@
 import { Data, Effect } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { dirname } from "node:path"
+import { errorCode } from "../../platform/errors.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 
 export class FileNotReplaced extends Data.TaggedError("FileNotReplaced")<{ readonly message: string }> {}
 
 const notReplaced = (file: string) => (error: unknown): FileNotReplaced => {
   return new FileNotReplaced({
-    message: error instanceof Error && "code" in error && error.code === "EEXIST"
+    message: errorCode(error) === "EEXIST"
       ? `${file}.new exists: another emqttd passwd is running or was interrupted. If none is running, remove this file.`
       : `cannot write ${file}: ${fileErrorReason(error)}`
   })

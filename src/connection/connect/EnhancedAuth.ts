@@ -9,7 +9,7 @@ import { offersScram } from "../../access/scram/Scram.ts"
 import type { ScramExchange } from "../../access/scram/ScramExchange.ts"
 import { encodeAuth } from "../../mqtt/encodeControl.ts"
 import type { Auth, Connect, ControlPacket } from "../../mqtt/Packet.ts"
-import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { ProtocolError, protocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Refusal } from "../Refusal.ts"
@@ -177,6 +177,3 @@ export const onlyAuth = (packet: ControlPacket): ControlPacket => {
 /** [MQTT5-4.12.0-7] */
 export const withoutMethod = (): ProtocolError =>
   protocolError("MQTT5-4.12.0-7", "AUTH without an authentication method in CONNECT")
-
-const protocolError = (clause: string, message: string): ProtocolError =>
-  new ProtocolError(ReasonCode.ProtocolError, clause, message)

@@ -10,9 +10,9 @@ import { RoleSource } from "../../../src/access/dynamicSecurity/RoleRules.ts"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import type { RuleFile, Subject } from "../../../src/access/rules/Rule.ts"
-import { atOnce } from "../../../src/access/rules/steps.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
+import { atOnce } from "../../../src/otp/inSlices.ts"
 import { rulesOf, subjectOf } from "../rules/asking.ts"
 
 const parse = (file: unknown) => atOnce(parseDynamicSecurity("d.json", JSON.stringify(file)))
